@@ -124,7 +124,7 @@ func TestFireOnOneMachine(t *testing.T) {
 	admin.run("backup run --new "+usb, "Backed up")
 	p.add(store.endpoint, 1, 100<<10)
 	admin.run("backup run "+usb, "Backed up")
-	admin.awaitStatus("Everything is fine", "Backup     complete up to")
+	admin.awaitStatus("Healthy. ", "Backup     complete up to")
 	admin.run("sh bucket purge-history s3v/photos -y", "The backup keeps the data for")
 	store.kill()
 

@@ -54,7 +54,7 @@ func startCompose(t *testing.T, dir string) *compose {
 
 // withFreePorts returns the compose file of an open store without the host's ports, so that Docker chooses free ones.
 func withFreePorts(file []byte) []byte {
-	return regexp.MustCompile(`}:\d+:`).ReplaceAll(file, []byte("}::"))
+	return regexp.MustCompile(`(127\.0\.0\.1}?):\d+:`).ReplaceAll(file, []byte("$1::"))
 }
 
 // up starts what is not running, and waits until all containers are healthy.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
@@ -15,10 +16,10 @@ import (
 func consoleReplication(t *testing.T, ctx context.Context) {
 	from, to := ozonetest.Start(t), ozonetest.Start(t)
 	for _, c := range []*ozonetest.Cluster{from, to} {
-		_, err := c.Client().CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3v", Bucket: "photos", S3: true})
+		_, err := standalone.ClientOf(c).CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3v", Bucket: "photos", S3: true})
 		check(t, err)
 	}
-	_, err := from.Client().PutObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket("photos"), Key: "cat"},
+	_, err := standalone.ClientOf(from).PutObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket("photos"), Key: "cat"},
 		strings.NewReader("meow"), client.PutOptions{})
 	check(t, err)
 	b := newTab(t, ctx)

@@ -23,6 +23,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -46,7 +47,7 @@ func consoleIdentityProvider(t *testing.T, ctx context.Context) {
 	c, company := ozonetest.Start(t, ozonetest.Secure()), conformance.NewProvider(t)
 	endpoint := strings.Replace(c.Endpoint(), "127.0.0.1", "console.test", 1)
 	company.Allow(endpoint + "/_console/")
-	check(t, iam.NewDirectory(c.Client(), time.Now).Update(t.Context(), func(tx *iam.Tx) error {
+	check(t, iam.NewDirectory(standalone.ClientOf(c), time.Now).Update(t.Context(), func(tx *iam.Tx) error {
 		p := &iam.Provider{Name: strings.TrimPrefix(company.URL, "http://"), URL: company.URL, ClientIDs: []string{"store"}, Tags: []iam.Tag{{Key: "console", Value: "Company"}}}
 		tx.PutProvider(p)
 		for name, policy := range map[string]string{"administrators": iam.AdministratorAccess, "readers": "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"} {
@@ -84,7 +85,7 @@ func consoleIdentityProvider(t *testing.T, ctx context.Context) {
 	const user = `JSON.parse(sessionStorage.getItem('mini-ozone-user'))`
 	before := see(t, b.ctx, chromedp.Evaluate[string](`(() => { const user = `+user+`; user.expires = Date.now(); sessionStorage.setItem('mini-ozone-user', JSON.stringify(user)); return user.accessKey; })()`))
 	b.open(endpoint + "/_console/?page=overview")
-	b.follows("document.body.innerText.includes('Everything is fine') && " + user + ".accessKey !== " + quote(before) + " && " + user + ".role === 'administrators'")
+	b.follows("document.body.innerText.includes('The store is healthy') && " + user + ".accessKey !== " + quote(before) + " && " + user + ".role === 'administrators'")
 	b.click("ann@example.com")
 	b.sees("You have the rights of the role administrators")
 	b.shot("session")
@@ -105,7 +106,7 @@ func consoleOpen(t *testing.T, ctx context.Context) {
 	s3 := &plainS3{endpoint: c.Endpoint(), http: newHTTP(t)}
 	b := newTab(t, ctx)
 	b.open(c.Endpoint())
-	b.sees("Everything is fine")
+	b.sees("The store is healthy")
 	b.sees("Open mode")
 	b.shot("welcome")
 	b.click("Access")
@@ -493,7 +494,7 @@ func consoleSecure(t *testing.T, ctx context.Context) {
 	signIn("alice", "wrong")
 	b.sees("The access key or the secret key is wrong.")
 	signIn("admin", "admin-secret")
-	b.sees("Everything is fine")
+	b.sees("The store is healthy")
 	key, secretKey := accessManagement(b)
 	b.click("Sign out")
 	signIn(key, secretKey)

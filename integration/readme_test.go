@@ -66,6 +66,10 @@ func TestReadme(t *testing.T) {
 	if shown == nil || !strings.Contains(out, string(shown[1])) {
 		t.Errorf("the README does not show this output:\n%s", out)
 	}
+	onHost := shell(project, programs(t)+"/ozone sh bucket path bucket1 --om $(docker-compose port om 9862)")
+	if !strings.Contains(onHost, "--om 127.0.0.1:") || !strings.Contains(onHost, "o3fs://bucket1.s3thisisakey") {
+		t.Errorf("the command line of the host must reach om on loopback:\n%s", onHost)
+	}
 	uploaded, err := os.ReadFile(filepath.Join(project, "docker-config"))
 	check(t, err)
 	if mounts && !strings.Contains(out, string(uploaded)) {

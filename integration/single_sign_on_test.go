@@ -17,6 +17,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -137,7 +138,7 @@ func startSignOn(t *testing.T, setting, value string) (signOnStore, *conformance
 		ozonetest.Set("mini.s3g.root.access.key", key), ozonetest.Set("mini.s3g.root.secret.key", secret),
 		ozonetest.Set("mini.s3g.openid.config.url", strings.Replace(company.URL, "127.0.0.1", "localhost", 1)+discoveryPath),
 		ozonetest.Set("mini.s3g.openid.client.id", "store"), ozonetest.Set("mini.s3g.openid.client.secret", signOnSecret))
-	return signOnStore{t, c.Endpoint()}, company, iam.NewDirectory(c.Client(), time.Now)
+	return signOnStore{t, c.Endpoint()}, company, iam.NewDirectory(standalone.ClientOf(c), time.Now)
 }
 
 func TestSingleSignOnPolicies(t *testing.T) {

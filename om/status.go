@@ -57,6 +57,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Clock:        s.member.Clocks.Trouble(),
 		Unconfirmed:  s.member.Clocks.Status().Late(),
 		OpenTo:       s.openTo(),
+		Unpatched:    !table.Patched(),
 		Growth:       s.growth.Rate(),
 		Reported:     s.reports.Current(time.Now()),
 		Jobs:         s.jobStatus(),

@@ -11,7 +11,10 @@
 //
 // It is a real cluster with om, datanodes and gateway in this process. It uses free ports and a
 // temporary directory, and is removed at the end of the test. It accepts every access key,
-// unless it is Secure.
+// unless it is Secure. The folder testdata/example has a complete example.
+//
+// This package is the only public API of the module, and stays compatible within a major version. Other modules compile
+// it without our patch of badger, so the status of the store has a warning, which does not matter for tests.
 package ozonetest
 
 import (
@@ -19,6 +22,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -74,6 +78,11 @@ func DataDir(dir string) Option {
 	return Option{func(_ testing.TB, o *standalone.Options) { o.DataDir = dir }}
 }
 
+// Clock replaces time.Now as the source of the dates of objects. The function is called concurrently.
+func Clock(now func() time.Time) Option {
+	return Option{func(_ testing.TB, o *standalone.Options) { o.WallClock = now }}
+}
+
 // Start starts a store, and closes it at the end of the test. If this fails, the test fails.
 func Start(t testing.TB, options ...Option) *Cluster {
 	t.Helper()
@@ -106,9 +115,6 @@ func (c *Cluster) Endpoint() string { return c.cluster.Endpoint() }
 
 // OMAddress returns the address of om for `ozone --om`: host:port.
 func (c *Cluster) OMAddress() string { return c.cluster.OMAddress() }
-
-// Client returns a Go client that accesses volumes, buckets and keys without S3.
-func (c *Cluster) Client() *client.Client { return c.cluster.Client() }
 
 // Secret creates a secret, and the user if necessary. The access key is the user's name. Call it
 // only once for each user, and only in secure mode.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -109,7 +110,7 @@ func TestACLDocuments(t *testing.T) {
 		w.ok("alice", "PUT "+resource+"?acl", "", "x-amz-acl", "private")
 	}
 	email := "bob@example.com"
-	if _, err := w.cluster.Client().SetUser(t.Context(), client.UserChange{Name: "bob", Email: &email}); err != nil {
+	if _, err := standalone.ClientOf(w.cluster).SetUser(t.Context(), client.UserChange{Name: "bob", Email: &email}); err != nil {
 		t.Fatal(err)
 	}
 	w.ok("alice", "PUT /bucket?acl", grantXML("AmazonCustomerByEmail "+email+" READ"))

@@ -8,6 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 )
 
 func TestWildcardOnBucketsGrantsNoAdministration(t *testing.T) {
@@ -60,7 +61,7 @@ func TestLocksBelongToTheKeyBehindASession(t *testing.T) {
 		}
 	}
 	release := func(o client.ReleaseOptions, want uint64) {
-		done, err := w.cluster.Client().ReleaseLocks(t.Context(), client.S3Bucket("bucket"), o)
+		done, err := standalone.ClientOf(w.cluster).ReleaseLocks(t.Context(), client.S3Bucket("bucket"), o)
 		if err != nil || len(done.Counts) != 1 || done.Counts[0].Versions != want {
 			t.Errorf("%+v: %v, %v", o, done, err)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -31,7 +32,7 @@ func serveSecure(t testing.TB, change func(*s3g.Config)) (cluster *ozonetest.Clu
 	if change != nil {
 		change(&cfg)
 	}
-	h, err := s3g.Guarded(t, cfg, cluster.Client(), zerolog.Nop())
+	h, err := s3g.Guarded(t, cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +179,7 @@ func TestSecureDetails(t *testing.T) {
 	wants("latin-1 as access key", signer{"caf\xe9", "x"}.request(t, "GET", url+"/bucket/latin", "", nil), 403, "InvalidAccessKeyId", "")
 
 	// Responses have the display name of the owner.
-	if _, err := cluster.Client().SetUser(t.Context(), client.UserChange{Name: "carol", DisplayName: aws.String("Carol <C>")}); err != nil {
+	if _, err := standalone.ClientOf(cluster).SetUser(t.Context(), client.UserChange{Name: "carol", DisplayName: aws.String("Carol <C>")}); err != nil {
 		t.Fatal(err)
 	}
 	carol := signer{"carol", cluster.Secret(t, "carol")}
@@ -224,7 +225,7 @@ func TestSecretsAreNotLogged(t *testing.T) {
 	var log syncBuffer
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.AccessLog = true, true
-	url := serveStore(t, cfg, cluster.Client(), zerolog.New(&log).Level(zerolog.TraceLevel))
+	url := serveStore(t, cfg, standalone.ClientOf(cluster), zerolog.New(&log).Level(zerolog.TraceLevel))
 	secret := cluster.Secret(t, "alice")
 	answer(t, signer{"alice", secret}.request(t, "PUT", url+"/bucket", "", nil))
 	answer(t, signer{"alice", secret + "x"}.request(t, "PUT", url+"/bucket", "", nil))

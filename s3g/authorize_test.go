@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -36,7 +37,7 @@ func newTown(t *testing.T) *town {
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey, cfg.Domains = true, "root", "root/secret+", []string{"s3.example"}
 	w.signers["root"] = signer{cfg.RootAccessKey, cfg.RootSecretKey}
-	w.url = serveStore(t, cfg, w.cluster.Client(), zerolog.New(w.log))
+	w.url = serveStore(t, cfg, standalone.ClientOf(w.cluster), zerolog.New(w.log))
 	for _, user := range []string{"alice", "bob"} {
 		w.signers[user] = signer{user, w.cluster.Secret(t, user)}
 	}
@@ -506,7 +507,7 @@ func TestCopiedTagsAreTheAuthorisedOnes(t *testing.T) {
 	w.ok("bob", "PUT /bobs/k", "x")
 	cfg, calm := s3g.DefaultConfig(), w.url
 	cfg.Secure = true
-	w.url = serveStore(t, cfg, retagging{w.cluster.Client(), func() {
+	w.url = serveStore(t, cfg, retagging{standalone.ClientOf(w.cluster), func() {
 		tags := "<Tagging><TagSet><Tag><Key>class</Key><Value>public</Value></Tag></TagSet></Tagging>"
 		if status, _, body := answer(t, w.signers["bob"].request(t, "PUT", calm+"/bobs/k?tagging", tags, nil)); status != 200 {
 			t.Errorf("%d %s", status, body)

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -181,7 +182,7 @@ func serveTargets(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "events")
 	c := ozonetest.Start(t, ozonetest.Set("mini.om.notification.targets", "q=file:"+path+",r=file:"+path))
-	return serveStore(t, s3g.DefaultConfig(), c.Client(), zerolog.Nop())
+	return serveStore(t, s3g.DefaultConfig(), standalone.ClientOf(c), zerolog.Nop())
 }
 
 func notificationDoc(inner ...string) string {

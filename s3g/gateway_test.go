@@ -26,6 +26,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -344,7 +345,7 @@ func TestTrustedProxy(t *testing.T) {
 		if cfg.Proxies, err = forwarded.Parse(trusted, forwarded.XForwarded); err != nil {
 			t.Fatal(err)
 		}
-		return serveStore(t, cfg, cluster.Client(), zerolog.New(&log))
+		return serveStore(t, cfg, standalone.ClientOf(cluster), zerolog.New(&log))
 	}
 	proxied, direct := gateway("127.0.0.1"), gateway("192.0.2.1")
 	// send signs a request for one host and sends it to the gateway as a proxy would.
@@ -484,7 +485,7 @@ type store struct {
 
 func newStore(t testing.TB) *store {
 	t.Helper()
-	return &store{Store: ozonetest.Start(t).Client()}
+	return &store{Store: standalone.ClientOf(ozonetest.Start(t))}
 }
 
 // Fail makes the first calls of all handlers return err, until it is called with nil.

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse/ssetest"
@@ -81,7 +82,7 @@ func TestUndoAndLegalHold(t *testing.T) {
 	held := "/bucket/k?versionId=" + w.version("k")
 	w.undo("root", "s", "k")
 	w.reads("root", "/bucket/k", "")
-	if _, err := w.cluster.Client().PurgeHistory(t.Context(), client.S3Bucket("bucket"), client.PurgeOptions{Snapshots: true}); err != nil {
+	if _, err := standalone.ClientOf(w.cluster).PurgeHistory(t.Context(), client.S3Bucket("bucket"), client.PurgeOptions{Snapshots: true}); err != nil {
 		t.Fatal(err)
 	}
 	w.reads("root", held, "evidence")
@@ -94,7 +95,7 @@ func TestUndoAndEncryption(t *testing.T) {
 	useKeys := func(ids ...string) {
 		cfg := s3g.DefaultConfig()
 		cfg.ClusterKeys = keyring(t, ids...)
-		w.url = serveStore(t, cfg, w.cluster.Client(), zerolog.Nop())
+		w.url = serveStore(t, cfg, standalone.ClientOf(w.cluster), zerolog.Nop())
 	}
 	useKeys("old")
 	w.ok("root", "PUT /bucket", "")
@@ -133,7 +134,7 @@ func TestUndoAndKMS(t *testing.T) {
 	}
 	cfg := s3g.DefaultConfig()
 	cfg.KMS = vault
-	w.url = serveStore(t, cfg, w.cluster.Client(), zerolog.Nop())
+	w.url = serveStore(t, cfg, standalone.ClientOf(w.cluster), zerolog.Nop())
 	w.ok("root", "PUT /bucket", "")
 	w.ok("root", "PUT /bucket/k", treasure, sseName, "aws:kms",
 		sseName+"-context", base64.StdEncoding.EncodeToString([]byte(`{"a":"b"}`)))
@@ -170,7 +171,7 @@ func TestUndoSendsEvents(t *testing.T) {
 	w.snapshot("s")
 	w.ok("root", "DELETE /bucket/k", "")
 	listen := func(after uint64) ([][]byte, uint64) {
-		records, next, err := w.cluster.Client().ListenEvents(t.Context(), client.S3Bucket("bucket"),
+		records, next, err := standalone.ClientOf(w.cluster).ListenEvents(t.Context(), client.S3Bucket("bucket"),
 			client.EventFilter{Events: []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"}}, after)
 		if err != nil {
 			t.Fatal(err)

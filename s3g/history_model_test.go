@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
@@ -162,7 +163,7 @@ func (m *historyModel) takeSnapshot(b *modelBucket) {
 	s := &modelSnapshot{fmt.Sprint("s", m.step), m.step, maps.Clone(b.now), modelState{}, false}
 	m.send("PUT /"+b.name+"?ozone-snapshot="+s.name, "")
 	if b.snapshots = append(b.snapshots, s); len(b.snapshots) > 4 {
-		if err := m.cluster.Client().DeleteSnapshot(m.Context(), client.S3Bucket(b.name), b.snapshots[0].name); err != nil {
+		if err := standalone.ClientOf(m.cluster).DeleteSnapshot(m.Context(), client.S3Bucket(b.name), b.snapshots[0].name); err != nil {
 			m.Fatal(err)
 		}
 		b.snapshots = b.snapshots[1:]
@@ -294,7 +295,7 @@ func (m *historyModel) forkBucket(*modelBucket) {
 func (m *historyModel) purge(b *modelBucket) {
 	prefix := pick(m, []string{"a", "dir/e/", "z"})
 	m.trace = append(m.trace, fmt.Sprint(m.step, " purge ", b.name, "/", prefix))
-	_, err := m.cluster.Client().PurgeHistory(m.Context(), client.S3Bucket(b.name), client.PurgeOptions{Prefix: prefix, Snapshots: true})
+	_, err := standalone.ClientOf(m.cluster).PurgeHistory(m.Context(), client.S3Bucket(b.name), client.PurgeOptions{Prefix: prefix, Snapshots: true})
 	if errors.Is(err, ozerr.InvalidBucketState) { // a fork is being copied
 		return
 	} else if err != nil {
@@ -341,7 +342,7 @@ func TestUndoOfOneUserKeepsTheAppendsOfOthers(t *testing.T) {
 	w.snapshot("first")
 	w.ok("root", "DELETE /bucket/purged", "")
 	purge := client.PurgeOptions{Prefix: "purged", Snapshots: true}
-	if _, err := w.cluster.Client().PurgeHistory(t.Context(), client.S3Bucket("bucket"), purge); err != nil {
+	if _, err := standalone.ClientOf(w.cluster).PurgeHistory(t.Context(), client.S3Bucket("bucket"), purge); err != nil {
 		t.Fatal(err)
 	}
 	w.ok("root", "PUT /bucket/log", "a")

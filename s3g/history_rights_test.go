@@ -12,13 +12,14 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
 // attach gives a user a built-in policy. The user must not have sent a request yet, because the gateway has caches.
 func (w *town) attach(user, policy string) string {
 	w.Helper()
-	if err := iam.NewDirectory(w.cluster.Client(), time.Now).AttachPolicies(w.Context(), iam.User, user, "arn:aws:iam::aws:policy/"+policy); err != nil {
+	if err := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now).AttachPolicies(w.Context(), iam.User, user, "arn:aws:iam::aws:policy/"+policy); err != nil {
 		w.Fatal(err)
 	}
 	return user
@@ -36,7 +37,7 @@ func (w *town) member(name, statement string) string {
 func (w *town) userWith(name, policy string) string {
 	w.Helper()
 	rights := map[string]string{"rights": policy}
-	if _, err := iam.NewDirectory(w.cluster.Client(), time.Now).CreateUser(w.Context(), iam.Identity{Name: name, Inline: rights}); err != nil {
+	if _, err := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now).CreateUser(w.Context(), iam.Identity{Name: name, Inline: rights}); err != nil {
 		w.Fatal(err)
 	}
 	w.signers[name] = signer{name, w.cluster.Secret(w, name)}
@@ -110,7 +111,7 @@ func TestNothingThroughS3ShortensTheHistory(t *testing.T) {
 
 func TestLockedSnapshot(t *testing.T) {
 	w := newTown(t)
-	c, ctx, ref := w.cluster.Client(), t.Context(), client.S3Bucket("bucket")
+	c, ctx, ref := standalone.ClientOf(w.cluster), t.Context(), client.S3Bucket("bucket")
 	w.ok("root", "PUT /bucket", "")
 	w.ok("root", "PUT /bucket/a", "a")
 	w.snapshot("locked")
@@ -185,7 +186,7 @@ func TestSessionsOfARoleAreOneUserOfTheHistory(t *testing.T) {
 			t.Fatal(status, body)
 		}
 	}
-	all, err := w.cluster.Client().ListAccidents(t.Context(), client.S3Bucket("office"), client.UndoOptions{})
+	all, err := standalone.ClientOf(w.cluster).ListAccidents(t.Context(), client.S3Bucket("office"), client.UndoOptions{})
 	if err != nil || len(all) != 1 || !strings.HasPrefix(all[0].Description, "role/app deleted 2 objects") {
 		t.Errorf("%v, %v", all, err)
 	}
@@ -194,7 +195,7 @@ func TestSessionsOfARoleAreOneUserOfTheHistory(t *testing.T) {
 // Rights to the S3 name "logs" say nothing about a bucket that has had this name only in another volume.
 func TestDeletedBucketThatS3NeverSaw(t *testing.T) {
 	w := newTown(t)
-	c := w.cluster.Client()
+	c := standalone.ClientOf(w.cluster)
 	w.ok("alice", "PUT /logs", "")
 	err := c.CreateVolume(t.Context(), "prod", "alice")
 	hidden, createErr := c.CreateBucket(t.Context(),

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 )
 
 // snapshot creates a snapshot of "bucket".
@@ -115,7 +116,7 @@ func TestWithoutUndoWindow(t *testing.T) {
 	w := newTown(t)
 	w.ok("root", "PUT /bucket", "")
 	w.fails("root", "PUT /bucket?ozone-history", `{"WindowSeconds": 0}`, 400, "InvalidRequest")
-	if _, err := w.cluster.Client().SetBucket(t.Context(), client.S3Bucket("bucket"), client.BucketChange{UndoWindow: new(time.Duration)}, ""); err != nil {
+	if _, err := standalone.ClientOf(w.cluster).SetBucket(t.Context(), client.S3Bucket("bucket"), client.BucketChange{UndoWindow: new(time.Duration)}, ""); err != nil {
 		t.Fatal(err)
 	}
 	w.ok("root", "PUT /bucket/kept", "kept")
@@ -143,7 +144,7 @@ func TestStoredKeysAreNotHidden(t *testing.T) {
 	w.ok("root", "PUT /bucket", "")
 	w.ok("root", "PUT /bucket/.snapshot/hourly.0/a", "stored")
 	w.fails("root", "PUT /bucket?ozone-snapshot=hourly.0", "", 400, "InvalidArgument")
-	if _, err := w.cluster.Client().CreateSnapshot(t.Context(), client.S3Bucket("bucket"), "hourly.0", client.Moment{}); err == nil {
+	if _, err := standalone.ClientOf(w.cluster).CreateSnapshot(t.Context(), client.S3Bucket("bucket"), "hourly.0", client.Moment{}); err == nil {
 		t.Fatal("stored objects hide a snapshot")
 	}
 	w.reads("root", "/bucket/.snapshot/hourly.0/a", "stored")

@@ -20,6 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
@@ -79,7 +80,7 @@ const administratorAccess = "arn:aws:iam::aws:policy/AdministratorAccess"
 // administrator creates a user of IAM that may do everything.
 func (w *world) administrator(t *testing.T) conformance.Signer {
 	t.Helper()
-	dir := iam.NewDirectory(w.cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 	if _, err := dir.CreateUser(t.Context(), iam.Identity{Name: "admin"}); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +116,7 @@ func (w *world) identities(t *testing.T) []credential {
 	}
 	change := func(kind iam.Kind, name string, f func(i *iam.Identity)) {
 		t.Helper()
-		dir := iam.NewDirectory(w.cluster.Client(), time.Now)
+		dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 		if err := dir.Change(t.Context(), kind, name, func(_ *iam.Tx, i *iam.Identity) error { f(i); return nil }); err != nil {
 			t.Fatal(err)
 		}
@@ -437,7 +438,7 @@ func TestStreamsEndWithTheirPermission(t *testing.T) {
 	guest := w.user(t, admin, "guest", "s3:*")
 	follow("events after the time in the policy", guest, events)
 
-	if err := w.cluster.Client().ChangeSecret(ctx, "leaky", "another-secret"); err != nil {
+	if err := standalone.ClientOf(w.cluster).ChangeSecret(ctx, "leaky", "another-secret"); err != nil {
 		t.Fatal(err)
 	}
 	w.done(t, admin, "DeleteUserPolicy", "UserName", "watcher", "PolicyName", "p")
@@ -473,16 +474,16 @@ func TestSessionTagsAreUnique(t *testing.T) {
 // user would be treated like one created with "ozone s3", who may create buckets.
 func TestDeletedUser(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
-	dir := iam.NewDirectory(cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(cluster), time.Now)
 	if _, err := dir.CreateUser(t.Context(), iam.Identity{Name: "eve"}); err != nil {
 		t.Fatal(err)
 	}
 	cluster.Secret(t, "eve")
-	cached, err := cluster.Client().Credential(t.Context(), "eve")
+	cached, err := standalone.ClientOf(cluster).Credential(t.Context(), "eve")
 	if err != nil {
 		t.Fatal(err)
 	}
-	service, err := iam.New(cluster.Client(), iam.Config{Now: time.Now}, func(context.Context, string) (client.Credential, error) { return cached, nil })
+	service, err := iam.New(standalone.ClientOf(cluster), iam.Config{Now: time.Now}, func(context.Context, string) (client.Credential, error) { return cached, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -517,7 +518,7 @@ func TestExplain(t *testing.T) {
 		{"eve", "s3:DeleteObject", "alices/key", "false statement 1 of policy no-deletes denies it"},
 		{"eve", "s3:CreateBucket", "new", "false no policy allows it"},
 	} {
-		d, err := access.Explain(t.Context(), w.cluster.Client(), tc.user, tc.action, tc.resource)
+		d, err := access.Explain(t.Context(), standalone.ClientOf(w.cluster), tc.user, tc.action, tc.resource)
 		if got := fmt.Sprint(d.Allowed, " ", d.Reason); err != nil || got != tc.want {
 			t.Errorf("%s by %q: %q, %v, want %q", tc.action, tc.user, got, err, tc.want)
 		}
@@ -530,11 +531,11 @@ func BenchmarkIdentities(b *testing.B) {
 	cluster := ozonetest.Start(b, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure = true
-	h, err := s3g.Handler(cfg, cluster.Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		b.Fatal(err)
 	}
-	dir := iam.NewDirectory(cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(cluster), time.Now)
 	if _, err := dir.CreateUser(b.Context(), iam.Identity{Name: "member"}); err != nil {
 		b.Fatal(err)
 	}
@@ -561,13 +562,13 @@ func BenchmarkIdentities(b *testing.B) {
 		users[name] = conformance.Signer{AccessKey: name, Secret: cluster.Secret(b, name)}
 		do(users[name], "PUT", "/of-"+name, "")
 	}
-	limited, err := cluster.Client().GetBucket(b.Context(), client.S3Bucket("of-member"), "")
+	limited, err := standalone.ClientOf(cluster).GetBucket(b.Context(), client.S3Bucket("of-member"), "")
 	if err != nil {
 		b.Fatal(err)
 	}
 	limit := uint64(1) << 40
 	for _, of := range []client.UsageScope{{Bucket: client.S3Bucket("of-member")}, {Volume: limited.Volume}, {User: limited.Owner}} {
-		if _, err := cluster.Client().SetQuota(b.Context(), of, client.QuotaChange{Bytes: &limit, Objects: &limit}); err != nil {
+		if _, err := standalone.ClientOf(cluster).SetQuota(b.Context(), of, client.QuotaChange{Bytes: &limit, Objects: &limit}); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -622,7 +623,7 @@ func (b *blocked) Read([]byte) (int, error) {
 func TestUnsignedQueriesHaveLimitedMemory(t *testing.T) {
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.StreamMemory, cfg.QueueTimeout = true, 1, time.Millisecond // memory for one large body
-	h, err := s3g.Handler(cfg, ozonetest.Start(t, ozonetest.Secure()).Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure())), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -667,10 +668,10 @@ func TestRootUserKeepsItsName(t *testing.T) {
 func TestUsersAreMoreThanTheirNames(t *testing.T) {
 	w := newTown(t)
 	ctx := client.WithCaller(t.Context(), "gone") // a user who was deleted since
-	if _, err := w.cluster.Client().CreateBucket(ctx, client.CreateBucketOptions{Volume: buckets.VolumeFor("gone"), Bucket: "private", Owner: "gone", S3: true}); err != nil {
+	if _, err := standalone.ClientOf(w.cluster).CreateBucket(ctx, client.CreateBucketOptions{Volume: buckets.VolumeFor("gone"), Bucket: "private", Owner: "gone", S3: true}); err != nil {
 		t.Fatal(err)
 	}
-	dir := iam.NewDirectory(w.cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 	if _, err := dir.CreateUser(ctx, iam.Identity{Name: "ceo"}); err != nil {
 		t.Fatal(err)
 	}
@@ -750,7 +751,7 @@ func TestTagsWithSimilarKeys(t *testing.T) {
 // A policy cannot name a user without the path, because it would then be about another user.
 func TestPoliciesNameUsersWithPath(t *testing.T) {
 	w := newTown(t)
-	if _, err := iam.NewDirectory(w.cluster.Client(), time.Now).CreateUser(t.Context(), iam.Identity{Name: "ann", Path: "/interns/"}); err != nil {
+	if _, err := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now).CreateUser(t.Context(), iam.Identity{Name: "ann", Path: "/interns/"}); err != nil {
 		t.Fatal(err)
 	}
 	w.ok("root", "PUT /bucket", "")

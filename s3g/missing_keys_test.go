@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
@@ -25,7 +26,7 @@ import (
 func gatewayWithKeys(t *testing.T, store *ozonetest.Cluster, keys encryption.MasterKeys) string {
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.MasterKeys = "127.0.0.1:0", "", keys
-	s, err := s3g.Open(cfg, store.Client(), zerolog.Nop())
+	s, err := s3g.Open(cfg, standalone.ClientOf(store), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +87,7 @@ func awaitStopAnswer(t *testing.T, store *ozonetest.Cluster, url, reason string)
 	host, _ := os.Hostname()
 	name := host + strings.TrimSuffix(strings.TrimPrefix(url, "http://127.0.0.1"), "/encrypted")
 	testenv.EventuallyWithin(t, 2*time.Minute, "the answer has the reason: "+reason, func() (any, bool) {
-		answer, err := store.Client().OKToStop(t.Context(), name)
+		answer, err := standalone.ClientOf(store).OKToStop(t.Context(), name)
 		if answer.OK && reason != "" {
 			t.Fatalf("the answer is %+v; want the reason %q", answer, reason)
 		}
@@ -202,7 +203,7 @@ func awaitProblem(t *testing.T, store *ozonetest.Cluster, kind string, want bool
 	t.Helper()
 	ofKind := func(p client.Problem) bool { return p.Kind == kind }
 	testenv.EventuallyWithin(t, 2*time.Minute, fmt.Sprintf("the status has %s: %t", kind, want), func() (any, bool) {
-		status, err := store.Client().Status(t.Context())
+		status, err := standalone.ClientOf(store).Status(t.Context())
 		return status.Problems, err == nil && slices.ContainsFunc(status.Problems, ofKind) == want
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -292,7 +293,7 @@ func TestPostWithNewSecret(t *testing.T) {
 	if status, _, body := answer(t, signer{"alice", secret}.request(t, "PUT", url+"/bucket", "", nil)); status != 200 {
 		t.Fatalf("%d %s", status, body)
 	}
-	if err := cluster.Client().ChangeSecret(t.Context(), "alice", "another-secret"); err != nil {
+	if err := standalone.ClientOf(cluster).ChangeSecret(t.Context(), "alice", "another-secret"); err != nil {
 		t.Fatal(err)
 	}
 	open := signedForm(map[string]string{"key": "k"}, map[string]string{"bucket": "bucket"})

@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
@@ -59,7 +60,7 @@ func TestNamesOfOtherPrincipals(t *testing.T) {
 		if status, code, body := w.query(t, admin, "iam", "CreateUser", "UserName", name); status != 400 || code != "ValidationError" {
 			t.Errorf("a user with the name %s: %d %s", name, status, body)
 		}
-		if _, err := w.cluster.Client().NewSecret(t.Context(), name); err == nil {
+		if _, err := standalone.ClientOf(w.cluster).NewSecret(t.Context(), name); err == nil {
 			t.Errorf("ozone s3 getsecret creates a user with the name %s", name)
 		}
 	}
@@ -72,7 +73,7 @@ func TestLimitsOfNamedUsers(t *testing.T) {
 	ann := w.user(t, admin, "ann", "s3:ListAllMyBuckets")
 	session := w.credentials(t, ann, "sts", "AssumeRole", "Policy", iamPolicy("Allow", "s3:ListAllMyBuckets"))
 	key := w.credentials(t, admin, "iam", "CreateAccessKey", "UserName", "ann")
-	dir := iam.NewDirectory(w.cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 	if err := dir.Change(t.Context(), iam.User, "ann", func(_ *iam.Tx, i *iam.Identity) error {
 		i.AccessKeyDetails[key.AccessKey] = iam.AccessKeyDetails{Policy: iamPolicy("Allow", "s3:ListAllMyBuckets")}
 		return nil
@@ -139,7 +140,7 @@ func TestConditionKeysOfUsers(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
 	w.ok("alice", "PUT /bucket/k", "x")
-	dir := iam.NewDirectory(w.cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 	bob, err := dir.Caller(t.Context(), "bob")
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +170,7 @@ func TestConditionKeysOfUsers(t *testing.T) {
 // The right to create buckets can depend on the region in the request.
 func TestLocationConstraint(t *testing.T) {
 	w := newTown(t)
-	dir := iam.NewDirectory(w.cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 	if err := dir.PutPolicy(t.Context(), "regions", `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"s3:CreateBucket","Resource":"*",`+
 		`"Condition":{"StringEquals":{"s3:LocationConstraint":"eu-west-1"}}}}`); err != nil {
 		t.Fatal(err)
@@ -305,11 +306,11 @@ func TestSessionsOfRecreatedRoles(t *testing.T) {
 // The secret of a user who was deleted at the same time creates no other user: it would have rights to buckets.
 func TestSecretsOfDeletedUsers(t *testing.T) {
 	w := newWorld(t)
-	dir := iam.NewDirectory(w.cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 	if err := dir.SetSecret(t.Context(), "gone", "secret-of-gone"); !errors.Is(err, ozerr.UserNotFound) {
 		t.Error(err)
 	}
-	if _, err := w.cluster.Client().GetUser(t.Context(), client.UserQuery{Name: "gone"}); !errors.Is(err, ozerr.UserNotFound) {
+	if _, err := standalone.ClientOf(w.cluster).GetUser(t.Context(), client.UserQuery{Name: "gone"}); !errors.Is(err, ozerr.UserNotFound) {
 		t.Error(err)
 	}
 }

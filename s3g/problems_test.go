@@ -10,6 +10,7 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
@@ -33,7 +35,7 @@ func TestGatewayProblems(t *testing.T) {
 	cfg.HTTPAddress, cfg.HTTPSAddress, cfg.AdminAddress = "0.0.0.0:0", "127.0.0.1:0", ""
 	cfg.CertFile, cfg.KeyFile = filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
 	writeCertificate(t, cfg, 24*time.Hour)
-	s, err := s3g.Open(cfg, cluster.Client(), zerolog.Nop())
+	s, err := s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +102,7 @@ func testMissingClusterKey(t *testing.T, kind string) {
 			t.Fatal(err)
 		}
 		cfg.ClusterKeys, cfg.StaticKMS = keys, true
-		s, err := s3g.Open(cfg, cluster.Client(), zerolog.Nop())
+		s, err := s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -129,7 +131,7 @@ func TestExpiringKeys(t *testing.T) {
 	cluster.Secret(t, "alice")
 	now := time.Now()
 	old := now.Add(-300 * 24 * time.Hour)
-	err := iam.NewDirectory(cluster.Client(), time.Now).Change(t.Context(), iam.User, "alice", func(_ *iam.Tx, u *iam.Identity) error {
+	err := iam.NewDirectory(standalone.ClientOf(cluster), time.Now).Change(t.Context(), iam.User, "alice", func(_ *iam.Tx, u *iam.Identity) error {
 		for id, key := range map[string]struct{ created, expires time.Time }{
 			"SOON": {old, now.Add(72 * time.Hour)}, "EXPIRED": {old, now.Add(-time.Hour)}, "LATER": {old, now.Add(720 * time.Hour)},
 			"FORGOTTEN": {old, now.Add(-720 * time.Hour)}, "TEMPORARY": {now, now.Add(time.Hour)}, "LASTING": {created: old},
@@ -144,7 +146,7 @@ func TestExpiringKeys(t *testing.T) {
 	}
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.Secure = "127.0.0.1:0", "", true
-	s, err := s3g.Open(cfg, cluster.Client(), zerolog.Nop())
+	s, err := s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,11 +164,11 @@ func waitForProblems(t *testing.T, cluster *ozonetest.Cluster, n int) []client.P
 	t.Helper()
 	var problems []client.Problem
 	testenv.EventuallyWithin(t, time.Minute, fmt.Sprint(n, " problems"), func() (any, bool) {
-		status, err := cluster.Client().Status(t.Context())
+		status, err := standalone.ClientOf(cluster).Status(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		problems = status.Problems
+		problems = slices.DeleteFunc(status.Problems, func(p client.Problem) bool { return p.Kind == "unpatched-build" })
 		return problems, len(problems) >= n
 	})
 	return problems

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/rs/zerolog"
@@ -12,7 +13,7 @@ import (
 
 // A write beyond the quota of the bucket fails with QuotaExceeded and leaves the object as it was.
 func TestQuotaExceeded(t *testing.T) {
-	store := ozonetest.Start(t).Client()
+	store := standalone.ClientOf(ozonetest.Start(t))
 	url := serveStore(t, s3g.DefaultConfig(), store, zerolog.Nop())
 	want := func(method, path, body string, status int, code string) {
 		t.Helper()

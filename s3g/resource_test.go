@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -60,7 +61,7 @@ func TestReadsFromOM(t *testing.T) {
 	for _, mode := range []string{"open", "secure"} {
 		cfg := s3g.DefaultConfig()
 		cfg.Secure = mode == "secure"
-		stores[mode] = &reading{Store: w.cluster.Client()}
+		stores[mode] = &reading{Store: standalone.ClientOf(w.cluster)}
 		urls[mode] = serveStore(t, cfg, stores[mode], zerolog.Nop())
 	}
 	w.ok("alice", "PUT /bucket", "")
@@ -96,7 +97,7 @@ func TestReadsFromOM(t *testing.T) {
 func TestReadsForDeniedDeletions(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /bucket", "")
-	cfg, store := s3g.DefaultConfig(), &reading{Store: w.cluster.Client()}
+	cfg, store := s3g.DefaultConfig(), &reading{Store: standalone.ClientOf(w.cluster)}
 	cfg.Secure = true
 	w.url = serveStore(t, cfg, store, zerolog.Nop())
 	doc := "<Delete>" + strings.Repeat("<Object><Key>k</Key><ETag>e</ETag></Object>", 3) + "</Delete>"
@@ -135,7 +136,7 @@ func TestChangeWhatWasSeen(t *testing.T) {
 	cfg := s3g.DefaultConfig()
 	cfg.Secure = true
 	calm := w.url
-	racing := serveStore(t, cfg, overwriting{w.cluster.Client(), func() {
+	racing := serveStore(t, cfg, overwriting{standalone.ClientOf(w.cluster), func() {
 		status, _, body := answer(t, w.signers["alice"].request(t, "PUT", calm+"/bucket/k", "alice's", nil))
 		if status != 200 {
 			t.Errorf("%d %s", status, body)
@@ -180,7 +181,7 @@ func TestChangeWhatWasMissing(t *testing.T) {
 			t.Errorf("%d %s", status, body)
 		}
 	}
-	racing := serveStore(t, cfg, overwriting{w.cluster.Client(), write}, zerolog.Nop())
+	racing := serveStore(t, cfg, overwriting{standalone.ClientOf(w.cluster), write}, zerolog.Nop())
 	for _, op := range []string{"PUT /bucket/k?acl", "PUT /bucket/k?tagging", "DELETE /bucket/k?tagging"} {
 		w.url = racing
 		body := ""

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
@@ -89,7 +90,7 @@ func newWorld(t *testing.T) *world {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg, log := s3g.DefaultConfig(), new(syncBuffer)
 	cfg.Secure = true
-	h, err := s3g.Guarded(t, cfg, cluster.Client(), zerolog.New(log))
+	h, err := s3g.Guarded(t, cfg, standalone.ClientOf(cluster), zerolog.New(log))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -92,7 +92,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	s.watcher.Go(func() { s.gateway.encryption.Watch(ctx) })
 	s.stopAnnouncing = ticks.Go(ctx, s.announcer().Run)
 	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).
-		Bool("secure", cfg.Secure).Msg("s3g started")
+		Str("console", s.ConsoleAddr()).Bool("secure", cfg.Secure).Msg("s3g started")
 	s.warnOpen()
 	return s, nil
 }

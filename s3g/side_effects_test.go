@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
@@ -28,7 +29,7 @@ func (w *town) clerk(actions ...string) string {
 	if err != nil {
 		w.Fatal(err)
 	}
-	dir := iam.NewDirectory(w.cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(w.cluster), time.Now)
 	if _, err := dir.CreateUser(w.Context(), iam.Identity{Name: name, Inline: map[string]string{"rights": string(doc)}}); err != nil {
 		w.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
@@ -170,7 +171,7 @@ func TestSlowFormIsJudgedByThePresentBucket(t *testing.T) {
 func TestRevokedCredentialsChangeNothingInIAM(t *testing.T) {
 	t.Parallel()
 	w := newTown(t)
-	api, om := &world{url: w.url, client: http.DefaultClient}, w.cluster.Client()
+	api, om := &world{url: w.url, client: http.DefaultClient}, standalone.ClientOf(w.cluster)
 	elsewhere := iam.NewDirectory(om, time.Now) // like another gateway
 	change := func(user string, f func(*iam.Identity)) error {
 		return elsewhere.Change(t.Context(), iam.User, user, func(_ *iam.Tx, u *iam.Identity) error { f(u); return nil })

@@ -10,14 +10,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // binary builds the program without debug information, which would take most of the time.
-func binary(t *testing.T) string {
+func binary(t *testing.T, variables ...string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "ozone")
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, ".")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	build.Env = append(append(os.Environ(), "CGO_ENABLED=0"), variables...)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -68,6 +70,33 @@ func TestBinary(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A plain "go build" in a fresh clone compiles the original badger.
+func TestWithoutPatch(t *testing.T) {
+	testenv.Slow(t)
+	program, home := binary(t, "GOWORK=off"), t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	ozone := func(args string) *exec.Cmd {
+		cmd := exec.CommandContext(ctx, program, strings.Fields(args)...)
+		cmd.Dir, cmd.Env = home, []string{"HOME=" + home}
+		return cmd
+	}
+	out, err := ozone("server a b --address 127.0.0.1:0").CombinedOutput()
+	if created, _ := os.ReadDir(home); err == nil || !bytes.Contains(out, []byte(`"make"`)) || len(created) > 0 {
+		t.Errorf("secure mode must refuse, name make and create nothing: %v, %s, %v", err, out, created)
+	}
+	om := " -D ozone.om.address=" + closedPort(t)
+	open := ozone("local run --s3g-port 0" + om)
+	if err := open.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = open.Wait() })
+	testenv.EventuallyWithin(t, time.Minute, "the status warns of the build", func() (any, bool) {
+		out, _ := ozone("admin status" + om).CombinedOutput()
+		return string(out), bytes.Contains(out, []byte("WARNING: This build is only for tests"))
+	})
 }
 
 // closedPort returns an address without a listener.

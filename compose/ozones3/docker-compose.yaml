@@ -37,7 +37,7 @@ services:
       dockerfile: compose/Dockerfile
       args: [GO_IMAGE]
     command: [om]
-    ports: ["${MINI_OZONE_IP:-127.0.0.1}:9874:9874"]
+    ports: ["${MINI_OZONE_IP:-127.0.0.1}:9874:9874", "127.0.0.1:9862:9862"] # pages; `ozone` on the host
     working_dir: /root
     volumes: ["om-data:/data", "home:/root", "tmp:/tmp"]
     healthcheck: &health

@@ -37,11 +37,24 @@ func ConnectWithin(budget time.Duration) func(context.Context, []string, []byte)
 		}
 		cfg := client.DefaultConfig()
 		cfg.OMTimeout = budget
-		datanodes := dnclient.NewPool(dnclient.Options{RPC: network})
+		datanodes := dnclient.NewPool(dnclient.Options{RPC: rpc.ClientOptions{Key: key, Dial: dialDatanode}})
 		c := client.New(om, datanodes, cfg)
 		closeAll := func() error { return errors.Join(c.Close(), datanodes.Close(), om.Close()) }
 		return c, closeAll, nil
 	}
+}
+
+// datanodeDialError is a failed connection to a datanode, for which Report adds advice.
+type datanodeDialError struct{ error }
+
+func (e datanodeDialError) Unwrap() error { return e.error }
+
+func dialDatanode(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := rpc.TCP{}.Dial(ctx, address)
+	if err != nil {
+		return nil, datanodeDialError{err}
+	}
+	return conn, nil
 }
 
 // dialTimeout limits the wait for an om that does not accept connections.

@@ -70,6 +70,9 @@ func errorLine(err error) string {
 	if coded != nil && coded.Code == ozerr.AdminKeyRefused {
 		line += "; if another user of this machine runs the store, use sudo"
 	}
+	if errors.As(err, &datanodeDialError{}) {
+		line += `; if the datanodes run in containers, use "docker-compose exec om ozone ..."`
+	}
 	return strings.Join(strings.Fields(line), " ")
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Safety says what may fail without the loss of anything that the store has acknowledged.
 type Safety struct {
-	Summary  string     `json:"summary"` // such as "Any 2 disks may fail."
+	Summary  string     `json:"summary"` // such as "Survives the loss of any 2 disks."
 	Unknown  bool       `json:"unknown"` // only confirmed copies were counted, and the true numbers may be higher
 	Store    Tolerance  `json:"store"`   // the lower of the next two
 	Data     *Tolerance `json:"data"`    // nil while there are no data

@@ -26,6 +26,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -40,6 +41,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -78,7 +80,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 }
 
 func (c *Cluster) start(ctx context.Context) error {
-	if err := c.setDefaults(); err != nil {
+	if err := cmp.Or(om.CheckBuild(c.Secure()), c.setDefaults()); err != nil { // before any disk is touched
 		return err
 	}
 	start := c.startInFolder

@@ -107,7 +107,7 @@ func (m *machine) await(states string, titles ...string) {
 		}
 		slices.Sort(got)
 		unexpected := func(p client.Problem) bool {
-			return p.Title != "Space is running out" &&
+			return p.Title != "Space is running out" && p.Kind != "unpatched-build" &&
 				!slices.ContainsFunc(titles, func(title string) bool { return strings.Contains(p.Title, title) })
 		}
 		done := err == nil && strings.Join(got, " ") == states && !slices.ContainsFunc(st.Problems, unexpected)

@@ -85,6 +85,15 @@ func NeedRoot(t testing.TB) {
 	}
 }
 
+// NeedPatch skips the test unless badger has our patch. The argument is the result of table.Patched, which this
+// package cannot import.
+func NeedPatch(t testing.TB, patched bool) {
+	t.Helper()
+	if !patched {
+		Unavailable(t, "this test needs our patch of badger: make patched")
+	}
+}
+
 // Unavailable skips the test because the machine lacks something; with CI=true it fails.
 func Unavailable(t testing.TB, reason string) {
 	t.Helper()

@@ -19,6 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
@@ -128,7 +129,7 @@ type fixture struct {
 func newFixture(t *testing.T, options ...ozonetest.Option) *fixture {
 	t.Helper()
 	store := ozonetest.Start(t, append(options, ozonetest.Set("ozone.lifecycle.debug.day", "20ms"))...)
-	f := &fixture{t: t, c: store.Client(), bucket: client.S3Bucket("bucket")}
+	f := &fixture{t: t, c: standalone.ClientOf(store), bucket: client.S3Bucket("bucket")}
 	f.createBucket()
 	return f
 }
@@ -245,7 +246,7 @@ func TestNotificationsSurviveARestart(t *testing.T) {
 	h.set(true)
 	option := targets("hook=webhook:" + h.URL)
 	first := ozonetest.Start(t, option, ozonetest.DataDir(dir))
-	f := &fixture{t: t, c: first.Client(), bucket: client.S3Bucket("bucket")}
+	f := &fixture{t: t, c: standalone.ClientOf(first), bucket: client.S3Bucket("bucket")}
 	f.createBucket()
 	f.notify("hook")
 	f.put("a")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
@@ -25,7 +26,7 @@ type fixture struct {
 func newFixture(t *testing.T, options ...ozonetest.Option) *fixture {
 	t.Helper()
 	store := ozonetest.Start(t, append(options, ozonetest.Set("ozone.lifecycle.debug.day", "20ms"))...)
-	f := &fixture{t: t, c: store.Client(), bucket: client.S3Bucket("bucket")}
+	f := &fixture{t: t, c: standalone.ClientOf(store), bucket: client.S3Bucket("bucket")}
 	_, err := f.c.CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3u", Bucket: "bucket", Owner: "u", S3: true})
 	if err != nil {
 		t.Fatal(err)

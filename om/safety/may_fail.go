@@ -66,21 +66,22 @@ func (x *index) silent() (titles []string) {
 
 // Unknown returns the result for a store of which no census can be taken.
 func Unknown() *ompb.Safety {
-	return &ompb.Safety{Unknown: true, Summary: "It is unknown at the moment how many disks may fail."}
+	return &ompb.Safety{Unknown: true, Summary: "It is unknown at the moment which losses the store survives."}
 }
 
 func (x *index) summary(s *ompb.Safety) string {
 	switch {
 	case s.UnreadableContainers > 0:
-		return "No disk may fail: some data cannot be read already."
+		return "Some data cannot be read."
 	case s.Unknown:
 		return Unknown().Summary
 	case s.Data != nil && s.Data.Disks == 0:
-		return "No disk may fail: " + x.weakness("some objects have", x.Data) + "."
+		return "Not protected against a disk failure: " + x.weakness("some objects have", x.Data) + "."
 	}
-	summary := "Any " + describe(s.Store) + " may fail."
+	summary := "Survives the loss of any " + describe(s.Store) + "."
 	if s.Store.Disks == 0 {
-		summary = "No disk may fail: " + x.weakness("the metadata has", []Group{x.Metadata}) + "."
+		summary = "Not protected against a disk failure: " +
+			x.weakness("the metadata has", []Group{x.Metadata}) + "."
 	}
 	if s.Data != nil && !proto.Equal(s.Data, s.Store) {
 		summary += " The data alone would survive the loss of any " + describe(s.Data) + "."

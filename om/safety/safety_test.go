@@ -31,21 +31,21 @@ func threeMachines() *Census {
 
 func TestSummaries(t *testing.T) {
 	for want, change := range map[string]func(*Census){
-		"Any 1 disk or 1 machine may fail. The data alone would survive the loss of any 2 disks or 1 machine.": func(*Census) {},
-		"Any 1 disk, 1 machine or 1 rack may fail.": func(c *Census) {
+		"Survives the loss of any 1 disk or 1 machine. The data alone would survive the loss of any 2 disks or 1 machine.": func(*Census) {},
+		"Survives the loss of any 1 disk, 1 machine or 1 rack.": func(c *Census) {
 			c.Data, c.Servers[0].Rack, c.Servers[1].Rack, c.Servers[2].Rack = nil, "a", "b", "c"
 		},
-		"Any 1 disk or 1 machine may fail.": func(c *Census) { // the third machine may be in either rack
+		"Survives the loss of any 1 disk or 1 machine.": func(c *Census) { // the third machine may be in either rack
 			c.Data, c.Servers[0].Rack, c.Servers[1].Rack = nil, "a", "b"
 		},
-		"Any 1 disk may fail.": func(c *Census) { c.Data[0].Copies[0].Condition = Damaged },
-		Unknown().Summary:      func(c *Census) { c.Servers[0].Condition = Unconfirmed },
-		"No disk may fail: the metadata has no redundancy left.": func(c *Census) { c.Data, c.Servers[6].Condition = nil, Gone },
-		"No disk may fail: some data cannot be read already.":    func(c *Census) { c.Data[0].Copies = c.Data[0].Copies[:3] },
-		"No disk may fail: some objects have only one copy.": func(c *Census) {
+		"Survives the loss of any 1 disk.": func(c *Census) { c.Data[0].Copies[0].Condition = Damaged },
+		Unknown().Summary:                  func(c *Census) { c.Servers[0].Condition = Unconfirmed },
+		"Not protected against a disk failure: the metadata has no redundancy left.": func(c *Census) { c.Data, c.Servers[6].Condition = nil, Gone },
+		"Some data cannot be read.": func(c *Census) { c.Data[0].Copies = c.Data[0].Copies[:3] },
+		"Not protected against a disk failure: some objects have only one copy.": func(c *Census) {
 			c.Data = append(c.Data, Group{GoodCopies([]string{"dn0"}), 1, 1})
 		},
-		"No disk may fail: some objects have several copies on one disk.": func(c *Census) {
+		"Not protected against a disk failure: some objects have several copies on one disk.": func(c *Census) {
 			c.Data, c.Servers[3].Disks = []Group{{GoodCopies([]string{"dn0", "dn3"}), 1, 2}}, c.Servers[0].Disks
 		},
 	} {
@@ -148,7 +148,7 @@ func TestVirtualMachineFailsWithItsHost(t *testing.T) {
 	c := threeMachines()
 	c.Servers[6].BootID, c.Servers[6].Names = "host", []string{"big"}
 	c.Servers[7].BootID, c.Servers[7].Machine = "guest", "big"
-	if c.Data = nil; c.MayFail().Summary != "Any 1 disk may fail." {
+	if c.Data = nil; c.MayFail().Summary != "Survives the loss of any 1 disk." {
 		t.Error(c.MayFail().Summary)
 	}
 }

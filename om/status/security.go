@@ -20,3 +20,9 @@ func openMode(f *Facts) *ompb.Problem {
 			"Or, if only people you trust can reach the ports, set it to false, which ends this warning.",
 		[]string{"metadata server at " + f.OpenTo})
 }
+
+func unpatchedBuild() *ompb.Problem {
+	return problem("unpatched-build", ompb.Problem_WARNING, "This build is only for tests",
+		"The metadata server lacks our patch of badger, so a disk error can hide objects unnoticed.",
+		`Build the programs with "make", or use a release.`, nil)
+}

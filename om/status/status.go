@@ -43,6 +43,7 @@ type Facts struct {
 	Unconfirmed bool
 	Offsets     map[string]time.Duration // how far the wrong clocks of datanodes are ahead of the date
 	OpenTo      string                   // address at which anyone can use a cluster that is open by default; "": none
+	Unpatched   bool                     // om was built without our patch of badger
 	Growth      float64                  // bytes per second that datanodes fill up with, 0 if unknown
 	Backups     int                      // how many datanodes should keep copies of the metadata, if there are enough
 	Recovered   time.Time                // when the metadata was last restored or recovered; zero: never
@@ -106,6 +107,9 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		}
 	}
 	s.Problems = merge(merge(s.Problems, jobProblems(f)), f.Reported)
+	if f.Unpatched {
+		s.Problems = append(s.Problems, unpatchedBuild())
+	}
 	slices.SortStableFunc(s.Problems, func(a, b *ompb.Problem) int { return cmp.Compare(b.Severity, a.Severity) })
 	return s
 }

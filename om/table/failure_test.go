@@ -26,12 +26,6 @@ func verifyingLater() Options {
 	return o
 }
 
-func TestBadgerIsPatched(t *testing.T) {
-	if !Patched() {
-		t.Fatal("badger lacks our patch: run `make patched`, and do not set GOWORK=off")
-	}
-}
-
 // layered returns a closed database with an imported table at the lowest level, and two above it that overwrite and
 // delete some of its rows. It also returns the rows.
 func layered(t *testing.T) (dir string, rows map[string]string) {

@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
@@ -56,11 +57,11 @@ func TestRulesOfAWS(t *testing.T) {
 	wantNoTargets(t, from.url, secret, to.url)
 
 	address := client.TargetAddress{URL: from.url, Bucket: bucket, AccessKey: rootKey, Secret: rootSecret}
-	if _, err := replication.Register(ctx, admin.store.Client(), client.S3Bucket(bucket), 0, address); !strings.Contains(fmt.Sprint(err), "itself") {
+	if _, err := replication.Register(ctx, standalone.ClientOf(admin.store), client.S3Bucket(bucket), 0, address); !strings.Contains(fmt.Sprint(err), "itself") {
 		t.Errorf("the bucket itself as its target: %v", err)
 	}
 	address.URL = to.url
-	must(replication.Register(ctx, admin.store.Client(), client.S3Bucket(bucket), 0, address))(t)
+	must(replication.Register(ctx, standalone.ClientOf(admin.store), client.S3Bucket(bucket), 0, address))(t)
 	public := minio.PutObjectOptions{UserTags: map[string]string{"public": "yes"}}
 	from.put("a/existing", "x", public)
 	other := rule

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // Targets sort versions by date, and om by position. These tests make the two orders differ.
@@ -25,9 +26,7 @@ func withClock(t testing.TB, ahead time.Duration) (_ *site, set func(time.Durati
 	var offset atomic.Int64
 	set = func(d time.Duration) { offset.Store(int64(d)) }
 	set(ahead)
-	return ozone(t, func(_ testing.TB, o *standalone.Options) {
-		o.WallClock = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
-	}), set
+	return ozone(t, ozonetest.Clock(func() time.Time { return time.Now().Add(time.Duration(offset.Load())) })), set
 }
 
 // wantDate checks how far the date of the newest version of a key is ahead of the true time.
@@ -57,7 +56,7 @@ func (s *site) wantCurrent(want map[string]string) {
 
 // snapshot returns a function that undoes all that has happened to the bucket since the call.
 func (s *site) snapshot() (undo func()) {
-	c, ref := s.store.Client(), client.S3Bucket(bucket)
+	c, ref := standalone.ClientOf(s.store), client.S3Bucket(bucket)
 	must(c.CreateSnapshot(s.ctx, ref, "before", client.Moment{}))(s.t)
 	return func() {
 		s.t.Helper()
@@ -172,7 +171,7 @@ func TestClockIsSetBack(t *testing.T) {
 		from.put("written", "third")
 		from.remove("deleted", "")
 		from.put("to rename", "second")
-		check(t, from.store.Client().RenameObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: "to rename"},
+		check(t, standalone.ClientOf(from.store).RenameObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: "to rename"},
 			"renamed", client.RenameOptions{Replace: true}))
 		from.settle(0)
 		to.wantCurrent(map[string]string{"existing": "third", "written": "third", "deleted": "", "renamed": "second", "undone": "future"})

@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
@@ -81,7 +82,7 @@ func TestVersionsFromBeforeVersioning(t *testing.T) {
 			from.put("a", "newer")
 			from.put("to rename", "older")
 			from.put("renamed", "newer")
-			check(t, from.store.Client().RenameObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: "to rename"},
+			check(t, standalone.ClientOf(from.store).RenameObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: "to rename"},
 				"renamed", client.RenameOptions{Replace: true}))
 			from.replicateTo(to.url)
 			from.settle(0)
@@ -157,7 +158,7 @@ func TestOutage(t *testing.T) {
 	l.set(func() { l.down = true })
 	from.write("", true)
 	testenv.Eventually(t, "the status names the target", func() bool {
-		jobs := must(from.store.Client().Status(t.Context()))(t).Jobs
+		jobs := must(standalone.ClientOf(from.store).Status(t.Context()))(t).Jobs
 		return len(jobs) == 1 && jobs[0].Waiting > 0 && strings.Contains(jobs[0].Error, l.url)
 	})
 	if status := from.status("plain"); status != "PENDING" || from.target().Failed > 0 {
@@ -187,7 +188,7 @@ func TestFailuresDelayNothingElse(t *testing.T) {
 	sse := encrypt.NewSSE()
 	from.put("encrypted", "secret", minio.PutObjectOptions{ServerSideEncryption: sse})
 	from.put("encrypted parts", strings.Repeat("secret", 1e6), minio.PutObjectOptions{PartSize: 5 << 20, ServerSideEncryption: sse})
-	must(to.store.Client().SetQuota(t.Context(), client.UsageScope{Bucket: client.S3Bucket(bucket)}, client.QuotaChange{Bytes: new(uint64(100))}))(t)
+	must(standalone.ClientOf(to.store).SetQuota(t.Context(), client.UsageScope{Bucket: client.S3Bucket(bucket)}, client.QuotaChange{Bytes: new(uint64(100))}))(t)
 	from.put("refused", strings.Repeat("large", 100))
 	from.put("works", "small")
 	from.settle(3)
@@ -196,13 +197,13 @@ func TestFailuresDelayNothingElse(t *testing.T) {
 			t.Errorf("%s is %s, and the target has %v", key, got, to.versions(key))
 		}
 	}
-	status := must(from.store.Client().Status(t.Context()))(t)
+	status := must(standalone.ClientOf(from.store).Status(t.Context()))(t)
 	if len(status.Problems) == 0 || status.Problems[0].Title != "Replication is incomplete" {
 		t.Errorf("the problems are %+v", status.Problems)
 	}
 	// A new address starts the sender again, which otherwise tries again after a minute.
-	must(to.store.Client().SetQuota(t.Context(), client.UsageScope{Bucket: client.S3Bucket(bucket)}, client.QuotaChange{Bytes: new(uint64(0))}))(t)
-	must(replication.Register(t.Context(), from.store.Client(), client.S3Bucket(bucket), from.target().ID,
+	must(standalone.ClientOf(to.store).SetQuota(t.Context(), client.UsageScope{Bucket: client.S3Bucket(bucket)}, client.QuotaChange{Bytes: new(uint64(0))}))(t)
+	must(replication.Register(t.Context(), standalone.ClientOf(from.store), client.S3Bucket(bucket), from.target().ID,
 		client.TargetAddress{URL: to.url, Bucket: bucket, AccessKey: rootKey, Secret: rootSecret}))(t)
 	testenv.Eventually(t, "the failed changes are sent", func() bool { return from.target().Failed == 0 })
 	from.settle(0)
@@ -216,7 +217,7 @@ func TestNoPlainCopyStays(t *testing.T) {
 	l := linkTo(to)
 	l.set(func() { l.drop = "X-Amz-Server-Side-Encryption" })
 	from.replicateTo(l.url)
-	must(from.store.Client().PutObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: "of the client"},
+	must(standalone.ClientOf(from.store).PutObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: "of the client"},
 		strings.NewReader(""), client.PutOptions{Encryption: &client.Encryption{Kind: "SSE-C", Algorithm: "AES256",
 			WrappedKey: []byte("key"), Chunk: 1 << 16, Overhead: 16}}))(t)
 	from.put("encrypted", "secret", minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
@@ -296,7 +297,7 @@ func TestLateCopyRevivesNothing(t *testing.T) {
 	l.set(func() { l.down = true })
 	id := from.put("key", "content")
 
-	g := &frozenGateway{Store: from.store.Client(), frozen: make(chan struct{}), thaw: make(chan struct{}), ended: make(chan struct{})}
+	g := &frozenGateway{Store: standalone.ClientOf(from.store), frozen: make(chan struct{}), thaw: make(chan struct{}), ended: make(chan struct{})}
 	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -375,7 +376,7 @@ func TestTargetWithObjectsOfItsOwn(t *testing.T) {
 			from.target().SentBytes != 8 {
 			t.Errorf("%d bytes were sent, and the target has %q", from.target().SentBytes, to.contents(false))
 		}
-		check(t, replication.AddRule(t.Context(), from.store.Client(), target, replication.RuleOptions{KeepsDeleted: true}))
+		check(t, replication.AddRule(t.Context(), standalone.ClientOf(from.store), target, replication.RuleOptions{KeepsDeleted: true}))
 		from.put("kept", "1")
 		id := from.put("kept", "22")
 		from.settle(0)
@@ -407,7 +408,7 @@ func TestResyncReplacesNothingNewer(t *testing.T) {
 		to.tag("tags", "", map[string]string{"a": "new"})
 		to.tag("more tags", "", map[string]string{"a": "new"})
 		before := to.contents(true)
-		check(t, from.store.Client().ResyncTarget(t.Context(), target.Source, target.ID))
+		check(t, standalone.ClientOf(from.store).ResyncTarget(t.Context(), target.Source, target.ID))
 		from.settle(5)
 		to.remove("lost", to.versions("lost")[0].VersionID)
 		if after := to.contents(true); !slices.Equal(before, after) {
@@ -433,7 +434,7 @@ func TestResyncKeepsLegalHolds(t *testing.T) {
 		hold(to, "held", "ON")
 		hold(to, "released", "OFF")
 		before := to.contents(true)
-		check(t, from.store.Client().ResyncTarget(t.Context(), target.Source, target.ID))
+		check(t, standalone.ClientOf(from.store).ResyncTarget(t.Context(), target.Source, target.ID))
 		if from.settle(2); !slices.Equal(before, to.contents(true)) {
 			t.Errorf("the target had %q, and has %q", before, to.contents(true))
 		}
@@ -454,7 +455,7 @@ func TestCopyRevivesNothing(t *testing.T) {
 	a.settle(0)
 	l.set(func() { l.down = true })
 	a.remove("key", id)
-	check(t, b.store.Client().ResyncTarget(t.Context(), client.S3Bucket(bucket), b.replicateTo(a.url).ID))
+	check(t, standalone.ClientOf(b.store).ResyncTarget(t.Context(), client.S3Bucket(bucket), b.replicateTo(a.url).ID))
 	b.settle(1)
 	l.set(func() { l.down = false })
 	if a.settle(0); len(a.versions(""))+len(b.versions("")) > 0 {
@@ -476,7 +477,7 @@ func TestTargetKeepsItsVersions(t *testing.T) {
 	l.set(func() { l.down = true })
 	from.remove("deleted", deleted)
 	from.remove("hidden", "")
-	check(t, replication.AddRule(t.Context(), from.store.Client(), target, replication.RuleOptions{KeepsDeleted: true}))
+	check(t, replication.AddRule(t.Context(), standalone.ClientOf(from.store), target, replication.RuleOptions{KeepsDeleted: true}))
 	id := to.versions("forged")[0].VersionID
 	from.put("forged", "ransom", minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{SourceVersionID: id,
 		SourceMTime: time.Now(), ReplicationRequest: true}})

@@ -25,6 +25,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
@@ -136,14 +137,14 @@ func (s *site) create(versions bool) *site {
 // replicateTo adds a target with a rule.
 func (s *site) replicateTo(address string) client.Target {
 	s.t.Helper()
-	t := must(replication.Register(s.ctx, s.store.Client(), client.S3Bucket(bucket), 0,
+	t := must(replication.Register(s.ctx, standalone.ClientOf(s.store), client.S3Bucket(bucket), 0,
 		client.TargetAddress{URL: address, Bucket: bucket, AccessKey: rootKey, Secret: rootSecret}))(s.t)
-	check(s.t, replication.AddRule(s.ctx, s.store.Client(), t, replication.RuleOptions{}))
+	check(s.t, replication.AddRule(s.ctx, standalone.ClientOf(s.store), t, replication.RuleOptions{}))
 	return t
 }
 
 func (s *site) target() client.Target {
-	return must(s.store.Client().ListTargets(s.ctx, client.S3Bucket(bucket)))(s.t)[0]
+	return must(standalone.ClientOf(s.store).ListTargets(s.ctx, client.S3Bucket(bucket)))(s.t)[0]
 }
 
 // settle waits until no change waits. So many must have failed.
@@ -230,7 +231,7 @@ func (s *site) write(prefix string, versions bool) {
 	s.put(prefix+"to rename", "older")
 	s.put(prefix+"renamed", "newer")
 	if s.store != nil { // an older date becomes the current one
-		check(s.t, s.store.Client().RenameObject(s.ctx, client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: prefix + "to rename"},
+		check(s.t, standalone.ClientOf(s.store).RenameObject(s.ctx, client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: prefix + "to rename"},
 			prefix+"renamed", client.RenameOptions{Replace: true}))
 	}
 	if versions {

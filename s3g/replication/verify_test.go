@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
@@ -26,9 +27,9 @@ import (
 func (s *site) wantVerdict(want string) {
 	s.t.Helper()
 	s.settle(0)
-	target, _, err := s.store.Client().ListUnsent(s.ctx, new(s.target()), true, nil)
+	target, _, err := standalone.ClientOf(s.store).ListUnsent(s.ctx, new(s.target()), true, nil)
 	check(s.t, err)
-	err = replication.Verify(s.ctx, s.store.Client(), target, 0)
+	err = replication.Verify(s.ctx, standalone.ClientOf(s.store), target, 0)
 	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 		s.t.Errorf("the comparison has returned %v, want %q", err, want)
 	}
@@ -86,7 +87,7 @@ func TestVerifyFollowsTheRules(t *testing.T) {
 	from, to := ozone(t).create(true), ozone(t).create(true)
 	target := from.replicateTo(to.url)
 	check(t, from.s3.RemoveBucketReplication(from.ctx, bucket))
-	check(t, replication.AddRule(from.ctx, from.store.Client(), target, replication.RuleOptions{Prefix: "in/", KeepsVersions: true}))
+	check(t, replication.AddRule(from.ctx, standalone.ClientOf(from.store), target, replication.RuleOptions{Prefix: "in/", KeepsVersions: true}))
 	from.put("outside", "here")
 	to.put("outside", "there")
 	old := from.put("in/key", "old")
@@ -179,9 +180,9 @@ func TestVerifyChecksWhatWaitsForAnotherTarget(t *testing.T) {
 	id := from.put("key", "content")
 	from.settle(0)
 	to.remove("key", id)
-	target, _, err := from.store.Client().ListUnsent(from.ctx, new(from.target()), true, nil)
+	target, _, err := standalone.ClientOf(from.store).ListUnsent(from.ctx, new(from.target()), true, nil)
 	check(t, err)
-	err = replication.Verify(from.ctx, pendingElsewhere{from.store.Client()}, target, 0)
+	err = replication.Verify(from.ctx, pendingElsewhere{standalone.ClientOf(from.store)}, target, 0)
 	if !strings.Contains(fmt.Sprint(err), "lacks it") {
 		t.Errorf("the comparison has returned %v", err)
 	}
@@ -211,7 +212,7 @@ func TestVerifyAdvisesNoDeletionOfKeptCopies(t *testing.T) {
 			target := from.replicateTo(to.url)
 			check(t, from.s3.RemoveBucketReplication(from.ctx, bucket))
 			keep := replication.RuleOptions{KeepsDeleted: true}
-			check(t, replication.AddRule(from.ctx, from.store.Client(), target, keep))
+			check(t, replication.AddRule(from.ctx, standalone.ClientOf(from.store), target, keep))
 			from.put("key", "old")
 			kept := from.put("key", "new")
 			from.settle(0)
@@ -235,7 +236,7 @@ func TestLostContentIsFoundAndSentAgain(t *testing.T) {
 			from.wantVerdict("")
 			eraseText(t, dir, "the last bytes")
 			from.wantVerdict("cannot return its content")
-			check(t, from.store.Client().ResyncTarget(from.ctx, target.Source, target.ID))
+			check(t, standalone.ClientOf(from.store).ResyncTarget(from.ctx, target.Source, target.ID))
 			from.wantVerdict("")
 			wantEqual(from, to, versions)
 		})

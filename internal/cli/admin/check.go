@@ -48,7 +48,7 @@ until a check finds none.
 				err = printCheck(s.Out, j)
 			}
 			if err == nil && !report.Passed {
-				err = ozerr.New(ozerr.ChecksumMismatch, "the check has failed; docs/check.md says what to do")
+				err = ozerr.New("CHECK_FAILED", "the check has failed; docs/check.md says what to do")
 			}
 			return err
 		}),
@@ -74,7 +74,8 @@ func printCheck(out io.Writer, r checkJSON) error {
 	if r.OmittedFindings > 0 {
 		fmt.Fprintf(&b, "There are %d more findings.\n", r.OmittedFindings)
 	}
-	fmt.Fprintf(&b, "Checked %s, %s and %s in %v.\n", english.Plural(int(r.Versions), "version", ""),
+	fmt.Fprintf(&b, "Checked %s (including history and parts of uploads), %s and %s in %v.\n",
+		english.Plural(int(r.Versions), "version", ""),
 		english.Plural(int(r.Blocks), "block", ""), english.Plural(int(r.Containers), "container", ""),
 		r.Finished.Sub(r.Started).Round(time.Millisecond))
 	if r.ReadData || r.BytesRead > 0 {

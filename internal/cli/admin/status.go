@@ -56,11 +56,10 @@ a WARNING should be repaired soon.
 
 func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) error {
 	var b strings.Builder
-	fmt.Fprintln(&b, s.Safety.Summary)
 	if s.Healthy {
-		b.WriteString("Everything is fine.\n")
+		b.WriteString("Healthy. ")
 	}
-	b.WriteString("\n")
+	b.WriteString(s.Safety.Summary + "\n\n")
 	for _, p := range s.Problems {
 		fmt.Fprintf(&b, "%s: %s\n", p.Severity, p.Title)
 		for _, item := range p.Items {
@@ -79,7 +78,7 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 		fmt.Fprintf(&b, "Disks      %s\n", countDisks(s.Disks))
 	}
 	fmt.Fprintf(&b, "Space      room for %s of objects; %s of %s used\n", humanize.IBytes(s.RoomBytes),
-		humanize.IBytes(s.UsedBytes), humanize.IBytes(s.CapacityBytes))
+		humanize.IBytes(s.UsedBytes), humanize.IBytes(s.UsedBytes+s.FreeBytes)) // without the data of other programs
 	if !s.Full.IsZero() {
 		fmt.Fprintf(&b, "           full on %s at the present rate\n", s.Full.Format(time.DateOnly))
 	}

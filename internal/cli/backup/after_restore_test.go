@@ -9,13 +9,14 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
 // A change waits for a target that cannot be reached. Only a target without versions would lose something by it.
 func TestResumeSparesReplicas(t *testing.T) {
-	c, ctx := ozonetest.Start(t).Client(), t.Context()
+	c, ctx := standalone.ClientOf(ozonetest.Start(t)), t.Context()
 	check := func(_ any, err error) {
 		t.Helper()
 		if err != nil {

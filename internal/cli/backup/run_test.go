@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
@@ -37,7 +38,7 @@ func TestBackupNeedsAllKeysOfTheGateways(t *testing.T) {
 	t.Parallel()
 	key := func(id, letter string) string { return id + ":" + strings.Repeat(letter, 43) + "=\n" }
 	current, old := key("current", "A"), key("old", "E")
-	c := ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.keys", strings.Join(strings.Fields(current+old), ","))).Client()
+	c := standalone.ClientOf(ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.keys", strings.Join(strings.Fields(current+old), ","))))
 	for keys, enough := range map[string]bool{
 		current + old: true, old + current + key("more", "I"): true, current: false, current + key("old", "I"): false,
 	} {

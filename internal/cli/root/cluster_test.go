@@ -22,6 +22,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
@@ -59,7 +60,7 @@ func TestBucketInfoShowsVersioning(t *testing.T) {
 	must(t, store.OMAddress(), "sh", "bucket", "create", "s3v/photos")
 	for _, state := range []string{"Enabled", "Suspended"} {
 		change := client.BucketChange{Versioning: state}
-		if _, err := store.Client().SetBucket(t.Context(), client.BucketRef{Bucket: "photos"}, change, ""); err != nil {
+		if _, err := standalone.ClientOf(store).SetBucket(t.Context(), client.BucketRef{Bucket: "photos"}, change, ""); err != nil {
 			t.Fatal(err)
 		}
 		want := fmt.Sprintf(`"versioning" : %t`, state == "Enabled")
@@ -146,7 +147,7 @@ func TestShellOnACluster(t *testing.T) {
 		t.Error(r)
 	}
 	versioned := client.BucketRef{Volume: "vol1", Bucket: "bucket1"}
-	if _, err := store.Client().SetBucket(t.Context(), versioned, client.BucketChange{Versioning: "Enabled"}, ""); err != nil {
+	if _, err := standalone.ClientOf(store).SetBucket(t.Context(), versioned, client.BucketChange{Versioning: "Enabled"}, ""); err != nil {
 		t.Fatal(err)
 	}
 	must(t, om, "sh", "key", "put", "vol1/bucket1/dir/big", file)

@@ -602,7 +602,7 @@ func (f *fakeCluster) Status(context.Context) (client.ClusterStatus, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := client.ClusterStatus{
-		Safety:  client.Safety{Summary: "Any 1 disk may fail.", Store: client.Tolerance{Disks: 1}, Metadata: client.Tolerance{Disks: 1}},
+		Safety:  client.Safety{Summary: "Survives the loss of any 1 disk.", Store: client.Tolerance{Disks: 1}, Metadata: client.Tolerance{Disks: 1}},
 		Objects: 12_345, ObjectBytes: 5 << 30, UsedBytes: 15 << 30, FreeBytes: 285 << 30, RoomBytes: 95 << 30, CapacityBytes: 300 << 30, OMs: 3, Datanodes: len(f.nodes),
 	}
 	for _, n := range f.nodes {

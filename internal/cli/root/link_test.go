@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // The bucket gets a name in S3 that another bucket has in the same volume, so mixing up the names reaches wrong data.
 func TestLinkKeepsTheTwoNamesApart(t *testing.T) {
-	c := ozonetest.Start(t).Client()
+	c := standalone.ClientOf(ozonetest.Start(t))
 	says := func(command string, code int, want string) {
 		t.Helper()
 		if r := runWith(c, "hello", strings.Fields(command)...); r.code != code || !strings.Contains(r.String(), want) {

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -64,7 +65,7 @@ func (s *drillSite) createBucket() {
 
 // versions returns the key and the content of each version.
 func (s *drillSite) versions() (all []string) {
-	page, err := s.store.Load().Client().ListVersions(s.t.Context(), client.S3Bucket("photos"), client.VersionListOptions{})
+	page, err := standalone.ClientOf(s.store.Load()).ListVersions(s.t.Context(), client.S3Bucket("photos"), client.VersionListOptions{})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -91,7 +92,7 @@ func TestFailOverAndBack(t *testing.T) {
 		t.Helper()
 		line = strings.NewReplacer("https://KEY:SECRET@site1.example.com", strings.Replace(one.url, "//", "//k:s@", 1),
 			"https://KEY:SECRET@site2.example.com", strings.Replace(two.url, "//", "//k:s@", 1)).Replace(line)
-		r := runWith(at.store.Load().Client(), "", strings.Fields(line)...)
+		r := runWith(standalone.ClientOf(at.store.Load()), "", strings.Fields(line)...)
 		if r.code != 0 {
 			t.Fatalf("ozone %s: %v", line, r)
 		}
@@ -135,7 +136,7 @@ func TestFailOverAndBack(t *testing.T) {
 	one.createBucket()
 	step(2, all...)
 	ozone(two, fmt.Sprintf("replicate rm photos %s/photos", one.url))
-	if r := runWith(two.store.Load().Client(), "", "replicate", "ls", "photos"); !strings.Contains(r.err, "no such target") {
+	if r := runWith(standalone.ClientOf(two.store.Load()), "", "replicate", "ls", "photos"); !strings.Contains(r.err, "no such target") {
 		t.Errorf("after rm: %v", r)
 	}
 }

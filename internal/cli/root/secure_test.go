@@ -42,7 +42,7 @@ func TestRevocationNamesTheOtherKeys(t *testing.T) {
 	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(dir))
 	store.Secret(t, "alice")
 	key := iam.NewAccessKey()
-	err := iam.NewDirectory(store.Client(), time.Now).Change(t.Context(), iam.User, "alice", func(_ *iam.Tx, u *iam.Identity) error {
+	err := iam.NewDirectory(standalone.ClientOf(store), time.Now).Change(t.Context(), iam.User, "alice", func(_ *iam.Tx, u *iam.Identity) error {
 		u.AccessKeys = append(u.AccessKeys, key)
 		return nil
 	})
@@ -58,7 +58,7 @@ func TestRevocationNamesTheOtherKeys(t *testing.T) {
 		}
 	}
 	admin("s3 user delete alice -y")
-	if _, err := store.Client().StoredSecret(t.Context(), key.ID); !errors.Is(err, ozerr.UserNotFound) {
+	if _, err := standalone.ClientOf(store).StoredSecret(t.Context(), key.ID); !errors.Is(err, ozerr.UserNotFound) {
 		t.Errorf("after the advice was followed, the key has the error %v", err)
 	}
 }

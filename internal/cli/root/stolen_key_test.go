@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -19,7 +20,7 @@ type theft struct {
 }
 
 func newTheft(t *testing.T, options ...ozonetest.Option) *theft {
-	w := &theft{t, ozonetest.Start(t, options...).Client(), client.S3Bucket("photos")}
+	w := &theft{t, standalone.ClientOf(ozonetest.Start(t, options...)), client.S3Bucket("photos")}
 	o := client.CreateBucketOptions{Volume: "s3alice", Bucket: "photos", Owner: "alice", S3: true}
 	w.must(w.c.CreateBucket(t.Context(), o))
 	return w

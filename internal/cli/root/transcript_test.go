@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -54,7 +55,7 @@ func TestTranscripts(t *testing.T) {
 
 // TestTranscriptsOnACluster replays the sessions in testdata/cluster on a real one.
 func TestTranscriptsOnACluster(t *testing.T) {
-	replayAll(t, "testdata/cluster/*.txt", func(t *testing.T) cli.Cluster { return ozonetest.Start(t).Client() })
+	replayAll(t, "testdata/cluster/*.txt", func(t *testing.T) cli.Cluster { return standalone.ClientOf(ozonetest.Start(t)) })
 }
 
 func replayAll(t *testing.T, pattern string, start func(*testing.T) cli.Cluster) {

@@ -9,13 +9,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // The commands go through all pages, and the command that an undo prints undoes it.
 func TestUndoOfManyKeys(t *testing.T) {
-	c, ref := ozonetest.Start(t).Client(), client.BucketRef{Volume: "vol1", Bucket: "many"}
+	c, ref := standalone.ClientOf(ozonetest.Start(t)), client.BucketRef{Volume: "vol1", Bucket: "many"}
 	ozone := func(line, in, want string) string {
 		t.Helper()
 		r := runWith(c, in, strings.Fields(line)...)
@@ -63,7 +64,7 @@ func TestUndoOfManyKeys(t *testing.T) {
 
 // "ozone undo" shows what has happened, and changes nothing without an answer.
 func TestUndoAsks(t *testing.T) {
-	c := ozonetest.Start(t).Client()
+	c := standalone.ClientOf(ozonetest.Start(t))
 	ozone := func(line, in string, code int, want ...string) string {
 		t.Helper()
 		r := runWith(c, in, strings.Fields(line)...)
@@ -131,7 +132,7 @@ func TestUndoAsks(t *testing.T) {
 
 // An attacker can let lifecycle rules do the deleting. The undo names those objects, and a command that restores them.
 func TestUndoByUserNamesExpiredObjects(t *testing.T) {
-	c := ozonetest.Start(t).Client()
+	c := standalone.ClientOf(ozonetest.Start(t))
 	ozone := func(line, want string) string {
 		t.Helper()
 		r := runWith(c, "content", strings.Fields(line)...)

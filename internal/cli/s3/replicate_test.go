@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
@@ -20,7 +21,7 @@ type sites struct {
 
 func newSites(t *testing.T, versions bool, buckets ...string) *sites {
 	store := ozonetest.Start(t, ozonetest.Set("ozone.security.enabled", "false"))
-	s := &sites{store.Client(), t, store.Endpoint()}
+	s := &sites{standalone.ClientOf(store), t, store.Endpoint()}
 	for _, name := range buckets {
 		s.check(s.CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3v", Bucket: name, S3: true}))
 		if versions {

@@ -7,13 +7,14 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // An upload far beyond a quota must end early, whichever quota it is, and must not count afterwards.
 func TestUploadsInFlightObeyQuotas(t *testing.T) {
 	const mib = 1 << 20
-	f := &fixture{t: t, Client: ozonetest.Start(t).Client(), ctx: client.WithCaller(t.Context(), "suite")}
+	f := &fixture{t: t, Client: standalone.ClientOf(ozonetest.Start(t)), ctx: client.WithCaller(t.Context(), "suite")}
 	f.bucket = f.newBucket("limited")
 	for _, scope := range []client.UsageScope{{Bucket: client.S3Bucket(f.bucket)}, {Volume: "s3suite"}, {User: "suite"}} {
 		_, err := f.SetQuota(f.ctx, scope, client.QuotaChange{Bytes: new(uint64(10 * mib))})

@@ -11,13 +11,14 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
 // TestOperations runs the real client with a cluster in this process, and checks the behaviour
 // on which the gateway relies.
 func TestOperations(t *testing.T) {
-	store := ozonetest.Start(t).Client()
+	store := standalone.ClientOf(ozonetest.Start(t))
 	for _, tc := range []struct {
 		name string
 		run  func(*testing.T, *fixture)

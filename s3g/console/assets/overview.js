@@ -34,7 +34,7 @@ function summary({ Safety: safety, Problems: problems, Copies: copies, CopyBytes
   const repairs = copies > 0 && h('p', { class: 'dim' }, `${count(copies, 'container')} being copied or repaired (${size(bytes)}).`);
   const mayFail = h('p', {}, h('strong', {}, safety.summary));
   if (!problems?.length) {
-    return h('section', { class: 'card verdict good' }, icon('check'), h('div', {}, h('h2', {}, 'Everything is fine'), mayFail,
+    return h('section', { class: 'card verdict good' }, icon('check'), h('div', {}, h('h2', {}, 'The store is healthy'), mayFail,
       h('p', { class: 'dim' }, 'All objects can be read and written, and all servers are running.'), repairs, check));
   }
   const errors = problems.some(p => p.Error);

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
@@ -96,7 +97,7 @@ func TestUnverifiedClientsHoldNothing(t *testing.T) {
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.HTTPAddress, cfg.AdminAddress, cfg.HTTPSAddress = true, "127.0.0.1:0", "", ""
 	cfg.MaxInFlight, cfg.QueueTimeout, cfg.StreamMemory = 1, 10*time.Second, 4<<20 // one slot, and memory for one body
-	s, err := s3g.Open(cfg, cluster.Client(), zerolog.Nop())
+	s, err := s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

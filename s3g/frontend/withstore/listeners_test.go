@@ -12,13 +12,14 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 func newStore(t testing.TB) s3g.Store {
 	t.Helper()
-	return ozonetest.Start(t).Client()
+	return standalone.ClientOf(ozonetest.Start(t))
 }
 
 // serve starts a gateway behind a plain HTTP server and returns its URL.

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
@@ -99,7 +100,7 @@ func TestAuditLog(t *testing.T) {
 		_, _ = io.Copy(received, r.Body)
 	}))
 	run := func(destination audit.Config) string {
-		return whileOpen(t, ozonetest.Start(t, ozonetest.Secure()).Client(), "root", destination, incident)
+		return whileOpen(t, standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure())), "root", destination, incident)
 	}
 	logs := map[string]string{"default": run(audit.Config{}), "failed webhook": run(audit.Config{WebhookURL: hook.URL})}
 	if log := run(audit.Config{File: file, WebhookURL: hook.URL, WebhookToken: "token"}); strings.Contains(log, "audit") {
@@ -122,7 +123,7 @@ func TestAuditLog(t *testing.T) {
 
 func TestDefaultAuditLogHasAllAdministration(t *testing.T) {
 	const public = `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::one"}]}`
-	log := whileOpen(t, ozonetest.Start(t, ozonetest.Secure()).Client(), "root", audit.Config{}, func(e *endpoint) {
+	log := whileOpen(t, standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure())), "root", audit.Config{}, func(e *endpoint) {
 		e.fill()
 		e.must("PUT /one?policy", public)
 		e.must("PUT /one?ozone-snapshot=s", "")
@@ -148,7 +149,7 @@ func TestDefaultAuditLogHasAllAdministration(t *testing.T) {
 // The last use of a key outlasts the gateway. The keys of root end when root gets another name.
 func TestKeysOfRootAcrossRestarts(t *testing.T) {
 	testenv.Slow(t)
-	store := ozonetest.Start(t, ozonetest.Secure()).Client()
+	store := standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure()))
 	used := func(e *endpoint, key string, want bool) {
 		t.Helper()
 		if got := e.must("POST /?Action=GetAccessKeyLastUsed&AccessKeyId="+key, ""); strings.Contains(string(got), "<LastUsedDate>2") != want {

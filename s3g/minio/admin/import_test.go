@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -41,11 +42,11 @@ func newStore(t *testing.T, rootKey string) *store {
 	if cfg.ClusterKeys, err = sse.ParseKeyring([]byte("key:" + strings.Repeat("A", 43) + "=")); err != nil {
 		t.Fatal(err)
 	}
-	h, err := s3g.Handler(cfg, cluster.Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &store{t, h, iam.NewDirectory(cluster.Client(), time.Now), conformance.Signer{AccessKey: rootKey, Secret: "root-password"}}
+	return &store{t, h, iam.NewDirectory(standalone.ClientOf(cluster), time.Now), conformance.Signer{AccessKey: rootKey, Secret: "root-password"}}
 }
 
 // admin sends a request of the administrator to MinIO's API and returns the response.

@@ -7,6 +7,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
@@ -17,7 +18,7 @@ func TestAccessKeysKeepTheirLimits(t *testing.T) {
 	testenv.Slow(t)
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
-	h, err := s3g.Handler(cfg, ozonetest.Start(t, ozonetest.Secure()).Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure())), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

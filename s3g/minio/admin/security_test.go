@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
@@ -26,11 +27,11 @@ func TestSecurityTable(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
-	h, err := s3g.Handler(cfg, cluster.Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := iam.NewDirectory(cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(cluster), time.Now)
 	const everythingElse = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","NotAction":"iam:*","Resource":"*"}}`
 	if err := dir.PutPolicy(t.Context(), "not-iam", everythingElse); err != nil {
 		t.Fatal(err)
@@ -84,11 +85,11 @@ func TestDelegatesStayDelegates(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
-	h, err := s3g.Handler(cfg, cluster.Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := iam.NewDirectory(cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(cluster), time.Now)
 	const policy = `{"Version":"2012-10-17","Statement":[
 		{"Effect":"Allow","Action":["iam:*AccessKey","iam:RemoveUserFromGroup"],"Resource":"*"},
 		{"Effect":"Allow","Action":["iam:AttachGroupPolicy","iam:DetachGroupPolicy"],"Resource":"*",
@@ -148,11 +149,11 @@ func TestReadersOfKeys(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure = true
-	h, err := s3g.Handler(cfg, cluster.Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := iam.NewDirectory(cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(cluster), time.Now)
 	const policy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["iam:ListAccessKeys","iam:AttachGroupPolicy"],"Resource":"*"},
 		{"Effect":"Deny","Action":"iam:*","Resource":"arn:aws:iam::*:user/secret"}]}`
 	if err := dir.PutPolicy(t.Context(), "reader", policy); err != nil {
@@ -188,11 +189,11 @@ func TestActionsOfMinIO(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure = true
-	h, err := s3g.Handler(cfg, cluster.Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := iam.NewDirectory(cluster.Client(), time.Now)
+	dir := iam.NewDirectory(standalone.ClientOf(cluster), time.Now)
 	signers := map[string]conformance.Signer{}
 	for name, statements := range map[string]string{
 		"creator": `{"Effect":"Allow","Action":["admin:CreateUser","admin:ListUsers"],"Resource":["arn:aws:s3:::*"]}`,
@@ -285,7 +286,7 @@ func TestKeysInResponses(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
 	cfg.Secure, cfg.RootAccessKey, cfg.RootSecretKey = true, "root", "root-password"
-	h, err := s3g.Handler(cfg, cluster.Client(), zerolog.Nop())
+	h, err := s3g.Handler(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -320,7 +321,7 @@ func TestKeysInResponses(t *testing.T) {
 
 // Commands that MinIO has and this store does not have say what to do instead.
 func TestUnavailableOperations(t *testing.T) {
-	h, err := s3g.Handler(s3g.DefaultConfig(), ozonetest.Start(t).Client(), zerolog.Nop())
+	h, err := s3g.Handler(s3g.DefaultConfig(), standalone.ClientOf(ozonetest.Start(t)), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
