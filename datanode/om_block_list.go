@@ -78,7 +78,8 @@ func stillUsed(ctx context.Context, leader client.Submitter, id uint64, locals [
 	return still, nil
 }
 
-// lostError is a BlockNotFound that lists the blocks.
+// lostError lists the blocks that a repair could read nowhere. Its code is BlockNotFound if the repair has
+// finished, and DiskFailed if the damaged log had to stay.
 type lostError struct {
 	locals []uint64
 	error

@@ -54,7 +54,7 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	start := time.Now()
 	r := &reconcile{
 		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
-		unreadable: map[uint64]bool{}, shard: log.Shard, reader: o.s.reader,
+		unreadable: map[uint64]bool{}, hidden: map[uint64]bool{}, shard: log.Shard, reader: o.s.reader,
 		throttle: o.throttle, fetched: o.s.metrics.fetched,
 	}
 	err = r.run(ctx)
@@ -96,7 +96,8 @@ type reconcile struct {
 	mu         sync.Mutex
 	slow       map[string]bool // sources that failed to answer, which are asked last
 	lost       []uint64        // listed by om, without good bytes at any source that answered
-	unreadable map[uint64]bool // lost blocks of which the old log may have bytes that the new one lacks
+	unreadable map[uint64]bool // lost blocks that the disk has failed to read from the old log
+	hidden     map[uint64]bool // lost blocks whose bytes may be behind a damaged record of the only log
 	retryable  error           // the first error that may not occur again
 }
 
@@ -108,10 +109,8 @@ func (r *reconcile) run(ctx context.Context) error {
 		r.lost, err = stillUsed(ctx, r.leader, r.order.GetContainer(), r.lost)
 	}
 	err = cmp.Or(err, r.retryable)
-	if err == nil && r.repair.WritesNewLog() &&
-		slices.ContainsFunc(r.lost, func(l uint64) bool { return r.unreadable[l] }) {
-		err = ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
-			r.order.GetContainer())
+	if err == nil && r.repair.WritesNewLog() {
+		err = r.checkOldLogMayGo()
 	}
 	if err != nil && r.repair.WritesNewLog() {
 		r.repair.Abort()
@@ -124,6 +123,20 @@ func (r *reconcile) run(ctx context.Context) error {
 				len(r.lost), r.order.GetContainer(), r.lost[0])}
 	}
 	return err
+}
+
+// checkOldLogMayGo returns an error if the old log may have bytes of lost blocks that the new log lacks. The error
+// names the lost blocks unless a read has failed, which may succeed later.
+func (r *reconcile) checkOldLogMayGo() error {
+	err := ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
+		r.order.GetContainer())
+	switch {
+	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.unreadable[l] }):
+		return err
+	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.hidden[l] }):
+		return &lostError{r.lost, err}
+	}
+	return nil
 }
 
 func (r *reconcile) reconcileAll(ctx context.Context) error {
@@ -260,11 +273,12 @@ func (r *reconcile) keepRemains(ctx context.Context, local uint64, here bool) er
 		}
 	}
 	kept := here && err == nil
-	onlyLog := len(r.order.GetSources()) == 0 && !r.repair.Missing() // the bytes may be behind a damaged header
+	onlyLog := len(r.order.GetSources()) == 0 && !r.repair.Missing()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lost = append(r.lost, local)
-	r.unreadable[local] = errors.Is(err, ozerr.DiskFailed) || (onlyLog && !kept)
+	r.unreadable[local] = errors.Is(err, ozerr.DiskFailed)
+	r.hidden[local] = onlyLog && !kept
 	return nil
 }
 

@@ -73,7 +73,7 @@ func TestTheOnlyLogStaysWhileItHidesABlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.start(0)
-	if f := r.reconcile(0, nil); f == nil || !bytes.Contains(r.logContent(0), data) {
-		t.Errorf("the repair has succeeded, or has removed the bytes: %v", f)
+	if f := r.reconcile(0, nil); len(f.GetLost()) != 1 || !bytes.Contains(r.logContent(0), data) {
+		t.Errorf("the repair does not name the block, or has removed the bytes: %v", f)
 	}
 }

@@ -92,12 +92,17 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 	return nil
 }
 
-func (c *container) loadCheckpoint() (checkpoint, error) {
+func (c *container) readCheckpoint() (checkpoint, error) {
 	b, err := vfs.ReadFile(c.disk.FS, fileName(c.disk, c.name, ".idx"), maxIndexFile)
 	if err != nil {
 		return checkpoint{}, err
 	}
-	cp, err := parseCheckpoint(b)
+	return parseCheckpoint(b)
+}
+
+// loadCheckpoint returns the checkpoint if it belongs to this log.
+func (c *container) loadCheckpoint() (checkpoint, error) {
+	cp, err := c.readCheckpoint()
 	if err == nil && (cp.Container != c.id || cp.Salt != c.salt) {
 		err = fmt.Errorf("%w: checkpoint of another log", format.ErrInvalid)
 	}

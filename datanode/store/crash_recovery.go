@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -127,11 +126,10 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 
 // load restores the container from its files.
 func (c *container) load(has foundFiles) error {
-	h, err := c.readHeader()
+	headerLost, err := c.loadHeader()
 	if err != nil {
 		return err
 	}
-	c.setHeader(h)
 	b, from := builder{pieces: c.index.pieces}, int64(format.FileHeaderSize)
 	if has.idx {
 		cp, err := c.loadCheckpoint()
@@ -147,6 +145,9 @@ func (c *container) load(has foundFiles) error {
 	res, err := format.Scan(c.file, c.salt, from, b.add)
 	if err != nil {
 		return err
+	}
+	if headerLost { // like any damaged log, this one is never truncated
+		res.Corrupt, res.End = append(res.Corrupt, format.Gap{End: format.FileHeaderSize}), format.AlignUp(res.Size)
 	}
 	c.index = b.build()
 	if has.quar {
@@ -187,17 +188,4 @@ func (c *container) truncateTail(res format.Result) error {
 	}
 	c.durable = res.End
 	return nil
-}
-
-func (c *container) readHeader() (format.FileHeader, error) {
-	b := make([]byte, format.FileHeaderSize)
-	n, err := c.file.ReadAt(b, 0)
-	if err != nil && err != io.EOF {
-		return format.FileHeader{}, err
-	}
-	h, err := format.ParseFileHeader(b[:n])
-	if err == nil && logOf(h) != c.name {
-		err = fmt.Errorf("%w: the log of %v under the name of %v", format.ErrInvalid, logOf(h), c.name)
-	}
-	return h, err
 }

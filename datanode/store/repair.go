@@ -116,7 +116,7 @@ func (r *Repair) Blocks(after, last uint64) map[uint64]Block {
 }
 
 // Verify reads a block of the current replica and checks every byte. If the damage includes the header of the
-// log, the replica becomes unhealthy, because the next start would not find blocks that are repaired in place.
+// log, the replica becomes unhealthy, because the next start might not find blocks that are repaired in place.
 func (r *Repair) Verify(ctx context.Context, local uint64) error {
 	x, ok := r.old.lookup(local)
 	if !ok {

@@ -223,7 +223,7 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 	r.log.Warn().Uint64("container", p.container).Str("node", t.Node).Stringer("what", t.Kind).
 		Str("code", f.GetCode()).Str("reason", f.GetReason()).Msg("order failed")
 	lost := f.GetCode() == string(ozerr.BlockNotFound)
-	if lost && len(f.GetLost()) > 0 {
+	if len(f.GetLost()) > 0 {
 		r.missing.note(p.container, t.locals, f.Lost)
 	}
 	defer r.ended()

@@ -57,9 +57,14 @@ func lostContainers(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 || f.namesLostData() {
 		return nil
 	}
+	advice := `"ozone admin container report" shows which containers are affected.`
+	if len(f.working()) < len(f.Datanodes) {
+		advice = f.bringBack() + " " + advice
+	} else {
+		advice += ` The store repairs what it can, and "ozone admin check" names the objects that are damaged.`
+	}
 	return ofContainers("containers-lost", ompb.Problem_ERROR, n, "container", "without a good copy",
-		"The objects in them may be unreadable.",
-		f.bringBack()+" \"ozone admin container report\" shows which containers are affected.")
+		"The objects in them may be unreadable.", advice)
 }
 
 func contradictedBlocks(f *Facts) *ompb.Problem {

@@ -1464,7 +1464,7 @@ type OrderFailure struct {
 	Id     uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Code   string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`     // an ozerr.Code
 	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // one line
-	// ReconcileContainer with NO_SUCH_BLOCK: the blocks that om lists and that neither the
+	// ReconcileContainer, also if it keeps a damaged log: the blocks that om lists and that neither the
 	// datanode nor any source has, in order, the first 10,000 of them.
 	Lost          []uint64 `protobuf:"varint,120,rep,packed,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields

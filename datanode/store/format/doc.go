@@ -6,7 +6,8 @@
 //
 // A log is a 4096 byte file header followed by records, each starting at a multiple
 // of 8. The file header holds the same 64 bytes at offsets 0 and 2048; one good copy
-// is enough. It is synced before the first record is written.
+// is enough. It is synced before the first record is written. If its whole sector is lost, the
+// file's name has the container and the shard, and the next sector has the salt: see RecoverSalt.
 //
 //	 0  magic      8  "mOzCont\n"
 //	 8  version    4  1

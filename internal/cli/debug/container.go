@@ -70,11 +70,11 @@ func runContainer(path string, s *cli.Session) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	head := make([]byte, format.FileHeaderSize)
-	if _, err := f.ReadAt(head, 0); err != nil {
-		return err
+	h, err := format.ReadFileHeader(f)
+	headerLost := errors.Is(err, format.ErrHeaderLost)
+	if headerLost {
+		h.Salt, err = format.RecoverSalt(f)
 	}
-	h, err := format.ParseFileHeader(head)
 	if err != nil {
 		return ozerr.Wrap(ozerr.ChecksumMismatch, err, "%s", path)
 	}
@@ -87,6 +87,9 @@ func runContainer(path string, s *cli.Session) (err error) {
 	})
 	if err != nil {
 		return err
+	}
+	if headerLost {
+		result.Corrupt = append(result.Corrupt, format.Gap{End: format.FileHeaderSize})
 	}
 	for _, gap := range result.Corrupt {
 		if err := write.Encode(map[string]int64{"damagedFrom": gap.Off, "damagedTo": gap.End}); err != nil {
