@@ -398,6 +398,8 @@ func TestUndeleteNeedsPermissions(t *testing.T) {
 		t.Helper()
 		w.ok(who, "PUT /bucket", "")
 		w.ok(who, "PUT /bucket?policy", policyOf("Deny * PutObject /private/*"))
+		w.ok(who, "PUT /bucket?ownershipControls",
+			"<OwnershipControls><Rule><ObjectOwnership>BucketOwnerPreferred</ObjectOwnership></Rule></OwnershipControls>")
 		w.ok(who, "PUT /bucket/k", "of "+who)
 		w.ok(who, "DELETE /bucket/k", "")
 		w.ok(who, "DELETE /bucket", "")
@@ -410,8 +412,10 @@ func TestUndeleteNeedsPermissions(t *testing.T) {
 	w.fails("bob", alices, "", 404, "NoSuchBucket")
 	w.denied(w.clerk("s3:*", "ozone:*"), alices, "")
 	w.denied(w.clerk("s3:*"), accounts, "")
-	w.denied(w.clerk("s3:CreateBucket", "s3:ListBucket", "ozone:*"), accounts, "")
-	w.denied(w.clerk("s3:PutBucketPolicy", "s3:ListBucket", "ozone:*"), accounts, "")
+	needed := []string{"s3:CreateBucket", "s3:PutBucketPolicy", "s3:PutBucketOwnershipControls", "s3:ListBucket", "ozone:*"}
+	for i := range needed {
+		w.denied(w.clerk(slices.Delete(slices.Clone(needed), i, i+1)...), accounts, "")
+	}
 	if ids := deleted(w.clerk("s3:*")); len(ids) > 0 {
 		t.Errorf("s3:* shows the deleted buckets %v", ids)
 	}
@@ -424,6 +428,10 @@ func TestUndeleteNeedsPermissions(t *testing.T) {
 	w.undo("alice", url.QueryEscape(between(w.ok("alice", alices, ""), `"Full":"`, `"`)), "k")
 	w.reads("alice", "/bucket/k", "of alice")
 	w.denied("alice", "PUT /bucket/private/k", "")
+
+	w.ok("alice", "DELETE /bucket/k", "")
+	w.ok("alice", "DELETE /bucket", "")
+	w.ok(w.clerk(needed...), accounts, "")
 }
 
 // keysOf returns the keys and common prefixes of a listing, in pages of size.

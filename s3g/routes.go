@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets/cors"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/imported"
@@ -29,8 +30,9 @@ type row struct {
 	copy   bool
 	op     string   // AWS's name of the operation, for metrics, logs and errors
 	params []string // query parameters that the operation accepts besides sub and the common ones
-	// action is the permission that the operation needs; "": s3: and the name of the operation. With a
-	// version id, "s3:GetObject" and similar names mean "s3:GetObjectVersion" and so on.
+	// action is the permission that the operation needs; "": the action in the table of bucket settings, or else s3:
+	// and the name of the operation. With a version id, "s3:GetObject" and similar names mean
+	// "s3:GetObjectVersion" and so on.
 	action string
 	// gives reads what the document gives an object, because policies can have conditions on that. Only
 	// authorized callers get its error.
@@ -70,6 +72,9 @@ var (
 // at returns rows for that level.
 func at(l request.Level, rows []row) []row {
 	for i := range rows {
+		if l == request.Bucket && rows[i].action == "" {
+			rows[i].action = bucketsetting.OfQuery(rows[i].sub).Action(rows[i].method)
+		}
 		rows[i].level, rows[i].action = l, cmp.Or(rows[i].action, "s3:"+rows[i].op)
 	}
 	return rows
@@ -185,21 +190,18 @@ func (g *gateway) bucketAccessRows() []row {
 		{method: "GET", sub: "policy", op: "GetBucketPolicy", routine: always,
 			handle: b.GetDocument(client.DocumentPolicy, request.JSONType, s3err.NoSuchBucketPolicy)},
 		{method: "PUT", sub: "policy", op: "PutBucketPolicy", handle: b.PutBucketPolicy},
-		{method: "DELETE", sub: "policy", op: "DeleteBucketPolicy",
-			handle: b.DeleteDocument(client.DocumentPolicy)},
+		{method: "DELETE", sub: "policy", op: "DeleteBucketPolicy", handle: b.DeleteDocument(client.DocumentPolicy)},
 		{method: "GET", sub: "policyStatus", op: "GetBucketPolicyStatus", routine: always,
 			handle: a.OfBucket(b.GetBucketPolicyStatus)},
 		{method: "GET", sub: "publicAccessBlock", op: "GetPublicAccessBlock", routine: always,
-			action: "s3:GetBucketPublicAccessBlock", handle: a.OfBucket(b.GetPublicAccessBlock)},
-		{method: "PUT", sub: "publicAccessBlock", op: "PutPublicAccessBlock",
-			action: "s3:PutBucketPublicAccessBlock", handle: b.PutPublicAccessBlock},
-		{method: "DELETE", sub: "publicAccessBlock", op: "DeletePublicAccessBlock",
-			action: "s3:PutBucketPublicAccessBlock", handle: b.DeletePublicAccessBlock},
+			handle: a.OfBucket(b.GetPublicAccessBlock)},
+		{method: "PUT", sub: "publicAccessBlock", op: "PutPublicAccessBlock", handle: b.PutPublicAccessBlock},
+		{method: "DELETE", sub: "publicAccessBlock", op: "DeletePublicAccessBlock", handle: b.DeletePublicAccessBlock},
 		{method: "GET", sub: "ownershipControls", op: "GetBucketOwnershipControls", routine: always,
 			handle: a.OfBucket(b.GetOwnershipControls)},
 		{method: "PUT", sub: "ownershipControls", op: "PutBucketOwnershipControls", handle: b.PutOwnershipControls},
 		{method: "DELETE", sub: "ownershipControls", op: "DeleteBucketOwnershipControls",
-			action: "s3:PutBucketOwnershipControls", handle: b.DeleteOwnershipControls},
+			handle: b.DeleteOwnershipControls},
 	})
 }
 
@@ -208,44 +210,36 @@ func (g *gateway) bucketSettingRows() []row {
 	a, b := g.access, g.buckets
 	return at(request.Bucket, []row{
 		{method: "GET", sub: "encryption", op: "GetBucketEncryption", routine: always,
-			action: "s3:GetEncryptionConfiguration", handle: a.OfBucket(b.GetBucketEncryption)},
-		{method: "PUT", sub: "encryption", op: "PutBucketEncryption",
-			action: "s3:PutEncryptionConfiguration", handle: b.PutBucketEncryption},
-		{method: "DELETE", sub: "encryption", op: "DeleteBucketEncryption",
-			action: "s3:PutEncryptionConfiguration", handle: b.DeleteBucketEncryption},
-		{method: "GET", sub: "cors", op: "GetBucketCors", action: "s3:GetBucketCORS", routine: always,
+			handle: a.OfBucket(b.GetBucketEncryption)},
+		{method: "PUT", sub: "encryption", op: "PutBucketEncryption", handle: b.PutBucketEncryption},
+		{method: "DELETE", sub: "encryption", op: "DeleteBucketEncryption", handle: b.DeleteBucketEncryption},
+		{method: "GET", sub: "cors", op: "GetBucketCors", routine: always,
 			handle: b.GetDocument(client.DocumentCORS, request.XMLType, s3err.NoSuchCORSConfiguration)},
-		{method: "PUT", sub: "cors", op: "PutBucketCors", action: "s3:PutBucketCORS",
+		{method: "PUT", sub: "cors", op: "PutBucketCors",
 			handle: buckets.PutDocument(b, client.DocumentCORS, cors.MaxDocument, cors.Parse)},
-		{method: "DELETE", sub: "cors", op: "DeleteBucketCors",
-			action: "s3:PutBucketCORS", handle: b.DeleteDocument(client.DocumentCORS)},
+		{method: "DELETE", sub: "cors", op: "DeleteBucketCors", handle: b.DeleteDocument(client.DocumentCORS)},
 		{method: "GET", sub: "versioning", op: "GetBucketVersioning",
 			routine: always, handle: a.OfBucket(b.GetBucketVersioning)},
 		{method: "PUT", sub: "versioning", op: "PutBucketVersioning", handle: b.PutBucketVersioning},
 		{method: "GET", sub: "object-lock", op: "GetObjectLockConfiguration", routine: always,
-			action: "s3:GetBucketObjectLockConfiguration", handle: a.OfBucket(b.GetObjectLockConfiguration)},
-		{method: "PUT", sub: "object-lock", op: "PutObjectLockConfiguration",
-			action: "s3:PutBucketObjectLockConfiguration", handle: b.PutObjectLockConfiguration},
+			handle: a.OfBucket(b.GetObjectLockConfiguration)},
+		{method: "PUT", sub: "object-lock", op: "PutObjectLockConfiguration", handle: b.PutObjectLockConfiguration},
 		{method: "GET", sub: "tagging", op: "GetBucketTagging", routine: always, handle: b.GetBucketTagging},
 		{method: "PUT", sub: "tagging", op: "PutBucketTagging", handle: b.PutBucketTagging},
-		{method: "DELETE", sub: "tagging", op: "DeleteBucketTagging",
-			action: "s3:PutBucketTagging", handle: b.DeleteDocument(client.DocumentTagging)},
+		{method: "DELETE", sub: "tagging", op: "DeleteBucketTagging", handle: b.DeleteDocument(client.DocumentTagging)},
 		{method: "GET", sub: "lifecycle", op: "GetBucketLifecycleConfiguration", routine: always,
-			action: "s3:GetLifecycleConfiguration", handle: b.GetBucketLifecycle},
-		{method: "PUT", sub: "lifecycle", op: "PutBucketLifecycleConfiguration",
-			action: "s3:PutLifecycleConfiguration", handle: b.PutBucketLifecycle},
+			handle: b.GetBucketLifecycle},
+		{method: "PUT", sub: "lifecycle", op: "PutBucketLifecycleConfiguration", handle: b.PutBucketLifecycle},
 		{method: "DELETE", sub: "lifecycle", op: "DeleteBucketLifecycleConfiguration",
-			action: "s3:PutLifecycleConfiguration", handle: b.DeleteDocument(client.DocumentLifecycle)},
+			handle: b.DeleteDocument(client.DocumentLifecycle)},
 		{method: "GET", sub: "website", op: "GetBucketWebsite", routine: always,
 			handle: b.GetDocument(client.DocumentWebsite, request.XMLType, s3err.NoSuchWebsiteConfiguration)},
 		{method: "PUT", sub: "website", op: "PutBucketWebsite",
 			handle: buckets.PutDocument(b, client.DocumentWebsite, website.MaxDocument, website.Parse)},
-		{method: "DELETE", sub: "website", op: "DeleteBucketWebsite",
-			handle: b.DeleteDocument(client.DocumentWebsite)},
+		{method: "DELETE", sub: "website", op: "DeleteBucketWebsite", handle: b.DeleteDocument(client.DocumentWebsite)},
 		{method: "GET", sub: "notification", op: "GetBucketNotificationConfiguration", routine: always,
-			action: "s3:GetBucketNotification", handle: b.GetBucketNotification},
-		{method: "PUT", sub: "notification", op: "PutBucketNotificationConfiguration",
-			action: "s3:PutBucketNotification", handle: b.PutBucketNotification},
+			handle: b.GetBucketNotification},
+		{method: "PUT", sub: "notification", op: "PutBucketNotificationConfiguration", handle: b.PutBucketNotification},
 		{method: "GET", sub: "logging", op: "GetBucketLogging", routine: always, handle: g.accessLogs.GetBucketLogging},
 		{method: "PUT", sub: "logging", op: "PutBucketLogging", handle: g.accessLogs.PutBucketLogging},
 	})
@@ -299,14 +293,12 @@ func (g *gateway) bucketExtensionRows() []row {
 func (g *gateway) replicationRows() []row {
 	a, o := g.access, g.replicationAPI
 	return at(request.Bucket, []row{
-		{method: "GET", sub: "replication", op: "GetBucketReplication", action: "s3:GetReplicationConfiguration",
-			routine: always,
+		{method: "GET", sub: "replication", op: "GetBucketReplication", routine: always,
 			handle: o.GetBucketReplication(g.buckets.GetDocument(client.DocumentReplication, request.XMLType,
 				s3err.ReplicationConfigurationNotFound))},
-		{method: "PUT", sub: "replication", op: "PutBucketReplication",
-			action: "s3:PutReplicationConfiguration", handle: o.PutBucketReplication},
+		{method: "PUT", sub: "replication", op: "PutBucketReplication", handle: o.PutBucketReplication},
 		{method: "DELETE", sub: "replication", op: "DeleteBucketReplication",
-			action: "s3:PutReplicationConfiguration", handle: a.OfBucket(o.DeleteBucketReplication)},
+			handle: a.OfBucket(o.DeleteBucketReplication)},
 
 		// MinIO's operations.
 		{method: "GET", sub: "replication-metrics", op: "GetBucketReplicationMetrics", routine: always,

@@ -1,17 +1,13 @@
 package state
 
 import (
-	"slices"
-
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
-
-// documentKinds are the kinds of documents that SetBucket and CreateBucket accept.
-var documentKinds = []string{"policy", "cors", "lifecycle", "tagging", "notification", "website", "logging"}
 
 // maxDocument is the maximum size of a document, which is one row. AWS's limits are lower: a policy of 20 KiB,
 // CORS rules of 64 KiB, 1000 lifecycle rules. In the settings history, replication rules share the row.
@@ -19,7 +15,7 @@ const maxDocument = table.MaxValue - maxRuleBytes - 4<<10
 
 // checkDocument checks kind, size and format of a document.
 func checkDocument(d *ompb.BucketDocument) error {
-	if !slices.Contains(documentKinds, d.GetKind()) {
+	if !bucketsetting.Named(d.GetKind()).Document {
 		return ozerr.New(ozerr.InvalidArgument, "unknown kind of document %.40q", d.GetKind())
 	}
 	if err := checkDocumentSize(d); err != nil {

@@ -4,12 +4,13 @@ import (
 	"errors"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // setBucket changes one property of a bucket.
 func (c *call) setBucket(b *ompb.BucketInfo, r *ompb.SetBucket) (*ompb.Response, error) {
-	record := c.watchSettings(b, ompb.SettingNames()...)
+	record := c.watchSettings(b, bucketsetting.Names()...)
 	if err := c.changeBucket(b, r); err != nil {
 		return nil, err
 	}

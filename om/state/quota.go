@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -30,7 +31,7 @@ func (c *call) setQuota(r *ompb.SetQuota) (*ompb.Response, error) {
 		return nil, err
 	}
 	if b, err := c.sharedBucket(r.Of.GetBucket(), ""); err == nil {
-		defer c.watchSettings(b, ompb.SettingQuota)()
+		defer c.watchSettings(b, bucketsetting.Quota)()
 	}
 	if r.Bytes != nil {
 		u.QuotaBytes = *r.Bytes

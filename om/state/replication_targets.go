@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -57,7 +58,7 @@ func targetWithID(all *ompb.ReplicationTargets, id uint64) *ompb.ReplicationTarg
 }
 
 func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.Response, error) {
-	defer c.watchSettings(b, ompb.SettingRules, ompb.SettingTargets)()
+	defer c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)()
 	all := proto.CloneOf(c.targets(b.Id)) // an error must change nothing
 	t, err := targetWithID(all, r.Target), checkCopied(b)
 	switch {
@@ -200,7 +201,7 @@ func (c *call) removeTargets(b *ompb.BucketInfo) {
 	if len(all.Targets) == 0 {
 		return
 	}
-	defer c.watchSettings(b, ompb.SettingRules, ompb.SettingTargets)()
+	defer c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)()
 	for _, t := range all.Targets {
 		t.Removed, t.Rules, t.Scan, t.Address.Secret, t.Address.SealedSecret = true, nil, nil, "", nil
 	}

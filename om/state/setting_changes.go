@@ -1,24 +1,27 @@
 package state
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Setting returns the present value of one of ompb.SettingNames.
+// Setting returns the present value of one of bucketsetting.Names.
 func Setting(tx *table.Txn, b *ompb.BucketInfo, name string) *ompb.Setting {
 	switch c := (&call{tx: tx}); name {
-	case ompb.SettingQuota:
+	case bucketsetting.Quota:
 		return c.usage(bucketUsage(b)).QuotaSetting()
-	case ompb.SettingTargets:
+	case bucketsetting.Targets:
 		return c.targets(b.Id).TargetsSetting()
-	case ompb.SettingRules:
+	case bucketsetting.Rules:
 		document := table.Documents.Get(tx, table.DocumentKey(b.Id, replicationDocument))
 		return c.targets(b.Id).RulesSetting(document.GetContent())
 	}
-	property := b.Property(name, table.Documents.Get(tx, table.DocumentKey(b.Id, name)))
+	property := property(b, name, table.Documents.Get(tx, table.DocumentKey(b.Id, name)))
 	return &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
 }
 
@@ -49,11 +52,48 @@ func (c *call) defaultSince(b *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
 	if b.ObjectLock.GetMode() == "" {
 		return nil
 	}
-	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(b.Id, ompb.SettingObjectLock))
+	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(b.Id, bucketsetting.ObjectLock))
 	defer it.Close()
-	if it.Seek(table.PastKey(b.Id, ompb.SettingObjectLock, index+1, 0)) &&
+	if it.Seek(table.PastKey(b.Id, bucketsetting.ObjectLock, index+1, 0)) &&
 		!proto.Equal(table.SettingChanges.Decode(it).Before.GetProperty().GetObjectLock(), b.ObjectLock) {
 		return nil
 	}
 	return b.ObjectLock
+}
+
+// property returns the request that gives a setting the value that it has in b. d is the document of that kind, or nil.
+func property(b *ompb.BucketInfo, name string, d *ompb.BucketDocument) *ompb.SetBucket {
+	set := &ompb.SetBucket{}
+	switch name {
+	case bucketsetting.Versioning:
+		// om refuses "", because versioning cannot be turned off
+		set.Change = &ompb.SetBucket_Versioning{Versioning: b.Versioning}
+	case bucketsetting.ObjectLock:
+		set.Change = &ompb.SetBucket_ObjectLock{ObjectLock: b.ObjectLock}
+		if b.ObjectLock == nil {
+			set.Change = &ompb.SetBucket_NoObjectLock{NoObjectLock: true}
+		}
+	case bucketsetting.PublicAccessBlock:
+		set.Change = &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: b.PublicAccessBlock}
+		if b.PublicAccessBlock == nil {
+			set.Change = &ompb.SetBucket_NoPublicAccessBlock{NoPublicAccessBlock: true}
+		}
+	case bucketsetting.ACL:
+		set.Change = &ompb.SetBucket_Acl{Acl: b.Acl}
+		if b.Acl == nil {
+			set.Change = &ompb.SetBucket_NoAcl{NoAcl: true}
+		}
+	case bucketsetting.Ownership:
+		set.Change = &ompb.SetBucket_ObjectOwnership{ObjectOwnership: b.ObjectOwnership}
+	case bucketsetting.Encryption:
+		none := &ompb.DefaultEncryption{BlockCustomerKeys: b.BlocksCustomerKeys}
+		set.Change = &ompb.SetBucket_Encryption{Encryption: cmp.Or(b.Encryption, none)}
+	case bucketsetting.Redundancy:
+		config := &ompb.ReplicationConfig{Replication: b.Replication, Scheme: b.Scheme}
+		set.Change = &ompb.SetBucket_ReplicationConfig{ReplicationConfig: config}
+	default:
+		document := &ompb.BucketDocument{Kind: name, Content: d.GetContent(), Principals: d.GetPrincipals()}
+		set.Change = &ompb.SetBucket_Document{Document: document}
+	}
+	return set
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -96,7 +97,7 @@ func (r *release) selects(by *ompb.Author) bool {
 func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 	if b.ObjectLock != nil {
 		r.readDefaults(tx, b)
-	} else if !hasChanged(tx, b.Id, ompb.SettingObjectLock) {
+	} else if !hasChanged(tx, b.Id, bucketsetting.ObjectLock) {
 		return nil // nobody could change a lock during the last day
 	}
 	r.result.Next = visitPage(tx, b.Id, r.request.From, func(v *ompb.KeyInfo, pastRow []byte) bool {
@@ -112,7 +113,7 @@ func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 
 func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
 	var first *ompb.SettingChange
-	for _, change := range changesOf(tx, b.Id, ompb.SettingObjectLock, 0) {
+	for _, change := range changesOf(tx, b.Id, bucketsetting.ObjectLock, 0) {
 		if first = cmp.Or(first, change); change.ByUndo || !r.selects(change.By) {
 			first = nil
 		}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -39,7 +40,7 @@ type step struct {
 }
 
 func (s step) suspendsVersioning() bool {
-	return s.Setting == ompb.SettingVersioning && s.to.GetProperty().GetVersioning() != "Enabled"
+	return s.Setting == bucketsetting.Versioning && s.to.GetProperty().GetVersioning() != "Enabled"
 }
 
 // UndoSettings answers that request. If one setting cannot be undone, its step has the error, and the others follow.
@@ -76,7 +77,7 @@ func (p *settingsPlan) addDifferences(tx *table.Txn, b *ompb.BucketInfo) error {
 		return err
 	}
 	p.CreatedBy = b.CreatedBy
-	for _, name := range ompb.SettingNames() {
+	for _, name := range bucketsetting.Names() {
 		same := proto.Equal(state.Setting(tx, b, name), state.Setting(tx, deleted, name))
 		if !same || hasChanged(tx, deleted.Id, name) {
 			p.Differing = append(p.Differing, name)
@@ -88,7 +89,7 @@ func (p *settingsPlan) addDifferences(tx *table.Txn, b *ompb.BucketInfo) error {
 // addUsers lists who has changed which settings, the earliest first.
 func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 	users := map[string]*ompb.SettingsUndo_User{}
-	for _, name := range ompb.SettingNames() {
+	for _, name := range bucketsetting.Names() {
 		for _, change := range changesOf(tx, b.Id, name, 0) {
 			if change.ByUndo {
 				continue
@@ -124,7 +125,7 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 		p.KnownFromNs = oldest
 	}
 	var last []step // object lock and rules of replication prevent the suspension of versioning
-	for _, name := range ompb.SettingNames() {
+	for _, name := range bucketsetting.Names() {
 		switch s := p.stepFor(tx, name); {
 		case s.to == nil || proto.Equal(s.from, s.to):
 		case s.suspendsVersioning():

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -80,14 +81,15 @@ func (a *Control) AllowNewBucket(r *request.Request, o *client.CreateBucketOptio
 	if !a.Secure {
 		return nil
 	}
+	toSet := func(name string) string { return bucketsetting.Named(name).Action("PUT") }
 	for _, property := range [...]struct {
 		action string
 		set    bool
 	}{
-		{"s3:PutBucketAcl", GrantsOthers(o.ACL, o.Owner)},
-		{"s3:PutBucketObjectLockConfiguration", o.ObjectLock},
-		{"s3:PutBucketVersioning", o.ObjectLock},
-		{"s3:PutBucketOwnershipControls", o.Ownership != ""},
+		{toSet(bucketsetting.ACL), GrantsOthers(o.ACL, o.Owner)},
+		{toSet(bucketsetting.ObjectLock), o.ObjectLock},
+		{toSet(bucketsetting.Versioning), o.ObjectLock},
+		{toSet(bucketsetting.Ownership), o.Ownership != ""},
 		{"s3:TagResource", len(o.Documents) > 0},
 	} {
 		if !property.set {

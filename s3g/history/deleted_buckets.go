@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -81,34 +82,38 @@ func (s *Service) allowUndelete(r *request.Request, on *request.Resource, b clie
 	if s.Access.Secure && b.Owner != r.CallerName() && !r.IsRoot() {
 		return r.Deny("the deleted bucket belongs to another user")
 	}
-	has := func(kind string) bool {
-		_, ok := b.Documents[kind]
-		return ok
-	}
 	bare := client.Bucket{Name: b.Name, Owner: b.Owner} // its policy is not in force yet
-	for _, setting := range [...]struct {
-		action string
-		set    bool
-	}{
-		{"s3:PutBucketAcl", access.GrantsOthers(b.ACL, b.Owner)},
-		{"s3:PutBucketVersioning", b.Versioning != ""},
-		{"s3:PutBucketObjectLockConfiguration", b.ObjectLock != nil},
-		{"s3:PutBucketPublicAccessBlock", b.PublicAccessBlock != nil},
-		{"s3:PutEncryptionConfiguration", b.Encryption != nil},
-		{"s3:PutBucketPolicy", has(client.DocumentPolicy)},
-		{"s3:PutBucketCORS", has(client.DocumentCORS)},
-		{"s3:PutLifecycleConfiguration", has(client.DocumentLifecycle)},
-		{"s3:PutBucketTagging", has(client.DocumentTagging)},
-		{"s3:PutBucketNotification", has(client.DocumentNotification)},
-		{"s3:PutBucketWebsite", has(client.DocumentWebsite)},
-		{"s3:PutBucketLogging", has(client.DocumentLogging)},
-	} {
-		if !setting.set {
+	for _, setting := range bucketsetting.All() {
+		action := setting.Action(http.MethodPut)
+		if action == "" || !s.hasSetting(b, setting) {
 			continue
 		}
-		if err := s.Access.Decide(r, on, access.Need{Action: setting.action, Bucket: bare}); err != nil {
+		if err := s.Access.Decide(r, on, access.Need{Action: action, Bucket: bare}); err != nil {
 			return err
 		}
 	}
 	return s.allowDeleted(r, on, b)
+}
+
+// hasSetting reports whether b differs from a new bucket in one of AWS's settings. A setting that hasSetting does not
+// know counts as present, so that its permission is never skipped.
+func (s *Service) hasSetting(b client.Bucket, setting bucketsetting.Setting) bool {
+	switch setting.Name {
+	case bucketsetting.ACL:
+		return access.GrantsOthers(b.ACL, b.Owner)
+	case bucketsetting.Versioning:
+		return b.Versioning != ""
+	case bucketsetting.ObjectLock:
+		return b.ObjectLock != nil
+	case bucketsetting.PublicAccessBlock:
+		return b.PublicAccessBlock != nil
+	case bucketsetting.Encryption:
+		return b.Encryption != nil
+	case bucketsetting.Ownership:
+		return cmp.Or(b.ObjectOwnership, authz.ObjectWriter) != cmp.Or(s.DefaultOwnership, authz.ObjectWriter)
+	case bucketsetting.Rules:
+		return b.Documents[client.DocumentReplication] != 0
+	}
+	_, present := b.Documents[setting.Name]
+	return present || !setting.Document
 }

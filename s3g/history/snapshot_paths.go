@@ -17,6 +17,8 @@ import (
 type Service struct {
 	Store  storage.Store
 	Access *access.Control
+	// DefaultOwnership is the object ownership of new buckets.
+	DefaultOwnership string
 }
 
 // Locate finds out whether r reads below .snapshot/. It runs before r is authorized, so that policies, handlers

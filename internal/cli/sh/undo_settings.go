@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -51,7 +52,7 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
 			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
 			o.countSetting(step))
-		if step.Setting == ompb.SettingRules && !dryRun && step.Stays == "" {
+		if step.Setting == bucketsetting.Rules && !dryRun && step.Stays == "" {
 			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
 				u.bucket.Name)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
@@ -84,7 +85,8 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.compareSettings(ctx, firstSettings)
+	first, _ := bucketsetting.Imported()
+	return b.compareSettings(ctx, first)
 }
 
 func (b *bucketImport) create(ctx context.Context) error {
@@ -131,7 +133,8 @@ func (b *bucketImport) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.compareSettings(ctx, lastSettings)
+	_, last := bucketsetting.Imported()
+	return b.compareSettings(ctx, last)
 }
 
 // compareObjects compares the keys of both stores and those in the file of keys, several at a time.

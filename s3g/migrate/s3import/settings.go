@@ -24,19 +24,8 @@ type settings interface {
 	setting(ctx context.Context, bucket, name string) ([]byte, error)
 }
 
-// The configurations of a bucket, with the names of their query parameters. If the destination does not support one,
-// it refuses it, and the check reports this.
-var (
-	// firstSettings are copied before the objects: encryption applies to new objects, the public access block may be
-	// all that keeps them private, and clients need the others.
-	firstSettings = []string{"encryption", "policy", "publicAccessBlock", "cors"}
-	// lastSettings would act on the copies as they arrive.
-	lastSettings = []string{
-		"tagging", "lifecycle", "notification", "ownershipControls", "website", "logging", "replication",
-		"object-lock", "versioning", "quota",
-	}
-)
-
+// compareSettings compares some of bucketsetting.Imported. If the destination does not support a setting, it refuses
+// the setting, and the check reports this.
 func (b *bucketImport) compareSettings(ctx context.Context, names []string) error {
 	for _, name := range names {
 		if (name == "quota" && !b.minio) || (name == "publicAccessBlock" && b.minioRules) {

@@ -1,0 +1,110 @@
+// Package bucketsetting has the table of the settings of a bucket. Routes, permissions, the history of settings,
+// undelete and the import derive their lists from the table.
+package bucketsetting
+
+import (
+	"cmp"
+	"slices"
+)
+
+// The names of the settings that are not documents. om's history stores the names, so they never change.
+const (
+	ACL               = "ACL"
+	PublicAccessBlock = "public access block"
+	Ownership         = "object ownership"
+	Versioning        = "versioning"
+	Rules             = "replication rules"
+	Targets           = "replication targets"
+	Encryption        = "encryption"
+	Quota             = "quota"
+	Redundancy        = "redundancy"
+	ObjectLock        = "object lock"
+)
+
+// Setting is a row of the table.
+type Setting struct {
+	Name     string
+	Query    string // the query parameter of the S3 operations; "" if AWS has none
+	Document bool   // SetBucket stores the setting as a document of the kind Name
+
+	action      string // AWS's actions, without "s3:Get" or "s3:Put"
+	ownDelete   bool   // DELETE has an action of its own; otherwise it needs the action of PUT
+	importOrder int    // negative: before the objects; positive: after them; 0: not copied as a setting
+}
+
+// All returns the table, in the order of an undo. Versioning comes before the settings that need it.
+func All() []Setting {
+	return []Setting{
+		{Name: "policy", Query: "policy", action: "BucketPolicy", ownDelete: true, Document: true, importOrder: -3},
+		{Name: ACL, Query: "acl", action: "BucketAcl"},
+		{Name: PublicAccessBlock, Query: "publicAccessBlock", action: "BucketPublicAccessBlock", importOrder: -2},
+		{Name: Ownership, Query: "ownershipControls", action: "BucketOwnershipControls", importOrder: 4},
+		{Name: "lifecycle", Query: "lifecycle", action: "LifecycleConfiguration", Document: true, importOrder: 2},
+		{Name: Versioning, Query: "versioning", action: "BucketVersioning", importOrder: 9},
+		{Name: Rules, Query: "replication", action: "ReplicationConfiguration", importOrder: 7},
+		{Name: Targets},
+		{Name: Encryption, Query: "encryption", action: "EncryptionConfiguration", importOrder: -4},
+		{Name: "cors", Query: "cors", action: "BucketCORS", Document: true, importOrder: -1},
+		{Name: "website", Query: "website", action: "BucketWebsite", ownDelete: true, Document: true, importOrder: 5},
+		{Name: "notification", Query: "notification", action: "BucketNotification", Document: true, importOrder: 3},
+		{Name: "logging", Query: "logging", action: "BucketLogging", Document: true, importOrder: 6},
+		{Name: "tagging", Query: "tagging", action: "BucketTagging", Document: true, importOrder: 1},
+		{Name: Quota, importOrder: 10},
+		{Name: Redundancy},
+		{Name: ObjectLock, Query: "object-lock", action: "BucketObjectLockConfiguration", importOrder: 8},
+	}
+}
+
+// Names returns the names of all settings, in the order of All.
+func Names() (names []string) {
+	for _, s := range All() {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// Named returns the setting with this name, or the zero Setting.
+func Named(name string) Setting { return find(func(s Setting) bool { return s.Name == name }) }
+
+// OfQuery returns the setting that a query parameter selects, or the zero Setting.
+func OfQuery(query string) Setting {
+	return find(func(s Setting) bool { return s.Query == query && query != "" })
+}
+
+func find(matches func(Setting) bool) Setting {
+	for _, s := range All() {
+		if matches(s) {
+			return s
+		}
+	}
+	return Setting{}
+}
+
+// Action returns the permission that AWS requires to GET, PUT or DELETE the setting, or "" if AWS has no such setting.
+func (s Setting) Action(method string) string {
+	switch {
+	case s.action == "":
+		return ""
+	case method == "GET":
+		return "s3:Get" + s.action
+	case method == "DELETE" && s.ownDelete:
+		return "s3:Delete" + s.action
+	}
+	return "s3:Put" + s.action
+}
+
+// Imported returns the settings that an import copies, in order, by their query parameters or else their names. Some
+// come before the objects: encryption applies to new objects, the public access block may be all that keeps them
+// private, and clients need the policy and CORS. The others would act on the copies as they arrive.
+func Imported() (beforeObjects, afterObjects []string) {
+	all := All()
+	slices.SortFunc(all, func(a, b Setting) int { return a.importOrder - b.importOrder })
+	for _, s := range all {
+		if name := cmp.Or(s.Query, s.Name); s.importOrder < 0 {
+			beforeObjects = append(beforeObjects, name)
+		} else if s.importOrder > 0 {
+			afterObjects = append(afterObjects, name)
+		}
+	}
+	return beforeObjects, afterObjects
+}
