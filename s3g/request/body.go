@@ -1,13 +1,13 @@
 package request
 
 import (
-	"encoding/json"
 	"io"
 	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+	"github.com/mini-ozone/mini-ozone/s3g/s3json"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
@@ -53,7 +53,7 @@ func ReadJSON(r *Request, v any) error {
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(doc, v); err != nil {
+	if err := s3json.Unmarshal(doc, v); err != nil {
 		return s3err.InvalidRequest.Withf("The body is not a valid JSON document: %v", err)
 	}
 	return nil

@@ -12,14 +12,27 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-const maxDepth = 16
+// These limits keep the memory for a document in proportion to its size, whatever its shape.
+const (
+	maxDepth      = 16
+	maxAttributes = 8       // of one element; requests have at most two namespaces and a type
+	maxText       = 8 << 10 // bytes in one element, which an error may repeat
+
+	// The structs for a document may take structsPerByte times its size, plus spareStructs bytes. A list of parts
+	// needs three times its size. Only lists of elements that lack their required content need more than five.
+	structsPerByte = 5
+	spareStructs   = 16 << 10
+)
 
 // Unmarshal parses a request into v, a pointer to a request struct. Anything but one well-formed document
 // with the right root element is s3err.MalformedXML. So is an element for which v has no field, unless it is known to
 // be s3err.NotImplemented.
 func Unmarshal(body []byte, v any) error {
 	body = bytes.TrimPrefix(body, []byte("\uFEFF")) // .NET sends a byte order mark
-	d := xml.NewTokenDecoder(&guard{d: xml.NewDecoder(bytes.NewReader(body)), doc: documentSchema(reflect.TypeOf(v))})
+	d := xml.NewTokenDecoder(&guard{
+		d: xml.NewDecoder(bytes.NewReader(body)), body: body, doc: documentSchema(reflect.TypeOf(v)),
+		room: structsPerByte*len(body) + spareStructs,
+	})
 	if err := d.Decode(v); err != nil {
 		if refused, ok := errors.AsType[*s3err.Error](err); ok {
 			return refused
@@ -38,8 +51,7 @@ func Unmarshal(body []byte, v any) error {
 // maxList is the length of a List.
 const maxList = 1000
 
-// List is a list in a document that is parsed before its sender is known. It contains at most 1000 elements, as on
-// AWS. Otherwise a document of 2 MiB could need ten times as much memory.
+// List is a list that contains at most 1000 elements, as on AWS.
 type List[T any] []T
 
 // UnmarshalXML implements xml.Unmarshaler. The decoder calls it for each element.
@@ -59,6 +71,8 @@ func (l *List[T]) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 // namespace. It drops comments, and fails on everything else.
 type guard struct {
 	d    *xml.Decoder
+	body []byte // what d reads
+	room int    // bytes that further structs may take
 	doc  *schema
 	path []element // the elements that have started and not ended
 	root bool      // the root element has started
@@ -66,7 +80,8 @@ type guard struct {
 
 type element struct {
 	*schema
-	had []*schema // its children so far that may occur only once
+	had       []*schema // its children so far that may occur only once
+	textBytes int
 }
 
 // add returns the schema of the next child of e.
@@ -85,7 +100,7 @@ func (e *element) add(name string) (*schema, error) {
 // Token implements xml.TokenReader.
 func (g *guard) Token() (xml.Token, error) {
 	for {
-		t, err := g.d.Token()
+		t, err := g.next()
 		if err != nil {
 			return nil, err
 		}
@@ -101,6 +116,9 @@ func (g *guard) Token() (xml.Token, error) {
 			return t, nil
 		case xml.CharData:
 			if n := len(g.path); n > 0 && (g.path[n-1].text || g.path[n-1].open) {
+				if g.path[n-1].textBytes += len(t); g.path[n-1].textBytes > maxText {
+					return nil, errors.New("a text is too long")
+				}
 				return t, nil
 			}
 			if len(bytes.TrimSpace(t)) > 0 {
@@ -116,13 +134,35 @@ func (g *guard) Token() (xml.Token, error) {
 	}
 }
 
+// next returns the next token of the body. The decoder would collect any number of attributes.
+func (g *guard) next() (xml.Token, error) {
+	if countAttributes(g.body[g.d.InputOffset():]) > maxAttributes {
+		return nil, errors.New("too many attributes")
+	}
+	return g.d.Token()
+}
+
+// countAttributes returns the number of quoted values in the tag with which text begins, or 0 if there is no tag.
+func countAttributes(text []byte) (n int) {
+	if len(text) < 2 || text[0] != '<' || text[1] == '!' {
+		return 0
+	}
+	for ; ; n++ {
+		i := bytes.IndexAny(text, `"'>`)
+		if i < 0 || text[i] == '>' {
+			return n
+		}
+		_, text, _ = bytes.Cut(text[i+1:], text[i:i+1])
+	}
+}
+
 // isFalse reads the rest of an element, and reports whether it turns a feature off. Such an element can be dropped.
 func (g *guard) isFalse() bool {
-	text, _ := g.d.Token() // an error leaves no text
+	text, _ := g.next() // an error leaves no text
 	if text, ok := text.(xml.CharData); !ok || string(text) != "false" {
 		return false
 	}
-	end, _ := g.d.Token()
+	end, _ := g.next()
 	_, ok := end.(xml.EndElement)
 	return ok
 }
@@ -139,6 +179,9 @@ func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if g.room -= s.size; g.room < 0 {
+		return nil, errors.New("too many empty elements")
 	}
 	g.root, g.path, t.Name.Space = true, append(g.path, element{schema: s}), Namespace
 	return t, nil

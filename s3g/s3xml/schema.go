@@ -35,6 +35,7 @@ type schema struct {
 	text     bool
 	open     bool // anything
 	once     bool // its field is not a list, so a second element would replace the first
+	size     int  // bytes of the value that holds the element
 }
 
 // schemas caches a *schema for the reflect.Type of each document.
@@ -56,9 +57,9 @@ func schemaOf(t reflect.Type) *schema {
 		t = t.Elem()
 	}
 	if t.Kind() != reflect.Struct || t == reflect.TypeFor[time.Time]() {
-		return &schema{text: true, once: once}
+		return &schema{text: true, once: once, size: int(t.Size())}
 	}
-	s := &schema{children: map[string]*schema{}, open: t.NumField() == 0, once: once}
+	s := &schema{children: map[string]*schema{}, open: t.NumField() == 0, once: once, size: int(t.Size())}
 	s.addFields(t)
 	return s
 }
@@ -85,7 +86,7 @@ func (s *schema) addFields(t reflect.Type) {
 func (s *schema) child(name string) (*schema, error) {
 	switch instead := unimplemented[name]; {
 	case s.open:
-		return s, nil
+		return &schema{open: true}, nil
 	case s.children[name] != nil:
 		return s.children[name], nil
 	case instead != "":

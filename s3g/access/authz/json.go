@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3json"
 )
 
 // maxDepth limits the nesting of a policy. The conditions of a statement need six levels.
@@ -30,6 +32,9 @@ var errDuplicate = errors.New("a name stands twice in one object")
 
 // parseJSON reads exactly one JSON value.
 func parseJSON(text []byte) (node, error) {
+	if err := s3json.Check(text); err != nil {
+		return node{}, err
+	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	n, err := readNode(d, 0)

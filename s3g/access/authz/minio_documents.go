@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3json"
 )
 
 // minioPolicy is a policy as MinIO reads it: the case of names does not matter, and lists are sets.
@@ -53,6 +55,9 @@ func (s *set) UnmarshalJSON(text []byte) error {
 
 // decodeStrictly refuses unknown elements, although MinIO ignores them: a misspelled Condition would allow too much.
 func decodeStrictly(text []byte, v any) error {
+	if err := s3json.Check(text); err != nil {
+		return err
+	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	return d.Decode(v)

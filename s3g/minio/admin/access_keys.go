@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+	"github.com/mini-ozone/mini-ozone/s3g/s3json"
 )
 
 // MinIO's service accounts are access keys of a user, which may have a policy of their own.
@@ -38,7 +39,7 @@ func keyPolicy(document json.RawMessage) (string, error) {
 // noPolicy reports whether a document stands for no policy: it is missing, null, or has only empty elements.
 func noPolicy(document json.RawMessage) bool {
 	var elements map[string]any
-	if json.Unmarshal(document, &elements) != nil {
+	if s3json.Unmarshal(document, &elements) != nil {
 		return len(document) == 0
 	}
 	maps.DeleteFunc(elements, func(_ string, v any) bool { return v == nil || v == "" })

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"net/url"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+	"github.com/mini-ozone/mini-ozone/s3g/s3json"
 )
 
 // call is a request that is being executed.
@@ -85,7 +85,7 @@ func (c *call) read(encrypted bool, v any) error {
 			return err
 		}
 	}
-	if err := json.Unmarshal(text, v); err != nil {
+	if err := s3json.Unmarshal(text, v); err != nil {
 		return s3err.InvalidRequest.Wrap(err).With("The body is not a valid JSON document.")
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+	"github.com/mini-ozone/mini-ozone/s3g/s3json"
 )
 
 // Policy holds the expiry and the conditions of a form.
@@ -38,7 +39,7 @@ func ParsePolicy(field string) (*Policy, error) {
 		return nil, bad("Invalid Base64 encoding.")
 	}
 	var doc map[string]json.RawMessage
-	if err := json.Unmarshal(plainEscapes(raw), &doc); err != nil || doc == nil {
+	if err := s3json.Unmarshal(plainEscapes(raw), &doc); err != nil || doc == nil {
 		return nil, bad("Invalid JSON.")
 	}
 	for name := range doc {

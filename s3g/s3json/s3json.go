@@ -1,0 +1,41 @@
+// Package s3json keeps the memory for the JSON documents of clients in proportion to their size.
+package s3json
+
+import (
+	"encoding/json"
+	"errors"
+)
+
+// A value of two bytes can take a hundred in memory. So a document may have spareValues values, and one more for
+// every bytesPerValue bytes.
+const (
+	spareValues   = 4096
+	bytesPerValue = 16
+)
+
+// Check returns an error if a document has too many values for its size. It does not check the syntax.
+func Check(text []byte) error {
+	values, quoted := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case !quoted && (c == ',' || c == '[' || c == '{'):
+			values++
+		}
+	}
+	if values > spareValues+len(text)/bytesPerValue {
+		return errors.New("the document has too many values")
+	}
+	return nil
+}
+
+// Unmarshal is json.Unmarshal after Check.
+func Unmarshal(text []byte, v any) error {
+	if err := Check(text); err != nil {
+		return err
+	}
+	return json.Unmarshal(text, v)
+}

@@ -1,0 +1,27 @@
+package s3json
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOnlyDenseDocumentsAreRefused(t *testing.T) {
+	for _, test := range []struct {
+		value string
+		count int
+		valid bool
+	}{
+		{`"a"`, 5120, true}, // as many as fit into a bucket policy
+		{`"arn:aws:s3:::bucket/*"`, 20_000, true},
+		{`"\",,,,,,,,[[[[{{{{"`, 20_000, true},
+		{`0`, 20_000, false},
+		{`"\\"`, 20_000, false},
+		{`[[[[[[[[[{}]]]]]]]]]`, 2000, false},
+	} {
+		var list []any
+		err := Unmarshal([]byte("["+strings.Repeat(test.value+",", test.count-1)+test.value+"]"), &list)
+		if (err == nil) != test.valid || (len(list) == test.count) != test.valid {
+			t.Errorf("%d times %s: %d values, %v", test.count, test.value, len(list), err)
+		}
+	}
+}
