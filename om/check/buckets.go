@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -23,6 +24,7 @@ type bucket struct {
 	volume, owner string
 	deleted       bool
 	used          amount
+	metadata      int64  // bytes
 	snapshots     uint32 // according to its history, less the rows that were found
 }
 
@@ -48,13 +50,17 @@ func (p *pass) loadBuckets() {
 }
 
 // use adds a version or an upload to the usage of its bucket.
-func (p *pass) use(id uint64, a amount, name func() string) {
+func (p *pass) use(id uint64, a amount, metadata uint64, name func() string) {
 	if b := p.buckets[id]; b != nil && !b.deleted {
 		b.used = b.used.plus(a)
+		b.metadata += int64(metadata)
 		return
 	}
 	p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of an object does not exist"), name())
 }
+
+// metadataCounter names the second counter in a row of usageTable, as ompb.CounterMend does.
+func metadataCounter(row []byte) []byte { return rowKey(usageTable, []byte{'m'}, row) }
 
 func (p *pass) tally(counter []byte, a amount) {
 	p.counted[string(counter)] = p.counted[string(counter)].plus(a)
@@ -151,6 +157,7 @@ func (p *pass) counter(key, value []byte) (err error) {
 	var u ompb.Usage
 	err = proto.Unmarshal(value, &u)
 	p.recorded[string(key)] = amount{int64(u.Objects), int64(u.Bytes)}
+	p.recorded[string(metadataCounter(key[1:]))] = amount{bytes: int64(u.MetadataBytes)}
 	return err
 }
 
@@ -158,9 +165,10 @@ func (p *pass) counter(key, value []byte) (err error) {
 // and are left as they are.
 func (p *pass) compareCounters() {
 	for id, b := range p.buckets {
-		p.tally(rowKey(usageTable, []byte{'b'}, numberBytes(id)), b.used)
-		p.tally(rowKey(usageTable, []byte("v"+b.volume)), b.used)
-		p.tally(rowKey(usageTable, []byte("u"+b.owner)), b.used)
+		for _, row := range []string{"b" + string(numberBytes(id)), "v" + b.volume, "u" + b.owner} {
+			p.tally(rowKey(usageTable, []byte(row)), b.used)
+			p.tally(metadataCounter([]byte(row)), amount{bytes: b.metadata})
+		}
 		if b.snapshots != 0 {
 			p.invalid(p.names.bucket(id), "the number of snapshots in the history is off by %d", int32(b.snapshots))
 		}
@@ -192,6 +200,9 @@ func (p *pass) describeCounter(key string) (string, *ompb.CounterMend) {
 	case key[0] == historyTable:
 		return "the number of soft-deleted objects in " + p.names.bucket(number(row)),
 			&ompb.CounterMend{Row: &ompb.CounterMend_History{History: number(row)}}
+	case len(row) > 0 && row[0] == 'm':
+		objects, _ := p.describeCounter(key[:1] + key[2:])
+		return strings.Replace(objects, "number", "metadata", 1), usage
 	case len(row) == 1+idSize && row[0] == 'b':
 		return "the number of objects in " + p.names.bucket(number(row[1:])), usage
 	case len(row) > 0 && row[0] == 'v':

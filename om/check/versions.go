@@ -26,7 +26,7 @@ func (p *pass) currentVersion(row, value []byte) error {
 		p.invalid(name(), "a delete marker is among the current versions")
 	}
 	p.version(v, bodies, rowKey(versionReference, row, orderOf(v)), name)
-	p.use(bucket, amount{1, int64(v.Size)}, name)
+	p.use(bucket, amount{1, int64(v.Size)}, v.MetadataBytes, name)
 	return nil
 }
 
@@ -51,9 +51,9 @@ func (p *pass) olderVersion(row, value []byte) error {
 	}
 	p.version(v, bodies, rowKey(versionReference, row[:idSize], key, order), name)
 	if v.DeleteMarker {
-		p.use(bucket, amount{}, name)
+		p.use(bucket, amount{}, v.MetadataBytes, name)
 	} else {
-		p.use(bucket, amount{1, int64(v.Size)}, name)
+		p.use(bucket, amount{1, int64(v.Size)}, v.MetadataBytes, name)
 	}
 	return nil
 }
@@ -184,7 +184,7 @@ func (p *pass) upload(row, value []byte) error {
 	}
 	name := func() string { return p.names.part(bucket, key) }
 	p.needKey(u.DataKey(), name)
-	var used amount
+	used, metadata := amount{}, u.MetadataBytes
 	for partRow, value := range p.rows.StoredRows(rowKey(partTable, id), nil) {
 		p.versions++
 		p.expectRow(partRow, nil, name, nil)
@@ -194,8 +194,9 @@ func (p *pass) upload(row, value []byte) error {
 		}
 		p.holdBlocks(part.Blocks, storedSize(u.Encryption, part.Size), rowKey(partReference, partRow[1:]), name)
 		used.bytes += int64(part.Size)
+		metadata += part.MetadataBytes
 	}
-	p.use(bucket, used, name)
+	p.use(bucket, used, metadata, name)
 	return nil
 }
 

@@ -27,7 +27,7 @@ func (t *trial) checkUsage(s *storeView) {
 	var all amount
 	owners := map[string]amount{"alice": {}, "mallory": {}}
 	for _, b := range s.existing() {
-		used, sum := amount{int64(b.info.Usage.Bytes), int64(b.info.Usage.Objects)}, t.sumOfBucket(b)
+		used, sum := amount{bytes: int64(b.info.Usage.Bytes), objects: int64(b.info.Usage.Objects)}, t.sumOfBucket(b)
 		lacksKeys := b.info.Fork != nil && b.info.Usage.Bytes <= uint64(sum.bytes) && b.info.Usage.Objects <= uint64(sum.objects)
 		if used != sum && !lacksKeys {
 			t.Fatalf("the usage of %s is %v, but the sum is %v", b.info.Name, used, sum)
@@ -35,8 +35,32 @@ func (t *trial) checkUsage(s *storeView) {
 		all, owners[b.info.Owner] = all.plus(used), owners[b.info.Owner].plus(used)
 	}
 	t.wantUsage(ofVolume, all)
+	t.checkMetadataUsage()
 	for owner, sum := range owners {
 		t.wantUsage(&ompb.UsageScope{Scope: &ompb.UsageScope_User{User: owner}}, sum)
+	}
+}
+
+// checkMetadataUsage checks that the volume's counter of metadata is the sum of what its rows have recorded.
+func (t *trial) checkMetadataUsage() {
+	tx, end := t.m.view()
+	defer end()
+	var sum uint64
+	for _, rows := range []table.KeyTable{table.Keys, table.Versions} {
+		it := rows.Iter(tx, nil)
+		for ok := it.Seek(nil); ok; ok = it.Next() {
+			sum += rows.DecodeHead(it).MetadataBytes
+		}
+		it.Close()
+	}
+	for _, u := range table.Uploads.Scan(tx, nil, nil) {
+		sum += u.MetadataBytes
+	}
+	for _, p := range table.Parts.Scan(tx, nil, nil) {
+		sum += p.MetadataBytes
+	}
+	if counted := t.mustRead(&ompb.GetUsage{Of: ofVolume}).GetUsage().MetadataBytes; counted != sum {
+		t.Fatalf("the volume counts %d bytes of metadata, but the sum is %d", counted, sum)
 	}
 }
 
@@ -44,7 +68,7 @@ func (t *trial) sumOfBucket(b *bucketView) (sum amount) {
 	for _, versions := range b.versions {
 		for _, v := range versions {
 			if !v.DeleteMarker {
-				sum = sum.plus(amount{int64(v.Size), 1})
+				sum = sum.plus(amount{bytes: int64(v.Size), objects: 1})
 			}
 		}
 	}
@@ -60,7 +84,7 @@ func (t *trial) sumOfBucket(b *bucketView) (sum amount) {
 
 func (t *trial) wantUsage(of *ompb.UsageScope, sum amount) {
 	u := t.mustRead(&ompb.GetUsage{Of: of}).GetUsage()
-	if (amount{int64(u.Bytes), int64(u.Objects)}) != sum {
+	if (amount{bytes: int64(u.Bytes), objects: int64(u.Objects)}) != sum {
 		t.Fatalf("the usage of %v is %v, but the sum is %v", of, u, sum)
 	}
 }

@@ -50,7 +50,7 @@ func TestAllRequests(t *testing.T) {
 // neverDrawn returns the logged requests that om has never acknowledged, unless they cannot affect versions.
 func neverDrawn(acknowledged map[string]int) (names []string) {
 	changeNoVersion := strings.Fields(`
-		create_volume delete_volume set_user delete_user change_iam forget_events prune_results
+		create_volume delete_volume set_user delete_user change_iam forget_events prune_results forget_layouts
 		create_container set_container_state set_container_replicas set_container_shards fence_containers
 		forget_containers set_missing_blocks set_bad_blocks register_node set_node_state forget_node
 		init_cluster set_feature_level reserve_ids skip_ids set_token_keys

@@ -112,6 +112,7 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	if n < 0 {
 		return k
 	}
+	blocks, parts := len(k.Blocks), len(k.Parts)
 	var cut uint64 // stored bytes
 	for _, p := range k.Parts[n:] {
 		k.Size -= p.Size
@@ -132,6 +133,7 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	default:
 		k.Checksums = partsums.Join(k.Parts[0].Checksums, k.Parts...)
 	}
+	k.MetadataBytes -= min(k.MetadataBytes, uint64(listBytes(k.Key, blocks-len(k.Blocks), parts-len(k.Parts))))
 	return k
 }
 

@@ -15,6 +15,14 @@ const (
 	metaPerBlock = 100
 )
 
+// referenceCost returns as how many blocks one block of a version counts. Its reference contains the key.
+func (c *call) referenceCost(key string) int {
+	if !c.countsMetadata() {
+		return 1
+	}
+	return 1 + len(key)/metaPerBlock
+}
+
 // reserveMoves returns UNAVAILABLE if moving n blocks would exceed MaxMoved for this raft entry.
 // The first request of an entry, or the first key of DeleteKeys, may move any number.
 func (c *call) reserveMoves(n int) error {

@@ -42,7 +42,8 @@ func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
 		if err := c.checkEdit(b, why, e); err != nil {
 			return err
 		}
-		growth = growth.plus(e.growth()).minus(e.prepaid)
+		c.estimateMetadata(why, e)
+		growth = growth.plus(e.growth()).minus(e.prepaid).minus(c.exemptMetadata(b, e))
 	}
 	if why.quota {
 		if err := c.checkQuota(b, growth); err != nil {
@@ -58,7 +59,7 @@ func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
 // checkEdit returns an error if a limit or a lock forbids the edit.
 func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
 	if why.inherits {
-		return c.reserveMoves(len(e.new.Blocks))
+		return c.reserveMoves(len(e.new.Blocks) * c.referenceCost(e.key()))
 	}
 	if err := cmp.Or(checkKey(e.key()), c.checkLocks(why, e)); err != nil {
 		return err
@@ -76,7 +77,7 @@ func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
 			return err
 		}
 	}
-	return c.reserveMoves(c.movedBlocks(b, e))
+	return c.reserveMoves(c.movedBlocks(b, e) * c.referenceCost(e.key()))
 }
 
 // checkLocks returns an error if the edit removes a locked version, changes its bytes or weakens its retention.

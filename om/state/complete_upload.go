@@ -48,7 +48,7 @@ func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb
 	}
 	response, err := c.writeVersion(b, write{
 		version: k, condition: r.Condition, original: original{u.info.VersionId, r.ModifiedNs},
-		prepaid: sizeOfParts(stored), lockedBy: u.info.CreatedBy, event: notification.CreatedMultipart,
+		prepaid: u.sizeWith(stored...), lockedBy: u.info.CreatedBy, event: notification.CreatedMultipart,
 	})
 	if err != nil {
 		return nil, err

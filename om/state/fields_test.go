@@ -19,7 +19,7 @@ func keeps(t *testing.T, request, stored proto.Message) {
 		f := from.Descriptor().Fields().Get(i)
 		same := to.Descriptor().Fields().ByName(f.Name())
 		switch {
-		case same == nil:
+		case same == nil, f.Name() == "metadata_bytes": // om computes that field for each row
 		case !from.Has(f):
 			t.Errorf("%s: the test does not set %s", from.Descriptor().Name(), f.Name())
 		case !from.Get(f).Equal(to.Get(same)):

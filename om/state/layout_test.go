@@ -1,6 +1,7 @@
 package state
 
 import (
+	"math"
 	"runtime"
 	"slices"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -142,5 +144,15 @@ func TestLookupNeedsLittleMemory(t *testing.T) {
 	}
 	if blocks.GetBlockPage().Blocks[0].Id.Local != 50_000 || parts.GetPartPage().Parts[0].Number != MaxPartNumber {
 		t.Errorf("found %v and %v", blocks, parts)
+	}
+}
+
+// A single PUT of 5 TiB fits into one request even if its blocks are a quarter full, and have the longest ids.
+func TestLargestPutFitsIntoAMessage(t *testing.T) {
+	b := block(math.MaxInt64, 64<<20)
+	b.Id.Container = math.MaxInt64
+	op := &ompb.CommitKey{Key: longKey(0), Blocks: slices.Repeat([]*commonpb.Block{b}, 5<<40/(64<<20))}
+	if size := proto.Size(ompb.New(op)) + 2*maxMeta; size > rpc.MaxMessage {
+		t.Errorf("the request has %d bytes", size)
 	}
 }

@@ -6,6 +6,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -81,7 +82,11 @@ func (r *References) blocksOf(name reference) []*commonpb.Block {
 func (c *call) mendCounter(m *ompb.CounterMend) {
 	switch row := m.Row.(type) {
 	case *ompb.CounterMend_Usage:
-		c.addUsage(row.Usage, amount{m.Bytes, m.Objects})
+		if name, ofMetadata := bytes.CutPrefix(row.Usage, []byte("m")); ofMetadata {
+			c.addUsage(name, amount{metadata: m.Bytes})
+		} else {
+			c.addUsage(name, amount{bytes: m.Bytes, objects: m.Objects})
+		}
 	case *ompb.CounterMend_Volume:
 		if v := table.Volumes.Get(c.tx, []byte(row.Volume)); v != nil {
 			c.countBuckets(v, int(m.Objects))

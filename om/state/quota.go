@@ -20,6 +20,12 @@ func (c *call) checkQuota(b *ompb.BucketInfo, s amount) error {
 			return ozerr.New(ozerr.QuotaExceeded, "%s %s has %d of at most %d objects",
 				scope.kind, scope.name, u.Objects, most)
 		}
+		metadata := int64(u.GetMetadataBytes()) + s.metadata - metadataAllowance
+		if most := u.GetQuotaBytes(); most > 0 && s.metadata > 0 && metadata > 0 && uint64(metadata) > most {
+			return ozerr.New(ozerr.QuotaExceeded, "%s %s has %d bytes of metadata, and its quota of %d bytes allows "+
+				"no more: delete versions or uploads, or raise the quota",
+				scope.kind, scope.name, u.MetadataBytes, most)
+		}
 	}
 	return nil
 }

@@ -73,6 +73,13 @@ func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Res
 	if table.Uploads.Has(c.tx, u.row()) || table.Completed.Has(c.tx, u.row()) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "an upload with the same id already exists")
 	}
+	if c.countsMetadata() {
+		u.info.MetadataBytes = uint64(descriptionBytes(u.key, u.info))
+	}
+	if err := c.checkQuota(b, u.sizeWith()); err != nil {
+		return nil, err
+	}
+	c.count(b, u.sizeWith())
 	table.Uploads.Put(c.tx, u.row(), u.info)
 	return uploadResponse(u.full()), nil
 }
@@ -110,7 +117,10 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 		Number: r.Number, Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Blocks: r.Blocks, ModifiedNs: c.now(),
 		Salt: r.Salt,
 	}
-	added := amount{bytes: int64(p.Size) - int64(old.GetSize())}
+	if c.countsMetadata() { // as much as in the completed object, so that no quota refuses the completion
+		p.MetadataBytes = uint64(listBytes(u.key, len(p.Blocks), 1))
+	}
+	added := u.sizeWith(p).minus(u.sizeWith(old))
 	if err := c.checkQuota(u.bucket, added); err != nil {
 		return nil, err
 	}
@@ -136,10 +146,12 @@ func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Parts{Parts: list}}, nil
 }
 
-// sizeOfParts returns how much the parts add to the usage.
-func sizeOfParts(parts []*ompb.PartInfo) (s amount) {
+// sizeWith returns how much the upload and these parts add to the usage.
+func (u *upload) sizeWith(parts ...*ompb.PartInfo) amount {
+	s := amount{metadata: int64(u.info.MetadataBytes)}
 	for _, p := range parts {
 		s.bytes += int64(p.GetSize())
+		s.metadata += int64(p.GetMetadataBytes())
 	}
 	return s
 }
@@ -164,7 +176,7 @@ func (c *call) abortUpload(u *upload, _ *ompb.AbortUpload) (*ompb.Response, erro
 
 // closeUpload removes an upload and its parts. Blocks that belong to a key are kept.
 func (c *call) closeUpload(u *upload, parts []*ompb.PartInfo) {
-	c.count(u.bucket, amount{}.minus(sizeOfParts(parts)))
+	c.count(u.bucket, amount{}.minus(u.sizeWith(parts...)))
 	for _, p := range parts {
 		c.removeReference(partReference(u.id, p.Number), p.Blocks, nil)
 		table.Parts.Delete(c.tx, table.PartKey(u.id, p.Number))

@@ -32,20 +32,24 @@ func scopes(b *ompb.BucketInfo) [3]scope {
 	}
 }
 
-// amount is a number of bytes and of objects.
-type amount struct{ bytes, objects int64 }
+// amount is a number of bytes, of objects and of bytes of metadata.
+type amount struct{ bytes, objects, metadata int64 }
 
-// sizeOf returns how much a version adds to the usage. Delete markers add nothing, so that a delete
-// never exceeds a quota.
+// sizeOf returns how much a version adds to the usage. Delete markers add only metadata.
 func sizeOf(v *ompb.KeyInfo) amount {
 	if v == nil || v.DeleteMarker {
-		return amount{}
+		return amount{metadata: int64(v.GetMetadataBytes())}
 	}
-	return amount{int64(v.Size), 1}
+	return amount{int64(v.Size), 1, int64(v.MetadataBytes)}
 }
 
-func (s amount) plus(t amount) amount  { return amount{s.bytes + t.bytes, s.objects + t.objects} }
-func (s amount) minus(t amount) amount { return amount{s.bytes - t.bytes, s.objects - t.objects} }
+func (s amount) plus(t amount) amount {
+	return amount{s.bytes + t.bytes, s.objects + t.objects, s.metadata + t.metadata}
+}
+
+func (s amount) minus(t amount) amount {
+	return amount{s.bytes - t.bytes, s.objects - t.objects, s.metadata - t.metadata}
+}
 
 // count adds s to the usage of the bucket, the volume and the user.
 func (c *call) count(b *ompb.BucketInfo, s amount) {
@@ -61,6 +65,7 @@ func (c *call) addUsage(row []byte, s amount) {
 	u := c.usage(row)
 	u.Bytes += uint64(s.bytes)
 	u.Objects += uint64(s.objects)
+	u.MetadataBytes += uint64(s.metadata)
 	table.Usage.Put(c.tx, row, u)
 }
 
@@ -70,7 +75,7 @@ func (c *call) usage(row []byte) *ompb.Usage { return table.Usage.GetOrEmpty(c.t
 // used returns the usage of a bucket.
 func (c *call) used(b *ompb.BucketInfo) amount {
 	u := c.usage(bucketUsage(b))
-	return amount{int64(u.Bytes), int64(u.Objects)}
+	return amount{int64(u.Bytes), int64(u.Objects), int64(u.MetadataBytes)}
 }
 
 // moveUsage moves the usage of a bucket to another owner.

@@ -39,7 +39,7 @@ func (h *history) checkUsage() {
 
 func (h *history) wantUsage(of *ompb.UsageScope, want amount) {
 	u := h.m.must(getUsage(of)).GetUsage()
-	if got := (amount{int64(u.Bytes), int64(u.Objects)}); got != want {
+	if got := (amount{bytes: int64(u.Bytes), objects: int64(u.Objects)}); got != want {
 		h.Fatalf("%v uses %v, want %v", of, u, want)
 	}
 }
@@ -49,7 +49,7 @@ func (m *model) usage(name string, b *mbucket) (sum amount) {
 	for _, versions := range b.keys {
 		for _, v := range versions {
 			if !v.marker {
-				sum = sum.plus(amount{v.size(), 1})
+				sum = sum.plus(amount{bytes: v.size(), objects: 1})
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func BenchmarkUsage(b *testing.B) {
 		b.Run(fmt.Sprintf("requests=%d", requests), func(b *testing.B) {
 			m := testMachine(b)
 			m.must(setQuota(ofBucket("bkt"), 1<<60, 1<<60))
-			object := amount{4096, 1}
+			object := amount{bytes: 4096, objects: 1}
 			tx := m.db.Update()
 			defer func() { tx.Discard() }()
 			for n := 1; b.Loop(); n++ {

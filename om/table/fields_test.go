@@ -101,7 +101,7 @@ func TestKeyRowsKeepEveryField(t *testing.T) {
 	want.Meta = &ompb.KeyMeta{StorageClass: want.Meta.StorageClass}
 	want.Encryption, want.Acl, want.Retention, want.Appends = nil, nil, nil, nil
 	want.LegalHold, want.LegalHoldOff, want.Imported, want.Replicated = false, false, false, false
-	want.FormerId, want.ForeignEtag = "", false
+	want.FormerId, want.ForeignEtag, want.Layout = "", false, nil
 	check("Head", Versions.Head(tx, moved))
 	check("DecodeHead", Versions.DecodeHead(it))
 }

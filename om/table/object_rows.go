@@ -229,7 +229,7 @@ func divide(info, head, rest *ompb.KeyInfo) {
 		WrittenIndex: take(&rest.WrittenIndex),
 		WrittenNs:    take(&rest.WrittenNs),
 	}
-	head.RelabelledIndex = take(&rest.RelabelledIndex)
+	head.RelabelledIndex, head.MetadataBytes = take(&rest.RelabelledIndex), take(&rest.MetadataBytes)
 	if info.Meta.GetStorageClass() != "" {
 		rest.Meta = shallowCopy(&ompb.KeyMeta{}, info.Meta)
 		head.Meta = &ompb.KeyMeta{StorageClass: take(&rest.Meta.StorageClass)}

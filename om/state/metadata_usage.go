@@ -1,0 +1,66 @@
+// A few bytes of content can take megabytes of metadata, because every block of a copy has a reference with the
+// copy's key. So the usage also counts an estimate of the metadata, and the quota of bytes limits that too.
+//
+// Invariant: each version, upload and part records what it has added, and its removal subtracts the same amount.
+// Rows from before metadataLevel have added nothing.
+
+package state
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// metadataLevel is the feature level from which every om counts metadata.
+	metadataLevel = 2
+
+	// metadataAllowance is how many bytes of metadata are allowed in addition to a quota, so that a small quota has
+	// room for tens of thousands of empty objects.
+	metadataAllowance = 16 << 20
+
+	rowBytes   = 150 // of a version, an upload or a part, without what clients can make longer
+	blockBytes = 80  // of a block's row, its entry in a list and its reference, without the key
+)
+
+func (c *call) countsMetadata() bool { return FeatureLevel(c.tx) >= metadataLevel }
+
+// versionOrUpload has what clients say about an object.
+type versionOrUpload interface {
+	GetMeta() *ompb.KeyMeta
+	GetAcl() *ompb.ACL
+	GetEncryption() *ompb.Encryption
+}
+
+func descriptionBytes(key string, d versionOrUpload) int {
+	return rowBytes + len(key) + proto.Size(d.GetMeta()) + proto.Size(d.GetAcl()) + proto.Size(d.GetEncryption())
+}
+
+func listBytes(key string, blocks, parts int) int {
+	return blocks*(blockBytes+len(key)) + parts*rowBytes
+}
+
+// estimateMetadata sets MetadataBytes in the new version of an edit.
+func (c *call) estimateMetadata(why cause, e *edit) {
+	if e.new == nil || why.inherits || !c.countsMetadata() { // clients of a fork already see the source's value
+		return
+	}
+	key := e.key()
+	size := descriptionBytes(key, e.new)
+	if e.inPlace() { // the version may have been read without its lists
+		size += max(int(e.old.MetadataBytes)-descriptionBytes(key, e.old), 0)
+		size += listBytes(key, len(e.appended.GetBlocks()), len(e.appended.GetParts()))
+	} else {
+		size += listBytes(key, len(e.new.Blocks), len(e.new.Parts))
+	}
+	e.new.MetadataBytes = uint64(size)
+}
+
+// exemptMetadata returns the growth that no quota may refuse: that of a marker which deletes an object.
+func (c *call) exemptMetadata(b *ompb.BucketInfo, e *edit) amount {
+	if e.new.GetDeleteMarker() && !e.byDate && isCurrent(c.newest(b, e.key())) {
+		return sizeOf(e.new)
+	}
+	return amount{}
+}

@@ -1,0 +1,99 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func longKey(n int) string { return fmt.Sprintf("%01024d", n) }
+
+func (m *machine) bytesOfRows() (n int) {
+	tx, end := m.view()
+	defer end()
+	for key, value := range tx.All() {
+		n += len(key) + len(value)
+	}
+	return n
+}
+
+// quotaMachine returns a machine whose bucket has versions, a quota of 1 MiB, and the object "tiny" of 1,000 blocks.
+func quotaMachine(t *testing.T) *machine {
+	m := undoMachine(t)
+	m.must(ompb.New(&ompb.SetQuota{Of: &ompb.UsageScope{Scope: &ompb.UsageScope_User{User: "alice"}}, Bytes: new(uint64(1 << 20))}))
+	m.must(ompb.New(&ompb.SetBucket{Ref: ref("bkt"), Change: &ompb.SetBucket_Versioning{Versioning: enabled}}))
+	var blocks []*commonpb.Block
+	for id := range uint64(1000) {
+		blocks = append(blocks, block(id+1, 1))
+	}
+	m.must(commit("bkt", "tiny", nil, blocks...))
+	return m
+}
+
+// untilRefused sends requests until a quota refuses one, and returns how many have succeeded.
+func (m *machine) untilRefused(most int, request func(n int) *ompb.Request) int {
+	m.t.Helper()
+	for n := range most {
+		resp := m.do(request(n))
+		if results := resp.GetDeletes().GetResults(); len(results) > 0 {
+			resp.Error = results[0].Error
+		}
+		if ozerr.Code(resp.Error.GetCode()) == ozerr.QuotaExceeded {
+			return n
+		}
+	}
+	m.t.Fatalf("no quota has refused one of %d requests", most)
+	return most
+}
+
+func TestQuotaBoundsMetadata(t *testing.T) {
+	m := quotaMachine(t)
+	id := m.must(createUpload("bkt", longKey(-1))).GetUpload().UploadId
+	m.must(part("bkt", longKey(-1), id, 1, md5Hex(), block(2000, 1)))
+	copies := m.untilRefused(30, func(n int) *ompb.Request { return copyOf("bkt", "tiny", "bkt", longKey(n)) })
+	m.untilRefused(1000, func(n int) *ompb.Request { return createUpload("bkt", longKey(n)) })
+	m.untilRefused(10, func(n int) *ompb.Request { return commit("bkt", fmt.Sprint("empty", n), nil) })
+	m.untilRefused(2, func(n int) *ompb.Request { return remove("bkt", fmt.Sprint("missing", n)) })
+	m.untilRefused(2, func(n int) *ompb.Request { return part("bkt", longKey(-1), id, uint32(n+2), md5Hex()) })
+	tags := map[string]string{"a": strings.Repeat("b", 256)}
+	m.wants(ompb.New(&ompb.SetKeyTags{Ref: ref("bkt"), Key: "tiny", Tags: tags}), ozerr.QuotaExceeded)
+	if n := m.bytesOfRows(); n < 15<<20 || n > 18<<20 {
+		t.Errorf("with a quota of 1 MiB, the rows have %d bytes", n)
+	}
+
+	// What has begun can finish, and deletions make room.
+	m.must(complete("bkt", longKey(-1), id, &ompb.Part{Number: 1, Etag: md5Hex()}))
+	for n := range 2 {
+		keys := []*ompb.KeyToDelete{{Key: longKey(n)}, {Key: longKey(n), VersionId: m.lookUp(longKey(n), nil, true).VersionId}}
+		for _, result := range m.must(ompb.New(&ompb.DeleteKeys{Ref: ref("bkt"), Keys: keys})).GetDeletes().Results {
+			if result.Error != nil {
+				t.Fatal(result.Error)
+			}
+		}
+	}
+	m.must(copyOf("bkt", "tiny", "bkt", longKey(copies)))
+}
+
+func TestMetadataFromBeforeAnUpgradeIsNotSubtracted(t *testing.T) {
+	m := testMachine(t)
+	counted := func() uint64 {
+		return m.must(ompb.New(&ompb.GetUsage{Of: &ompb.UsageScope{Scope: &ompb.UsageScope_User{User: "alice"}}})).GetUsage().MetadataBytes
+	}
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: 1}))
+	m.must(commit("bkt", "k", nil, block(1, 1)))
+	id := m.must(createUpload("bkt", "u")).GetUpload().UploadId
+	m.must(part("bkt", "u", id, 1, md5Hex(), block(2, 1)))
+	before := counted()
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: 2}))
+	m.must(appendAt("bkt", "k", 1, block(3, 1)))
+	m.must(complete("bkt", "u", id, &ompb.Part{Number: 1, Etag: md5Hex()}))
+	during := counted()
+	m.must(remove("bkt", "k", "u"))
+	if after := counted(); before != 0 || during == 0 || after != 0 {
+		t.Errorf("the metadata had %d bytes before the upgrade, then %d, and %d in the empty bucket", before, during, after)
+	}
+}
