@@ -202,7 +202,7 @@ func TestDeletedBucketThatS3NeverSaw(t *testing.T) {
 		client.CreateBucketOptions{Volume: "prod", Bucket: "logs", Owner: "alice"})
 	key := client.KeyRef{BucketRef: hidden.Ref(), Key: "diary"}
 	_, putErr := c.PutObject(t.Context(), key, strings.NewReader(treasure), client.PutOptions{})
-	deleteErr := cli.DeleteKeys(t.Context(), c, hidden.Ref(), []client.DeleteKey{{Key: key.Key}})
+	deleteErr := cli.DeleteKeys(t.Context(), cli.Cluster{Client: c}, hidden.Ref(), []client.DeleteKey{{Key: key.Key}})
 	if err := errors.Join(err, createErr, putErr, deleteErr, c.DeleteBucket(t.Context(), hidden.Ref(), "")); err != nil {
 		t.Fatal(err)
 	}

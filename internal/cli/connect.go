@@ -20,10 +20,14 @@ import (
 // OMBudget limits a request to om, including the time for a change of leader.
 const OMBudget = 6 * time.Second
 
-// ConnectWithin returns a function for Environment.Connect that uses the network. Requests
+// Connector opens a connection to one of the oms and returns it with the function that closes it. It fails within
+// seconds if no om answers. key is the admin key, nil for an open store.
+type Connector func(ctx context.Context, oms []string, key []byte) (*client.Client, func() error, error)
+
+// ConnectWithin returns a Connector that uses the network. Requests
 // to om fail after budget.
-func ConnectWithin(budget time.Duration) func(context.Context, []string, []byte) (Cluster, func() error, error) {
-	return func(ctx context.Context, oms []string, key []byte) (Cluster, func() error, error) {
+func ConnectWithin(budget time.Duration) Connector {
+	return func(ctx context.Context, oms []string, key []byte) (*client.Client, func() error, error) {
 		first, err := probe(ctx, oms)
 		if err != nil {
 			return nil, nil, err

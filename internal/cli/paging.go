@@ -64,7 +64,7 @@ func Buckets(ctx context.Context, c Cluster, volume, prefix string) Pages[client
 }
 
 // Objects lists the keys of a bucket with a prefix.
-func Objects(ctx context.Context, c Keys, ref client.BucketRef, prefix string) Pages[client.ObjectInfo, string] {
+func Objects(ctx context.Context, c Cluster, ref client.BucketRef, prefix string) Pages[client.ObjectInfo, string] {
 	return Pages[client.ObjectInfo, string]{
 		ID: func(k client.ObjectInfo) string { return k.Key },
 		Fetch: func(after string, limit int) ([]client.ObjectInfo, bool, error) {

@@ -29,10 +29,7 @@ type Environment struct {
 	User     string    // the name under which commands call the store
 	// Running lists the folders where the stores of this machine announce themselves, see discovery.Dirs.
 	Running []string
-	// Connect opens a connection to one of the oms and returns it with the function that
-	// closes it. It fails within seconds if no om answers. key is the admin key, nil for
-	// an open store.
-	Connect func(ctx context.Context, oms []string, key []byte) (Cluster, func() error, error)
+	Connect Connector
 }
 
 // Variable returns an environment variable, or "".
@@ -120,7 +117,7 @@ func (s *Session) WithCluster(ctx context.Context, host string, f func(context.C
 	if err != nil {
 		return err
 	}
-	return cmp.Or(f(ctx, snapshotPaths{c}), closeAll())
+	return cmp.Or(f(ctx, Cluster{c}), closeAll())
 }
 
 // OnCluster returns a cobra RunE that calls f with a connection to the configured om.

@@ -8,66 +8,72 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 )
 
-// snapshotPaths is a cluster in which the folders below .snapshot/ show the past of a bucket, as they do in S3.
-type snapshotPaths struct{ Cluster }
+// Cluster is the client that commands use. The folders below .snapshot/ show the past of a bucket, as they do in S3.
+type Cluster struct{ *client.Client }
 
-func (c snapshotPaths) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
-	f, err := snapshotpath.Of(ctx, c.Cluster, ref.BucketRef, ref.Key)
+// GetObject returns an object, also one below .snapshot/.
+func (c Cluster) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
+	f, err := snapshotpath.Of(ctx, c.Client, ref.BucketRef, ref.Key)
 	if err != nil {
 		return client.Object{}, err
 	}
-	o, err := c.Cluster.GetObject(ctx, f.Key(ref), expectedOwner)
+	o, err := c.Client.GetObject(ctx, f.Key(ref), expectedOwner)
 	o.Key = f.Prefix + o.Key
 	return o, err
 }
 
-func (c snapshotPaths) ListObjects(ctx context.Context, ref client.BucketRef,
+// ListObjects lists objects, or the moments in .snapshot/.
+func (c Cluster) ListObjects(ctx context.Context, ref client.BucketRef,
 	o client.ListOptions) (client.Listing, error) {
-	index, err := snapshotpath.IsIndex(ctx, c.Cluster, ref, o)
+	index, err := snapshotpath.IsIndex(ctx, c.Client, ref, o)
 	if err != nil {
 		return client.Listing{}, err
 	}
 	if index {
-		return snapshotpath.Index(ctx, c.Cluster, ref, o)
+		return snapshotpath.Index(ctx, c.Client, ref, o)
 	}
-	f, err := snapshotpath.Of(ctx, c.Cluster, ref, o.Prefix)
+	f, err := snapshotpath.Of(ctx, c.Client, ref, o.Prefix)
 	if err != nil {
 		return client.Listing{}, err
 	}
-	return f.List(ctx, c.Cluster, ref, o)
+	return f.List(ctx, c.Client, ref, o)
 }
 
-func (c snapshotPaths) CopyObject(ctx context.Context, src, dst client.KeyRef,
+// CopyObject copies an object. Only the source may be below .snapshot/.
+func (c Cluster) CopyObject(ctx context.Context, src, dst client.KeyRef,
 	o client.CopyOptions) (client.Object, error) {
-	f, err := snapshotpath.Of(ctx, c.Cluster, src.BucketRef, src.Key)
+	f, err := snapshotpath.Of(ctx, c.Client, src.BucketRef, src.Key)
 	if err == nil {
-		err = snapshotpath.CheckWrite(ctx, c.Cluster, dst.BucketRef, dst.Key)
+		err = snapshotpath.CheckWrite(ctx, c.Client, dst.BucketRef, dst.Key)
 	}
 	if err != nil {
 		return client.Object{}, err
 	}
-	return c.Cluster.CopyObject(ctx, f.Key(src), dst, o)
+	return c.Client.CopyObject(ctx, f.Key(src), dst, o)
 }
 
-func (c snapshotPaths) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
+// PutObject stores an object, unless its key is in the past.
+func (c Cluster) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 	o client.PutOptions) (client.Object, error) {
-	if err := snapshotpath.CheckWrite(ctx, c.Cluster, ref.BucketRef, ref.Key); err != nil {
+	if err := snapshotpath.CheckWrite(ctx, c.Client, ref.BucketRef, ref.Key); err != nil {
 		return client.Object{}, err
 	}
-	return c.Cluster.PutObject(ctx, ref, body, o)
+	return c.Client.PutObject(ctx, ref, body, o)
 }
 
-func (c snapshotPaths) RenameObject(ctx context.Context, ref client.KeyRef, to string, o client.RenameOptions) error {
-	if err := snapshotpath.CheckWrite(ctx, c.Cluster, ref.BucketRef, ref.Key, to); err != nil {
+// RenameObject renames an object, unless one of the keys is in the past.
+func (c Cluster) RenameObject(ctx context.Context, ref client.KeyRef, to string, o client.RenameOptions) error {
+	if err := snapshotpath.CheckWrite(ctx, c.Client, ref.BucketRef, ref.Key, to); err != nil {
 		return err
 	}
-	return c.Cluster.RenameObject(ctx, ref, to, o)
+	return c.Client.RenameObject(ctx, ref, to, o)
 }
 
-func (c snapshotPaths) DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,
+// DeleteObjects deletes objects, unless one of the keys is in the past.
+func (c Cluster) DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,
 	expectedOwner string) ([]client.DeleteResult, error) {
-	if err := snapshotpath.CheckDelete(ctx, c.Cluster, ref, keys); err != nil {
+	if err := snapshotpath.CheckDelete(ctx, c.Client, ref, keys); err != nil {
 		return nil, err
 	}
-	return c.Cluster.DeleteObjects(ctx, ref, keys, expectedOwner)
+	return c.Client.DeleteObjects(ctx, ref, keys, expectedOwner)
 }

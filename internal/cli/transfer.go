@@ -16,7 +16,7 @@ import (
 )
 
 // PutKey stores a body under a key. The ETag of the key is the MD5 of the body.
-func PutKey(ctx context.Context, c Keys, ref client.KeyRef, body io.Reader, o client.PutOptions) error {
+func PutKey(ctx context.Context, c Cluster, ref client.KeyRef, body io.Reader, o client.PutOptions) error {
 	sum := md5.New()
 	o.Finish = func(int64) (client.Digests, error) {
 		return client.Digests{ETag: hex.EncodeToString(sum.Sum(nil))}, nil
@@ -26,7 +26,7 @@ func PutKey(ctx context.Context, c Keys, ref client.KeyRef, body io.Reader, o cl
 }
 
 // ReadKey writes n bytes of an object to w, from offset off on. n -1 is everything.
-func ReadKey(ctx context.Context, c Keys, object client.Object, off, n int64, w io.Writer) error {
+func ReadKey(ctx context.Context, c Cluster, object client.Object, off, n int64, w io.Writer) error {
 	if e := object.Encryption; e != nil { // only gateways hold the encryption keys
 		return ozerr.New(ozerr.NotSupported, "%s is encrypted (%s): read it through S3", object.Key, e.Kind)
 	}
@@ -36,7 +36,7 @@ func ReadKey(ctx context.Context, c Keys, object client.Object, off, n int64, w 
 }
 
 // StoreFile stores a file under a key, with a progress bar. "-" is standard input.
-func StoreFile(ctx context.Context, s *Session, c Keys, file string, ref client.KeyRef, o client.PutOptions) error {
+func StoreFile(ctx context.Context, s *Session, c Cluster, file string, ref client.KeyRef, o client.PutOptions) error {
 	body, size := s.In, int64(-1)
 	if file != "-" {
 		f, n, err := OpenFile(file)
@@ -74,7 +74,7 @@ func OpenFile(name string) (f *os.File, size int64, err error) {
 }
 
 // FetchKey copies a key to a file, as WriteFile writes it, with a progress bar.
-func FetchKey(ctx context.Context, s *Session, c Keys, ref client.KeyRef, file string, force bool) error {
+func FetchKey(ctx context.Context, s *Session, c Cluster, ref client.KeyRef, file string, force bool) error {
 	if _, err := os.Lstat(file); err == nil && !force {
 		return exists(file)
 	}
@@ -131,7 +131,7 @@ func writeDirectly(target string, fill func(io.Writer) error) error {
 }
 
 // DeleteKeys deletes the given keys and returns the first error.
-func DeleteKeys(ctx context.Context, c Keys, ref client.BucketRef, doomed []client.DeleteKey) error {
+func DeleteKeys(ctx context.Context, c Cluster, ref client.BucketRef, doomed []client.DeleteKey) error {
 	if len(doomed) == 0 {
 		return nil
 	}

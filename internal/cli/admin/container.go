@@ -90,7 +90,7 @@ func replicaState(r *ompb.ReplicaInfo) string {
 func opStateOf(r *ompb.ReplicaInfo) string { return cmp.Or(r.NodeState, string(ompb.InService)) }
 
 // containers lists all containers.
-func containers(ctx context.Context, c cli.Nodes) cli.Pages[*ompb.ContainerInfo, uint64] {
+func containers(ctx context.Context, c cli.Cluster) cli.Pages[*ompb.ContainerInfo, uint64] {
 	return cli.Pages[*ompb.ContainerInfo, uint64]{
 		ID: func(c *ompb.ContainerInfo) uint64 { return c.Id },
 		Fetch: func(after uint64, limit int) ([]*ompb.ContainerInfo, bool, error) {

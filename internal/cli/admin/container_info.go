@@ -52,7 +52,7 @@ func negativeIDError(cmd *cobra.Command, err error) error {
 	return cmd.Parent().FlagErrorFunc()(cmd, err)
 }
 
-func runContainerInfo(ctx context.Context, ids []uint64, asJSON bool, c cli.Nodes, out io.Writer) error {
+func runContainerInfo(ctx context.Context, ids []uint64, asJSON bool, c cli.Cluster, out io.Writer) error {
 	known, err := nodesByID(ctx, c)
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func runContainerInfo(ctx context.Context, ids []uint64, asJSON bool, c cli.Node
 	return list.Close()
 }
 
-func nodesByID(ctx context.Context, c cli.Nodes) (map[string]client.NodeInfo, error) {
+func nodesByID(ctx context.Context, c cli.Cluster) (map[string]client.NodeInfo, error) {
 	list, err := c.ListNodes(ctx)
 	known := make(map[string]client.NodeInfo, len(list))
 	for _, n := range list {

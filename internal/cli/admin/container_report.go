@@ -54,7 +54,7 @@ type containerReport struct {
 var containerHealths = []string{"UNDER_REPLICATED", "MIS_REPLICATED", "OVER_REPLICATED", "MISSING", "UNHEALTHY",
 	"EMPTY", "HEALTHY"}
 
-func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Redundancy, out, notes io.Writer) error {
+func runContainerReport(ctx context.Context, asJSON, all bool, c cli.Cluster, out, notes io.Writer) error {
 	r, err := c.Replication(ctx)
 	if err != nil {
 		return err

@@ -83,7 +83,7 @@ func (o datanodeListOptions) wants(n client.NodeInfo) bool {
 }
 
 // list returns the datanodes that the flags select.
-func (o datanodeListOptions) list(ctx context.Context, c cli.Nodes) ([]client.NodeInfo, error) {
+func (o datanodeListOptions) list(ctx context.Context, c cli.Cluster) ([]client.NodeInfo, error) {
 	all, err := c.ListNodes(ctx)
 	return slices.DeleteFunc(all, func(n client.NodeInfo) bool { return !o.wants(n) }), err
 }

@@ -40,7 +40,7 @@ ozone.om.open.key.expire.threshold after it closed, because a slow writer may st
 	}
 }
 
-func runDecommissionStatus(ctx context.Context, c cli.Nodes, out io.Writer) error {
+func runDecommissionStatus(ctx context.Context, c cli.Cluster, out io.Writer) error {
 	all, err := c.ListNodes(ctx)
 	if err != nil {
 		return err

@@ -1,31 +1,12 @@
 package admin
 
 import (
-	"context"
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
-
-// shrinking has four datanodes, of which the first is being decommissioned, and one container.
-type shrinking struct {
-	cli.Nodes
-	container *ompb.ContainerInfo
-}
-
-func (shrinking) ListNodes(context.Context) ([]client.NodeInfo, error) {
-	return []client.NodeInfo{
-		{ID: "a", OpState: opDecommissioning}, {ID: "b", OpState: opInService},
-		{ID: "c", OpState: opInService}, {ID: "d", OpState: opInService},
-	}, nil
-}
-
-func (s shrinking) ListContainers(context.Context, uint64, int) ([]*ompb.ContainerInfo, bool, error) {
-	return []*ompb.ContainerInfo{s.container}, false, nil
-}
 
 // The status says so if a decommission cannot finish because too few datanodes remain for a scheme.
 func TestDecommissionWaitsForDatanodes(t *testing.T) {
@@ -38,12 +19,12 @@ func TestDecommissionWaitsForDatanodes(t *testing.T) {
 		{"none", "rs-2-2-1024k", "1 to be copied: #7"},
 	} {
 		scheme, _ := client.ParseScheme(c.scheme)
-		cluster := shrinking{container: &ompb.ContainerInfo{
+		left := []*ompb.ContainerInfo{{
 			Id: 7, Nodes: []string{"a"}, Health: "UNDER_REPLICATED", Encoding: scheme.Encoding(), WantedScheme: c.wanted,
 		}}
 		var out strings.Builder
-		if err := runDecommissionStatus(t.Context(), cluster, &out); err != nil || !strings.Contains(out.String(), c.want) {
-			t.Errorf("%+v: %v\n%s", c, err, &out)
+		if printWaits(&out, left, 3); !strings.Contains(out.String(), c.want) {
+			t.Errorf("%+v: the status says\n%s", c, &out)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func newUsageInfoCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-func runUsageInfo(ctx context.Context, o usageInfoOptions, c cli.Nodes, out io.Writer) error {
+func runUsageInfo(ctx context.Context, o usageInfoOptions, c cli.Cluster, out io.Writer) error {
 	all, err := o.list(ctx, c)
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ func newOKToStopCommand(s *cli.Session) *cobra.Command {
 }
 
 // awaitOKToStop asks until the answer is yes, also while no om leads. It prints the reasons when they change.
-func awaitOKToStop(ctx context.Context, c cli.Nodes, names []string, progress io.Writer) (client.StopAnswer, error) {
+func awaitOKToStop(ctx context.Context, c cli.Cluster, names []string, progress io.Writer) (client.StopAnswer, error) {
 	for shown := []string(nil); ; {
 		answer, err := c.OKToStop(ctx, names...)
 		if errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.NotLeader) || errors.Is(err, ozerr.Timeout) {

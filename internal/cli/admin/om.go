@@ -120,7 +120,7 @@ it join again, empty its directory.
 
 // runOMDecommission removes node from the group. If node leads, another om becomes leader
 // first.
-func runOMDecommission(ctx context.Context, s *cli.Session, node, host string, c cli.Nodes) error {
+func runOMDecommission(ctx context.Context, s *cli.Session, node, host string, c cli.Cluster) error {
 	list, err := c.Roles(ctx)
 	if err != nil {
 		return err

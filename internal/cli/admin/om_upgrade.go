@@ -72,7 +72,7 @@ func awaitUpgrade[S ombackup.Source](ctx context.Context, oms []S) error {
 	}
 }
 
-func runOMStatus(ctx context.Context, s *cli.Session, c cli.Nodes) error {
+func runOMStatus(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 	group, err := c.Roles(ctx)
 	if err != nil {
 		return err

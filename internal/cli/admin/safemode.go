@@ -47,7 +47,7 @@ func newSafemodeStatusCommand(s *cli.Session) *cobra.Command {
 }
 
 // printSafemode prints the state and reports whether the cluster accepts writes.
-func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Nodes) (ready bool, err error) {
+func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Cluster) (ready bool, err error) {
 	list, err := c.ListNodes(ctx)
 	if err != nil {
 		return false, err

@@ -38,7 +38,7 @@ net.topology.table.file.name of the metadata server name them.
 }
 
 // run prints Ozone's format: a heading for each state or rack, with its datanodes.
-func (o topologyOptions) run(ctx context.Context, c cli.Nodes, out io.Writer) error {
+func (o topologyOptions) run(ctx context.Context, c cli.Cluster, out io.Writer) error {
 	nodes, err := o.list(ctx, c)
 	if err != nil {
 		return err

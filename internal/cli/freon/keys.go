@@ -121,7 +121,7 @@ func newKeyRemoverCommand(s *cli.Session) *cobra.Command {
 }
 
 // putKey writes one key. Its ETag is known in advance, so hashing takes no time.
-func putKey(ctx context.Context, c cli.Keys, ref client.KeyRef, content *load.Content,
+func putKey(ctx context.Context, c cli.Cluster, ref client.KeyRef, content *load.Content,
 	replication string) (int64, error) {
 	finish := func(int64) (client.Digests, error) { return client.Digests{ETag: content.ETag()}, nil }
 	_, err := c.PutObject(ctx, ref, content.Reader(),
@@ -129,7 +129,7 @@ func putKey(ctx context.Context, c cli.Keys, ref client.KeyRef, content *load.Co
 	return content.Size, err
 }
 
-func verifyKey(ctx context.Context, c cli.Keys, ref client.KeyRef, content *load.Content) (int64, error) {
+func verifyKey(ctx context.Context, c cli.Cluster, ref client.KeyRef, content *load.Content) (int64, error) {
 	object, err := c.GetObject(ctx, ref, "")
 	if err != nil {
 		return 0, err

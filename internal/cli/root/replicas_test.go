@@ -33,6 +33,18 @@ func TestVerifyReplicas(t *testing.T) {
 	}
 }
 
+func TestDamagedKeyLeavesNoFile(t *testing.T) {
+	dir, work, content := t.TempDir(), t.TempDir(), strings.Repeat("the only replica ", 100)
+	c, _ := connect(t, ozonetest.Start(t, ozonetest.DataDir(dir)))
+	runWith(c, "", "sh", "bucket", "create", "s3v/bucket1")
+	runWith(c, strings.Repeat("intact", 1<<20)+content, "sh", "key", "put", "s3v/bucket1/key", "-")
+	damage(t, dir, []byte(content))
+	r := runWith(c, "", "sh", "key", "get", "s3v/bucket1/key", work)
+	if left, _ := os.ReadDir(work); r.code != 255 || !strings.HasPrefix(r.err, "CHECKSUM_MISMATCH") || len(left) > 0 {
+		t.Errorf("got the files %v and %s, want no file and CHECKSUM_MISMATCH", left, r)
+	}
+}
+
 // damage changes a byte of the first file below dir that has this content.
 func damage(t *testing.T, dir string, content []byte) {
 	t.Helper()

@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // theft is a store with the bucket "photos".
@@ -410,20 +411,18 @@ func TestUndoCountsKeysAndVersionsSeparately(t *testing.T) {
 	w.ozone("undo photos --at before --exact -y", "", 0, "Restored 1 key ", "Restored 2 versions", "Deleted 1 version")
 }
 
-// evicted is a store whose history has lost deletions that were not replicated.
-type evicted struct{ *client.Client }
-
-func (e evicted) PlanUndo(ctx context.Context, ref client.BucketRef, o client.UndoOptions) (client.UndoPlan, error) {
-	plan, err := e.Client.PlanUndo(ctx, ref, o)
-	plan.LostDeletions = true
-	return plan, err
-}
-
 func TestUndoNamesTargetsThatItCannotCorrect(t *testing.T) {
-	w := newTheft(t)
+	c, replies := connect(t, ozonetest.Start(t))
+	replies.edit = func(r *ompb.Response) { // the history has lost deletions that were not replicated
+		if plan := r.GetUndoPlan(); plan != nil {
+			plan.LostDeletions = true
+		}
+	}
+	w := &theft{t, c, client.S3Bucket("photos")}
+	w.ozone("sh bucket create s3v/photos", "", 0)
 	w.must(w.c.SetTarget(w.as("alice"), w.ref, 0, client.TargetAddress{URL: "http://127.0.0.1:1", Bucket: "mirror"}))
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
-	r := runWith(evicted{w.c}, "", strings.Fields("undo photos --at before --exact -y")...)
+	r := runWith(w.c, "", strings.Fields("undo photos --at before --exact -y")...)
 	if r.code != 255 || !strings.Contains(r.err, "not sent to http://127.0.0.1:1/mirror") {
 		t.Error(r)
 	}

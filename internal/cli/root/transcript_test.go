@@ -15,20 +15,17 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
-	"github.com/mini-ozone/mini-ozone/proto/dnpb"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Without the answer "yes" nothing is deleted and the command fails.
 func TestDeletionsWithoutConfirmationFail(t *testing.T) {
+	c, _ := connect(t, ozonetest.Start(t))
+	for _, create := range []string{"volume create vol1", "bucket create vol1/bucket1"} {
+		runWith(c, "", strings.Fields("sh "+create)...)
+	}
 	for _, command := range []string{"sh bucket delete -r vol1/bucket1", "sh volume delete -r vol1", "s3 user delete alice"} {
 		for _, answer := range []string{"", "no\n"} {
-			c := newFakeCluster()
-			for _, create := range []string{"volume create vol1", "bucket create vol1/bucket1"} {
-				runWith(c, "", strings.Fields("sh "+create)...)
-			}
 			r := runWith(c, answer, strings.Fields(command)...)
 			if r.code != daemon.ExitFailure || !strings.Contains(r.err, "CANCELED") {
 				t.Errorf("%s, answered %q: %v", command, answer, r)
@@ -39,27 +36,20 @@ func TestDeletionsWithoutConfirmationFail(t *testing.T) {
 
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata with the current output")
 
-// TestTranscripts replays each session in testdata/*.txt on a new cluster and compares every
-// byte. In a transcript
+// TestTranscripts replays each session in testdata/*.txt on a new, real store and compares every
+// byte, except for what stable replaces. In a transcript
 //
 //	# text          is a comment
-//	$ ozone sh …    is a command; WORK in it is a new directory
+//	$ ozone sh …    is a command; WORK in it is a new directory, and GENERATION the last one that was printed
+//	@ A => B        from here on, om answers the request A with B: see fixedReplies.add
+//	@ file          does the same for each paragraph of a file
 //	< text          is its standard input
 //	! text          is a line on standard error
 //	= 255           is its exit code, unless 0
 //
 // and every other line is standard output.
 func TestTranscripts(t *testing.T) {
-	replayAll(t, "testdata/*.txt", func(*testing.T) cli.Cluster { return testCluster() })
-}
-
-// TestTranscriptsOnACluster replays the sessions in testdata/cluster on a real one.
-func TestTranscriptsOnACluster(t *testing.T) {
-	replayAll(t, "testdata/cluster/*.txt", func(t *testing.T) cli.Cluster { return standalone.ClientOf(ozonetest.Start(t)) })
-}
-
-func replayAll(t *testing.T, pattern string, start func(*testing.T) cli.Cluster) {
-	files, err := filepath.Glob(pattern)
+	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no transcripts", err)
 	}
@@ -69,7 +59,7 @@ func replayAll(t *testing.T, pattern string, start func(*testing.T) cli.Cluster)
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := replay(t, string(want), start(t))
+			got := replay(t, string(want))
 			if *update {
 				if err := os.WriteFile(file, []byte(got), 0o666); err != nil {
 					t.Fatal(err)
@@ -81,46 +71,18 @@ func replayAll(t *testing.T, pattern string, start func(*testing.T) cli.Cluster)
 	}
 }
 
-// testCluster has three datanodes, one of them dead, and a few containers.
-func testCluster() *fakeCluster {
-	f := newFakeCluster()
-	for i, health := range []string{"HEALTHY", "HEALTHY", "DEAD"} {
-		n := i + 1
-		f.nodes = append(f.nodes, client.NodeInfo{
-			ID: fmt.Sprintf("00000000-0000-4000-8000-00000000000%d", n), Host: fmt.Sprintf("dn%d", n),
-			Address: fmt.Sprintf("10.0.0.%d:9859", n), HTTPAddress: fmt.Sprintf("10.0.0.%d:9882", n), Version: "v1",
-			Health: health, OpState: "IN_SERVICE", Capacity: 100 << 30, Used: uint64(n) << 30, Remaining: 90 << 30, Containers: uint64(n),
-			Registered: f.now, LastHeartbeat: f.now,
-		})
-	}
-	id := func(i int) string { return f.nodes[i].ID }
-	f.containers = []*ompb.ContainerInfo{
-		{Id: 1, State: dnpb.ContainerState_OPEN, Replication: "ONE", Nodes: []string{id(0)},
-			CreatedNs: f.now.UnixNano(), ModifiedNs: f.now.UnixNano(), UsedBytes: 4096, Blocks: 3},
-		{Id: 2, State: dnpb.ContainerState_CLOSED, Replication: "THREE", Nodes: []string{id(0), id(1), id(2)},
-			CreatedNs: f.now.UnixNano(), ModifiedNs: f.now.UnixNano(), UsedBytes: 5 << 30, Blocks: 99, Health: "UNDER_REPLICATED"},
-		{Id: 7, State: dnpb.ContainerState_CLOSED, Replication: "ONE", Nodes: []string{id(2)},
-			CreatedNs: f.now.UnixNano(), ModifiedNs: f.now.UnixNano(), Health: "MISSING"},
-	}
-	f.roles = client.Roles{SupportedLevel: 1, ClusterID: "c1", Roles: []client.Role{
-		{ID: "om1", Address: "host1:9862", Role: "LEADER"}, {ID: "om2", Address: "host2:9862", Role: "FOLLOWER"},
-	}}
-	f.report = client.ReplicationReport{
-		Running: true, Ready: true, Reported: f.now, Orders: 1, BytesToCopy: 5 << 30,
-		ByState:  map[string]uint64{"OPEN": 1, "CLOSED": 2},
-		ByHealth: map[string]uint64{"UNDER_REPLICATED": 1, "MISSING": 1},
-		Samples:  map[string][]uint64{"UNDER_REPLICATED": {2}, "MISSING": {7}},
-	}
-	return f
-}
-
 // replay runs the commands of a transcript and returns the transcript of this run.
-func replay(t *testing.T, transcript string, c cli.Cluster) string {
-	work := t.TempDir()
+func replay(t *testing.T, transcript string) string {
+	work, generation := t.TempDir(), ""
+	c, replies := connect(t, ozonetest.Start(t, ozonetest.Datanodes(3), ozonetest.Replication(1)))
 	lines := strings.Split(strings.TrimRight(transcript, "\n"), "\n")
 	var got strings.Builder
 	for i, line := range lines {
-		if strings.HasPrefix(line, "#") {
+		reply, isReply := strings.CutPrefix(line, "@ ")
+		if isReply {
+			replies.add(t, reply)
+		}
+		if isReply || strings.HasPrefix(line, "#") {
 			fmt.Fprintln(&got, line)
 			continue
 		}
@@ -138,17 +100,23 @@ func replay(t *testing.T, transcript string, c cli.Cluster) string {
 			in += text + "\n"
 			fmt.Fprintln(&got, next)
 		}
-		r := runWith(c, in, strings.Fields(strings.ReplaceAll(command, "WORK", work))...)
+		command = strings.NewReplacer("WORK", work, "GENERATION", generation).Replace(command)
+		r := runWith(c, in, strings.Fields(command)...)
+		if m := regexp.MustCompile(`"generation" : (\d+)`).FindStringSubmatch(r.out); m != nil {
+			generation = m[1]
+		}
 		got.WriteString(stable(strings.ReplaceAll(r.String(), work, "WORK")))
 	}
 	return got.String()
 }
 
-// stable replaces times and the ids of blocks, which differ in every run.
+// stable replaces times, ids and ports, which differ in every run. The fixed replies have times in 2001, which stay.
 func stable(text string) string {
 	text = regexp.MustCompile(`(block \d+/)\d+`).ReplaceAllString(text, "${1}ID")
-	text = regexp.MustCompile(`generated at \S+`).ReplaceAllString(text, "generated at TIME")
-	return regexp.MustCompile(`"reportTimeStamp" : "[^"]+"`).ReplaceAllString(text, `"reportTimeStamp" : "TIME"`)
+	text = regexp.MustCompile(`("(generation|localID)" : "?)\d+`).ReplaceAllString(text, "${1}ID")
+	text = regexp.MustCompile(`\d+(,\s+"localID")`).ReplaceAllString(text, "ID$1")
+	text = regexp.MustCompile(`(127\.0\.0\.1:)\d{5}`).ReplaceAllString(text, "${1}PORT")
+	return regexp.MustCompile(`20[2-9]\d-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,3})?Z`).ReplaceAllString(text, "TIME")
 }
 
 // outcome is the output and the exit code of a command.
@@ -173,11 +141,11 @@ func (o outcome) String() string {
 }
 
 // runWith runs one command line against a cluster, as user alice.
-func runWith(c cli.Cluster, in string, args ...string) outcome {
+func runWith(c *client.Client, in string, args ...string) outcome {
 	var out, errs bytes.Buffer
 	env := cli.Environment{
 		In: strings.NewReader(in), Out: &out, Err: &errs, User: "alice",
-		Connect: func(context.Context, []string, []byte) (cli.Cluster, func() error, error) {
+		Connect: func(context.Context, []string, []byte) (*client.Client, func() error, error) {
 			return c, func() error { return nil }, nil
 		},
 	}

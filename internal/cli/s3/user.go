@@ -179,7 +179,7 @@ func newUserListCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-func listUsers(ctx context.Context, c cli.Users, prefix string, asJSON bool, out io.Writer) error {
+func listUsers(ctx context.Context, c cli.Cluster, prefix string, asJSON bool, out io.Writer) error {
 	users := cli.Pages[client.User, string]{
 		ID: func(u client.User) string { return u.Name },
 		Fetch: func(after string, limit int) ([]client.User, bool, error) {

@@ -61,7 +61,7 @@ can allow and deny more, are not part of it.
 }
 
 // aclOf returns Ozone's form of an ACL. The owner has all rights.
-func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Users) ([]aclJSON, error) {
+func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Cluster) ([]aclJSON, error) {
 	list := []aclJSON{{"USER", owner, "ACCESS", []string{"ALL"}}}
 	if acl == nil {
 		return list, nil

@@ -84,7 +84,7 @@ func emptyBucket(ctx context.Context, ref client.BucketRef, c cli.Cluster, bar c
 
 // deleteAllVersions deletes every version of every key. In a bucket without versioning each
 // key has one version, "null".
-func deleteAllVersions(ctx context.Context, ref client.BucketRef, c cli.Keys, bar cli.Progress) error {
+func deleteAllVersions(ctx context.Context, ref client.BucketRef, c cli.Cluster, bar cli.Progress) error {
 	for next, more := (client.VersionListOptions{Limit: cli.ListPage}), true; more; {
 		page, err := c.ListVersions(ctx, ref, next)
 		if err != nil {

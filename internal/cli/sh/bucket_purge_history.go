@@ -67,7 +67,7 @@ func purgedBuckets(ctx context.Context, c cli.Cluster, a cli.URI, deleted bool) 
 	return []client.Bucket{b}, err
 }
 
-func purge(ctx context.Context, s *cli.Session, c cli.History, ref client.BucketRef, o client.PurgeOptions) error {
+func purge(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, o client.PurgeOptions) error {
 	done, err := c.PurgeHistory(ctx, ref, o)
 	if err != nil {
 		return err

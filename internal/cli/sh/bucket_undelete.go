@@ -99,7 +99,7 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 }
 
 // deletedBuckets returns the deleted buckets with a name, and with an id unless it is 0: at least one.
-func deletedBuckets(ctx context.Context, c cli.History, a cli.URI, id uint64) ([]client.Bucket, error) {
+func deletedBuckets(ctx context.Context, c cli.Cluster, a cli.URI, id uint64) ([]client.Bucket, error) {
 	all, err := c.ListDeletedBuckets(ctx, a.BucketRef(), "")
 	all = slices.DeleteFunc(all, func(b client.Bucket) bool { return id != 0 && b.ID != id })
 	if err == nil && len(all) == 0 {

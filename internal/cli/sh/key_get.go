@@ -61,7 +61,7 @@ func newKeyCatCommand(s *cli.Session) *cobra.Command {
 	}
 }
 
-func runKeyCat(ctx context.Context, ref client.KeyRef, c cli.Keys, out io.Writer) error {
+func runKeyCat(ctx context.Context, ref client.KeyRef, c cli.Cluster, out io.Writer) error {
 	object, err := c.GetObject(ctx, ref, "")
 	if err != nil {
 		return err
