@@ -6,6 +6,7 @@
 MODULE  := github.com/mini-ozone/mini-ozone
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 SERVERS := om datanode s3g
+# Tests read LDFLAGS, SERVER_LDFLAGS and GOFLAGS from this file, so that they run the programs that ship.
 LDFLAGS := -s -w -X $(MODULE)/internal/version.release=$(VERSION)
 # A server of a cluster wakes up thousands of times a second. After each wake-up the monitor thread of
 # Go's runtime polls every 20 µs, which takes a quarter of the CPU time of a small request. With this
@@ -63,6 +64,8 @@ ANALYSIS := go build -C internal/lint -o $(CURDIR)/bin/lint . && bin/lint ./... 
 # information from programs and tests, so the compiler need not write it.
 export CGO_ENABLED := 0
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
+# A plain go test skips the slow tests. Here, only -short does.
+export MINI_OZONE_SLOW := true
 FUZZTIME ?= 10s
 BENCHTIME ?= 100ms
 RUNS ?= 60
@@ -87,7 +90,7 @@ build: ## static binaries in bin/
 	go build -ldflags '$(SERVER_LDFLAGS)' -o bin/ $(SERVERS:%=./cmd/%)
 	go build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/ozone
 
-# The tests ask for LDFLAGS and SERVER_LDFLAGS, so that they run the programs that ship.
+# For scripts: make print-GOFLAGS.
 print-%:
 	@echo '$($*)'
 

@@ -53,7 +53,7 @@ func compile(ctx context.Context, dir string, programs []string, variable string
 	if err != nil {
 		return err
 	}
-	args := append([]string{"build", "-trimpath", "-ldflags", ldflags, "-o", dir + string(filepath.Separator)}, flags...)
+	args := append([]string{"build", "-ldflags", ldflags, "-o", dir + string(filepath.Separator)}, flags...)
 	for _, program := range programs {
 		args = append(args, modulePath+"/cmd/"+program)
 	}

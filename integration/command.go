@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -37,18 +39,23 @@ func moduleRoot(ctx context.Context) (string, error) {
 	return strings.TrimSpace(root), err
 }
 
-// makeVariable returns the value of a variable of the Makefile, for a build without a version.
+// makeVariable returns the value of a variable of the Makefile, for a build without a version. It does not run
+// make, which may be missing, and which would switch to the patched badger while go test is still compiling.
 func makeVariable(ctx context.Context, name string) (string, error) {
 	root, err := moduleRoot(ctx)
 	if err != nil {
 		return "", err
 	}
-	cmd := exec.CommandContext(ctx, "make", "--no-print-directory", "print-"+name, "VERSION=")
-	cmd.Dir, cmd.Stderr = root, os.Stderr
-	out, err := cmd.Output()
-	value := strings.TrimSpace(string(out))
-	if err != nil || value == "" {
-		return "", fmt.Errorf("the Makefile has no %s (%v)", name, err)
+	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
+	if err != nil {
+		return "", err
 	}
-	return value, nil
+	values, reference := map[string]string{}, regexp.MustCompile(`\$\(\w+\)`)
+	for _, m := range regexp.MustCompile(`(?m)^(?:export )?(\w+) +[:+]= (.*)`).FindAllStringSubmatch(string(makefile), -1) {
+		values[m[1]] = reference.ReplaceAllStringFunc(m[2], func(r string) string { return values[strings.Trim(r, "$()")] })
+	}
+	if values[name] == "" {
+		return "", fmt.Errorf("the Makefile has no %s", name)
+	}
+	return values[name], nil
 }

@@ -109,9 +109,7 @@ func endContainer(t *testing.T, name string, ctr testcontainers.Container) {
 // from bin/, when the first test needs it.
 func buildImage(t *testing.T) string {
 	t.Helper()
-	if err := build(); err != nil {
-		t.Fatal(err)
-	}
+	programs(t)
 	if err := makeImage(); err != nil {
 		t.Fatal(err)
 	}

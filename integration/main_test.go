@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // binDir is the directory for compiled programs. TestMain removes it at the end.
@@ -48,9 +50,10 @@ var build = sync.OnceValue(func() error {
 	return BuildAll(ctx, binDir)
 })
 
-// programs returns the directory with the programs.
+// programs returns the directory with the programs. Every test that runs them is a slow test.
 func programs(t *testing.T) string {
 	t.Helper()
+	testenv.Slow(t)
 	if err := build(); err != nil {
 		t.Fatal(err)
 	}

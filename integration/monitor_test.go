@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 const wakeUps = 500
@@ -16,6 +18,7 @@ const wakeUps = 500
 // of Go's runtime from polling. The flag relies on how the runtime works, so a new version of Go may
 // need another way.
 func TestQuietMonitor(t *testing.T) {
+	testenv.Slow(t)
 	flags, err := makeVariable(t.Context(), "SERVER_LDFLAGS")
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 // TestNetwork cuts links in both directions, in one direction, partly and with resets, and checks which
 // nodes still reach each other.
 func TestNetwork(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n, err := NewNetwork()
 	if err != nil {
@@ -85,6 +86,7 @@ func TestNetwork(t *testing.T) {
 
 // TestOneWay checks that a node that receives nothing can still send.
 func TestOneWay(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	n, err := NewNetwork()
 	if err != nil {
@@ -126,6 +128,7 @@ func TestOneWay(t *testing.T) {
 
 // TestStaleNetworksGo checks that a new network removes those of dead processes.
 func TestStaleNetworksGo(t *testing.T) {
+	testenv.Slow(t)
 	n, err := NewNetwork()
 	if err != nil {
 		testenv.Unavailable(t, "cannot make network namespaces: "+err.Error())

@@ -85,7 +85,8 @@ const goImageLabel = "mini-ozone.test=go"
 // packages. Go uses one only if its source files are the same, so a file that the Dockerfile omits is still noticed.
 func goImage(t *testing.T) string {
 	t.Helper()
-	programs(t) // fills the build cache
+	flags, err := makeVariable(t.Context(), "GOFLAGS") // make in the image finds only packages compiled with these
+	check(t, err)
 	lines := func(args ...string) []string {
 		out, err := goCommand(t.Context(), args...)
 		check(t, err)
@@ -113,7 +114,8 @@ id {{.BuildID}}{{end}}{{if or .Standard (not (or .Module.Main .Module.Replace))}
 {{$.Dir}}/{{.}}{{end}}{{range .EmbedFiles}}
 {{$.Dir}}/{{.}}{{end}}{{with .Module}}
 module {{.GoMod}}{{end}}{{end}}`
-	for _, line := range lines("list", "-trimpath", "-export", "-deps", "-f", format, modulePath+"/cmd/...") {
+	list := strings.Fields("list -export -deps " + flags)
+	for _, line := range lines(append(list, "-f", format, modulePath+"/cmd/...")...) {
 		if id, ok := strings.CutPrefix(line, "id "); ok { // it begins like the name of the package's entry in the cache
 			action, err := base64.RawURLEncoding.DecodeString(id[:strings.Index(id, "/")])
 			check(t, err)
@@ -155,7 +157,9 @@ func filesForThePatch(t *testing.T, modules string) (files []string) {
 	add(modules+"/cache/download", ".ziphash")
 	add(modules+"/github.com/dgraph-io", "")
 	sums, err := os.ReadFile("../go.work.sum")
-	check(t, err)
+	if !os.IsNotExist(err) {
+		check(t, err)
+	}
 	for line := range strings.Lines(string(sums)) {
 		fields := strings.Fields(line)
 		found, _ := filepath.Glob(modules + "/" + fields[0] + "@" + fields[1]) // the pattern is valid

@@ -350,6 +350,7 @@ func TestSingleSignOnRedeemsOnlyOwnCodes(t *testing.T) {
 }
 
 func TestSingleSignOnInTheConsole(t *testing.T) {
+	testenv.Slow(t)
 	b := newTab(t, startBrowser(t))
 	s, company, _ := startSignOn(t, "display.name", "Company")
 	company.Allow(s.endpoint + iam.CallbackPath)

@@ -191,9 +191,6 @@ func TestHistory(t *testing.T) {
 func TestKilledUndoIsCompleted(t *testing.T) {
 	t.Parallel()
 	keys := 100_000
-	if testing.Short() {
-		keys = 10_000
-	}
 	dir, ref := t.TempDir(), &ompb.BucketRef{Bucket: "photos"}
 	var om *omclient.Client
 	var m terminal

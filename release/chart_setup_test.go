@@ -13,6 +13,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -22,6 +23,7 @@ const setupValues = `buckets=[{"name":"photos","versioning":true}]
 
 // TestSetupJob runs the job's script against a real store, as an installation and several upgrades would.
 func TestSetupJob(t *testing.T) {
+	testenv.Slow(t)
 	store := ozonetest.Start(t, ozonetest.Secure(),
 		ozonetest.Set("mini.s3g.root.access.key", "admin"), ozonetest.Set("mini.s3g.root.secret.key", "root-password"))
 	secrets := map[string]string{"store-keys/access-key": "admin", "store-keys/secret-key": "root-password", "app/password": "-first*$ecret"}

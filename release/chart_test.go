@@ -21,6 +21,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -145,6 +146,7 @@ func grow[T any](list *[]T) *T {
 
 // TestChart checks the references between the objects, and the configuration of every server.
 func TestChart(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ name, values, pods, others string }{
 		{"defaults", ``, "store-datanode 3, store-gateway 2, store-om 3", ""},
 		{"server", `server.enabled=true metrics="annotations" tls.secret="cert"`, "store-server 1", ""},
@@ -181,6 +183,7 @@ func TestChart(t *testing.T) {
 
 // Only one datanode may be away or wait for its rebuild, and the others must be able to reach it meanwhile.
 func TestBudgetWaitsForTheRebuild(t *testing.T) {
+	testenv.Slow(t)
 	const name = "store-datanode"
 	c := render(t, "")
 	p := c.pods[slices.IndexFunc(c.pods, func(p pods) bool { return p.name == name })]
@@ -201,6 +204,7 @@ func TestBudgetWaitsForTheRebuild(t *testing.T) {
 
 // TestNetworkPolicies checks which ports strangers can reach, and that all pods of the store can reach each other.
 func TestNetworkPolicies(t *testing.T) {
+	testenv.Slow(t)
 	for values, want := range map[string]string{
 		`backup.schedule="@daily"`:                  "store-datanode; store-gateway s3; store-om",
 		`metrics="PodMonitor"`:                      "store-datanode web; store-gateway s3 web; store-om web",
@@ -393,6 +397,7 @@ func checkSettings(t *testing.T, p pods, container corev1.Container) {
 
 // TestValues checks that values.yaml explains every value, that each changes something, and that others are refused.
 func TestValues(t *testing.T) {
+	testenv.Slow(t)
 	text, err := os.ReadFile("helm/values.yaml")
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // workflow has what the tests read of a workflow. actionlint checks the rest.
@@ -22,6 +24,7 @@ type workflow struct {
 // TestWorkflows checks the workflows of GitHub Actions with actionlint, and that their steps are commands of this
 // repository, so that they can also be run elsewhere.
 func TestWorkflows(t *testing.T) {
+	testenv.Slow(t)
 	files, err := filepath.Glob("../.github/workflows/*.yaml")
 	if err != nil || len(files) != 3 {
 		t.Fatal(files, err)

@@ -76,7 +76,7 @@ var modelKeys = []string{"a", "b", "dir/c", "dir/d", "dir/e/f", "z"}
 // TestHistoryAgainstAModel compares undo, exact undo, the undo of one user and of an undo, forks and purges with the model.
 func TestHistoryAgainstAModel(t *testing.T) {
 	steps := 10_000
-	if testing.Short() || testenv.Race {
+	if testenv.Quick() || testenv.Race {
 		steps = 500
 	}
 	m := &historyModel{town: newTown(t), Rand: rand.New(rand.NewPCG(*historySeed, 0))}

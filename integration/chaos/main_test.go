@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // binDir is the directory for the compiled programs.
@@ -44,6 +45,7 @@ var build = sync.OnceValue(func() error {
 // programs returns the directory with the programs.
 func programs(t *testing.T) string {
 	t.Helper()
+	testenv.Slow(t)
 	if err := build(); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // Mode is the security mode of the store under test.
@@ -107,7 +109,7 @@ func Run(t *testing.T, tg Target) {
 				if tc.Group() != group || tc.Modes&tg.mode() == 0 || tc.Needs&^tg.Has != 0 {
 					continue
 				}
-				if testing.Short() && tg.mode() == Open && tc.Modes&Secure != 0 {
+				if testenv.Quick() && tg.mode() == Open && tc.Modes&Secure != 0 {
 					continue
 				}
 				t.Run(strings.TrimPrefix(tc.Name, group+"/"), func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 var (
@@ -67,6 +68,7 @@ var build = sync.OnceValue(func() error {
 
 func programs(t *testing.T) string {
 	t.Helper()
+	testenv.Slow(t)
 	if err := build(); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // listed is a package as `go list -json` describes it.
@@ -26,6 +28,7 @@ type listed struct {
 // macOS finds the same errors, but compiles the standard library and every dependency first,
 // which takes minutes.
 func TestDarwin(t *testing.T) {
+	testenv.Slow(t)
 	// With the tag, this also checks that the tests compile as "make test" builds them without CI=true.
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags=nosdk", "-test", "-deps",
 		"-json=Dir,ImportPath,ForTest,GoFiles,ImportMap", module+"...")

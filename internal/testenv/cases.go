@@ -2,11 +2,11 @@ package testenv
 
 import "testing"
 
-// Cases returns how many random cases a test tries: n, or a tenth of them with -short and under the race detector,
+// Cases returns how many random cases a test tries: n, or a tenth of them in a Quick run and under the race detector,
 // where computing takes ten times as long. CI runs the packages that call it both with n cases and with a tenth.
 // Cases must not be called before the flags are parsed.
 func Cases(n int) int {
-	if testing.Short() || Race {
+	if Quick() || Race {
 		return max(1, n/10)
 	}
 	return n

@@ -1,12 +1,22 @@
 package testenv
 
-import "testing"
+import (
+	"flag"
+	"os"
+	"testing"
+)
 
-// Slow marks a test that takes too long for "make test" on a developer's machine. With -short it is skipped. CI runs
-// it for every commit.
+// Quick reports whether tests must save time, as in a plain "go test ./..." and with -short. Tests run in full if -run
+// names them, or with MINI_OZONE_SLOW=true or CI=true. Quick must not be called before the flags are parsed.
+func Quick() bool {
+	named := flag.Lookup("test.run").Value.String() != ""
+	return testing.Short() || !(named || os.Getenv("MINI_OZONE_SLOW") == "true" || os.Getenv("CI") == "true")
+}
+
+// Slow marks a test that takes too long for a Quick run, which skips it. CI runs it for every commit.
 func Slow(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("a long test; run it without -short")
+	if Quick() {
+		t.Skip("a slow test: name it with -run or set MINI_OZONE_SLOW=true, without -short")
 	}
 }

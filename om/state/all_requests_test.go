@@ -33,7 +33,7 @@ func TestAllRequests(t *testing.T) {
 	}
 	acknowledged, passed := map[string]int{}, uint64(0)
 	for seed := first; seed <= last; seed++ {
-		if testing.Short() && chosen == "" && seed > 30 && len(neverDrawn(acknowledged)) == 0 {
+		if testenv.Quick() && chosen == "" && seed > 30 && len(neverDrawn(acknowledged)) == 0 {
 			break
 		}
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -465,7 +465,7 @@ func TestDecidesLikeMinIO(t *testing.T) {
 	testenv.WithoutRace(t)
 	sets := randomSets()
 	there := recorded(t, sets)
-	if testing.Short() {
+	if testenv.Quick() {
 		sets = sets[:policySets/10]
 	}
 	n := len(sets) / 10 // creating keys is slow
@@ -481,9 +481,7 @@ func TestDecidesLikeMinIO(t *testing.T) {
 // The recorded answers are those of MinIO. Each set takes all three ways, and then goes back to MinIO.
 func TestRealMinIODecides(t *testing.T) {
 	testenv.WithoutRace(t)
-	if testing.Short() {
-		t.Skip("takes minutes")
-	}
+	testenv.Slow(t)
 	sets := randomSets()
 	ask := func(export string) (*endpoint, string) {
 		minio, lines := startMinIO(t), ""
