@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/table/tabletest"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -17,6 +19,7 @@ import (
 // TestOMsCompareTheirRows: om3 has lost a volume unnoticed, so it alone creates that volume a second time. The status
 // reports the difference while two oms run. With the third, om3 is outvoted and gets the metadata of the others.
 func TestOMsCompareTheirRows(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	simnet.Run(t, func(t *testing.T) {
 		g := newGroup(t)
 		g.form()

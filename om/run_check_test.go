@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -34,6 +35,7 @@ func (g *group) wantFindings(readData bool, want ...string) {
 }
 
 func TestCheckComparesTheOMs(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	simnet.Run(t, func(t *testing.T) {
 		g := newGroup(t)
 		g.form()

@@ -17,10 +17,12 @@ import (
 	"github.com/minio/minio-go/v7/pkg/notification"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
 // On several disks, notifications are sent by another process than audit records. Both must trust the folder CAs.
 func TestServerTrustsPrivateAuthorities(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	testenv.Slow(t)
 	must := func(err error) {
 		t.Helper()

@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
 // The server executes itself again. That must not lose the signal that a supervisor has asked for at its own death.
 func TestServerEndsWithItsParent(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	testenv.Slow(t)
 	cmd := exec.CommandContext(t.Context(), binary(t), "server", "--address", closedPort(t), t.TempDir())
 	cmd.Env = []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=secret-password"}

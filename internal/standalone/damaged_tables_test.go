@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -115,6 +116,7 @@ func getNeedle(ctx context.Context, c *Cluster) error {
 // TestDamagedTablesAreBuiltAgain: on several disks, a table is damaged while om runs. Every answer is right or 503, and
 // the store heals by itself.
 func TestDamagedTablesAreBuiltAgain(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	m := newMachine(t, 3, nil)
 	do(t, "PUT", m.Endpoint()+"/bucket/needle", []byte("found"))
 	m.restart(func() {})

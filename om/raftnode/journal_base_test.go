@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/table/tabletest"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -63,6 +64,7 @@ func withTwoBases(t *testing.T) (Config, *memoryJournal) {
 }
 
 func TestTablesWithoutARowBecomeNoBase(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	c, j := withTwoBases(t)
 	if err := tabletest.LoseRow(filepath.Join(c.Dir, "table"), "vfirst"); err != nil {
 		t.Fatal(err)

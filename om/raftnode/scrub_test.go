@@ -75,6 +75,7 @@ func largeOM(t *testing.T) Config {
 
 // TestDamageOfALargeTable: damage from before the start ends the node without a read, and the next Open refuses it.
 func TestDamageOfALargeTable(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	cfg := largeOM(t)
 	name := filepath.Join(cfg.Dir, "table", "000001.sst")
 	b, err := os.ReadFile(name)
@@ -107,6 +108,7 @@ func TestDamageOfALargeTable(t *testing.T) {
 
 // The node reports the damage, and neither panics nor skips the entry.
 func TestDamageFoundByAWrite(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	cfg := largeOM(t)
 	fatal := make(chan error, 2) // from the table and from the fsm
 	cfg.TableFailed = func(err error) { fatal <- err }

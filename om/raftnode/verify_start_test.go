@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -130,6 +131,7 @@ func TestSingleOMOutlivesTheEndOfItsLog(t *testing.T) {
 }
 
 func TestScrubFindsAFolderThatWasReplacedByItsCopy(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
 	n, cfg := checkpointedNode(t)
 	defer n.Close()
 	dir := filepath.Join(cfg.Dir, "table")

@@ -116,6 +116,7 @@ func tableFiles(dir string) []string {
 // TestDamageIsNeverRead: wherever a table is damaged, before Open or after it, no read finds an old, deleted or missing
 // row. The damage is reported, and the next Open refuses it.
 func TestDamageIsNeverRead(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	source, rows := layered(t)
 	dir, byReads := filepath.Join(testenv.FastTempDir(t), "copy"), 0
 	for _, name := range tableFiles(source) {
@@ -158,6 +159,7 @@ func TestDamageIsNeverRead(t *testing.T) {
 // TestDamagedIndexHidesNoRow: the index of a table, at its end, has the Bloom filter and the first key of each block.
 // badger verifies the index only when it opens the table.
 func TestDamagedIndexHidesNoRow(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	dir, rows := layered(t)
 	db := open(t, dir)
 	defer closed(t, db)
@@ -172,6 +174,7 @@ func TestDamagedIndexHidesNoRow(t *testing.T) {
 
 // TestUnreadableBlockIsAnError: a mapped file that is cut short gives the same fault as a read error of the disk.
 func TestUnreadableBlockIsAnError(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	dir, rows := layered(t)
 	db := open(t, dir)
 	defer abandon(db)
@@ -223,6 +226,7 @@ func failedCompaction(t *testing.T, dir string, harm func()) {
 
 // TestCompactionThatCannotCreateATable: a folder has the name of the new table. No row is lost.
 func TestCompactionThatCannotCreateATable(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	synctest.Test(t, func(t *testing.T) {
 		dir, rows := layered(t)
 		addTables(t, dir, rows)
@@ -246,6 +250,7 @@ func TestCompactionThatCannotCreateATable(t *testing.T) {
 
 // TestCompactionOfADamagedBlock: the new tables would lack its rows, and have good checksums.
 func TestCompactionOfADamagedBlock(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	synctest.Test(t, func(t *testing.T) {
 		dir, rows := layered(t)
 		addTables(t, dir, rows)
@@ -270,6 +275,7 @@ func TestDamageIsNotExported(t *testing.T) {
 
 // TestCloseWithoutAFlush: the memtable cannot be written to a table. Close returns all the same, and no row is lost.
 func TestCloseWithoutAFlush(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	dir := t.TempDir()
 	db, err := badger.OpenManaged(badgerOptions(dir, Options{}))
 	if err != nil {
@@ -303,6 +309,7 @@ func TestCloseWithoutAFlush(t *testing.T) {
 
 // TestFailedOpenWithoutAFlush: Open fails after it has begun to flush a memtable, for which no table can be created.
 func TestFailedOpenWithoutAFlush(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	db, crashed := open(t, testenv.FastTempDir(t)), filepath.Join(testenv.FastTempDir(t), "copy")
 	set(t, db, 1, "key", "value")
 	if _, _, err := db.Barrier(); err != nil {
@@ -348,6 +355,7 @@ func divert(t *testing.T, path string) (written func() []byte) {
 // TestFailedSyncOfTheManifest: a change of the manifest is in the file, although its sync has failed. So the next Open
 // needs the table that the change lists.
 func TestFailedSyncOfTheManifest(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	synctest.Test(t, func(t *testing.T) {
 		dir, rows := layered(t)
 		manifest := filepath.Join(dir, manifestName)
@@ -383,6 +391,7 @@ func TestEmptyValueLog(t *testing.T) {
 
 // A misdirected write puts a block with a valid checksum in the place of another one.
 func TestMisplacedBlockIsAnError(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	dir := testenv.FastTempDir(t)
 	db := open(t, dir)
 	tx := db.Update()
@@ -421,6 +430,7 @@ func TestMisplacedBlockIsAnError(t *testing.T) {
 
 // TestForeignTableIsDamage: a table has valid checksums under any name, and in any database.
 func TestForeignTableIsDamage(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	source, _ := layered(t)
 	dir := filepath.Join(testenv.FastTempDir(t), "copy")
 	for victim := range 2 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // TestCutManifest: badger opens a database whose MANIFEST has lost its end, but without the rows of
@@ -92,6 +93,7 @@ func TestTableWithCutManifest(t *testing.T) {
 
 // A checkpoint must not vouch for a MANIFEST that was damaged while the database was open.
 func TestManifestIsDamagedBeforeACheckpoint(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	for name, harm := range map[string]func(path string) error{
 		"cut between changes": func(path string) error { return os.Truncate(path, manifestHead+changeHead) },
 		"cut in a change":     func(path string) error { return os.Truncate(path, 18) },
@@ -131,6 +133,7 @@ func TestManifestIsDamagedBeforeACheckpoint(t *testing.T) {
 
 // The other directory may belong to another store, whose disk was mounted late.
 func TestNoCheckpointInAnotherDirectory(t *testing.T) {
+	testenv.NeedPatch(t, Patched())
 	dir := filepath.Join(t.TempDir(), "table")
 	db := open(t, dir)
 	defer db.Close()
