@@ -25,7 +25,7 @@ type lister interface {
 }
 
 const (
-	sourceTimeout = 10 * time.Second // for one call to another datanode, at most 1 MiB
+	sourceTimeout = 10 * time.Second // for one page of another datanode's list of blocks
 	fetchers      = 4                // concurrent blocks of one container, with the memory of a stripe or 1 MiB each
 	fetchStep     = 1 << 20
 	upkeepHedge   = 2 * time.Second // see client.Config.HedgeAfter; a disk that is only busy gets no further reads

@@ -182,8 +182,7 @@ func (r *reconcile) content(ctx context.Context, length uint64, sums []uint32,
 // list of these checksums against the block's checksum, and the latter against om's.
 type sourceReader struct {
 	r     *reconcile
-	src   client.Blocks
-	node  string
+	node  *commonpb.Node
 	w     wantedBlock
 	sums  []uint32 // of the whole block
 	first []byte   // its first bytes, which came with the checksums
@@ -231,16 +230,11 @@ func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) (err 
 
 // ask returns as many bytes as buf has, unverified.
 func (s *sourceReader) ask(ctx context.Context, off uint64, buf []byte) (*dnpb.ReadResponse, []byte, error) {
-	var resp *dnpb.ReadResponse
-	var data []byte
-	err := client.Attempt(ctx, sourceTimeout, nil, func(ctx context.Context) (err error) {
-		resp, data, err = s.src.Read(ctx, &dnpb.ReadRequest{
-			Block:  &commonpb.BlockID{Container: s.r.order.GetContainer(), Local: s.w.Local},
-			Offset: off, Length: uint64(len(buf)), WantChecksums: s.sums == nil, Token: s.r.order.GetToken(),
-			Node: s.node, ProgressMs: client.ProgressMs(sourceTimeout), Background: true,
-		}, buf[:len(buf):len(buf)])
-		return err
-	})
+	resp, data, err := s.r.reader.ReadBlock(ctx, s.node, &dnpb.ReadRequest{
+		Block:  &commonpb.BlockID{Container: s.r.order.GetContainer(), Local: s.w.Local},
+		Offset: off, Length: uint64(len(buf)), WantChecksums: s.sums == nil, Token: s.r.order.GetToken(),
+		Node: s.node.GetId(), Background: true,
+	}, buf[:len(buf):len(buf)])
 	if err == nil && (resp.GetPayloadOffset() != off || len(data) != len(buf)) {
 		err = s.mismatch("sent %d bytes from %d, not %d from %d", len(data), resp.GetPayloadOffset(), len(buf), off)
 	}
@@ -249,5 +243,5 @@ func (s *sourceReader) ask(ctx context.Context, off uint64, buf []byte) (*dnpb.R
 
 func (s *sourceReader) mismatch(format string, args ...any) error {
 	return ozerr.Wrap(ozerr.ChecksumMismatch, ozerr.New(ozerr.ChecksumMismatch, format, args...),
-		"block %d at datanode %s", s.w.Local, s.node)
+		"block %d at datanode %s", s.w.Local, s.node.GetId())
 }

@@ -51,7 +51,7 @@ type replicasReader struct {
 func (r *reconcile) readReplicas(w wantedBlock, nodes []*commonpb.Node) *replicasReader {
 	all := &replicasReader{r: r, w: w}
 	for _, n := range nodes {
-		all.replicas = append(all.replicas, &sourceReader{r: r, src: r.nodes.Node(n), node: n.GetId()})
+		all.replicas = append(all.replicas, &sourceReader{r: r, node: n})
 	}
 	return all
 }
@@ -98,10 +98,10 @@ func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64
 		if ctx.Err() != nil {
 			return err
 		}
-		a.r.demote(s.node, !isLost(err))
+		a.r.demote(s.node.GetId(), !isLost(err))
 		a.damaged = a.damaged || isUnreadable(err)
 		if best == nil || isLost(best) {
-			best = ozerr.Wrap(ozerr.Unavailable, err, "from datanode %s", s.node)
+			best = ozerr.Wrap(ozerr.Unavailable, err, "from datanode %s", s.node.GetId())
 		}
 	}
 	return best

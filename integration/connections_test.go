@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,12 +29,10 @@ var (
 const memoryOfOneIdle = 40 << 10
 
 // TestManyConnections measures the memory of a gateway with many idle connections while other clients
-// work. Each idle connection has received a response. Then more clients connect than the gateway
-// accepts. They must get SlowDown, and there must be no other errors.
+// work. Each idle connection has received a response. Then many clients work at once, and none may get an error.
 func TestManyConnections(t *testing.T) {
 	testenv.Slow(t)
-	const slots = 64
-	c := Start(t, Options{Bin: programs(t), Datanodes: 1, Conf: map[string]string{"mini.s3g.requests.max": strconv.Itoa(slots)}})
+	c := Start(t, Options{Bin: programs(t), Datanodes: 1, Conf: map[string]string{"mini.memory": "2GB"}})
 	s3 := &plainS3{endpoint: c.Endpoint, http: &http.Client{Timeout: time.Minute}}
 	mustPut(t, s3, "/many", nil)
 	mustPut(t, s3, "/many/k", []byte("value"))
@@ -76,8 +73,8 @@ func TestManyConnections(t *testing.T) {
 		t.Errorf("an idle connection costs %d bytes", each)
 	}
 	f := work(t, address, *connectionsActive, *connectionsFor)
-	t.Logf("%d clients, %d slots: %s; memory %d MiB", *connectionsActive, slots, f, rss(t, c.S3G)>>20)
-	if f.ok == 0 || f.other > 0 {
+	t.Logf("%d clients: %s; memory %d MiB", *connectionsActive, f, rss(t, c.S3G)>>20)
+	if f.ok == 0 || f.slowed+f.other > 0 {
 		t.Error("under overload: " + f.String())
 	}
 	for i, conn := range idle {

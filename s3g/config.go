@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
@@ -91,6 +92,7 @@ func (c *Config) Validate() error {
 func FromConf(c *conf.Config) (cfg Config, err error) {
 	cfg = DefaultConfig()
 	c.Fill(&cfg)
+	cfg.Memory = memory.FromConf(c)
 	cfg.ChosenMode = c.AcceptsOpenMode()
 	for i, d := range cfg.Domains {
 		cfg.Domains[i] = strings.ToLower(strings.Trim(d, "."))
@@ -122,10 +124,7 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 // ClientFromConf reads the settings of the client that a gateway uses.
 func ClientFromConf(c *conf.Config) client.Config {
 	cfg := client.DefaultConfig()
-	cfg.SetChunkSize(c.Size("ozone.scm.chunk.size"))
-	memory := frontend.Config{StreamMemory: c.Size("mini.s3g.streams.memory.max")}
-	cfg.LargeTransfers = memory.LargeTransfers()
-	cfg.StripeMemory = memory.StreamMemory / 4
+	cfg.Memory = memory.FromConf(c)
 	return cfg
 }
 

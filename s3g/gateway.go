@@ -123,7 +123,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.Finish()
 }
 
-// serveRequest does what all requests have in common: admit, route, respond, log. b is nil for
+// serveRequest does what all requests have in common: route, respond, log. b is nil for
 // a request without a body.
 func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *frontend.Body) {
 	id := frontend.NewRequestID()
@@ -131,20 +131,14 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 	outcome := &request.Outcome{Response: w}
 	r := &request.Request{
 		Request: hr, Received: hr, ID: id, Start: time.Now(), Incoming: b, Writer: w, Record: outcome,
-		Client: g.cfg.Proxies.Client(hr), Region: g.cfg.Region, Shed: g.metrics.shed, Budget: new(authz.Budget),
+		Client: g.cfg.Proxies.Client(hr), Region: g.cfg.Region, Budget: new(authz.Budget),
 	}
 	outcome.Request = r
 	w.Isolate = g.cfg.Secure && g.hasConsole(r.Client.Host)
 	defer g.finish(outcome)
-	ticket, err := g.admission.Enter(hr)
-	if err != nil {
-		g.metrics.shed.Inc()
-		g.sendError(w, r, err)
-		return
-	}
 	g.metrics.inFlight.Inc()
-	defer g.leave(ticket)
-	r.Ticket, w.Ticket = ticket, ticket
+	defer g.metrics.inFlight.Dec()
+	defer w.ReleaseMemory()
 	ctx, span := tracing.Begin(rpc.WithRequestID(hr.Context(), r.ID), g.cfg.Traces, hr.Header)
 	outcome.Span = span
 	r.Request = hr.WithContext(ctx)
@@ -152,15 +146,12 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 	if b != nil {
 		r.Body = b
 	}
-	if g.cfg.Secure {
-		b.SetUnverified(ticket, false)
-	}
 	if err := g.serve(w, r, new(request.Resource)); err != nil {
 		g.sendError(w, r, err)
 	}
 }
 
-// serve finds the operation of an admitted request, and performs it. on collects what is looked up on the way.
+// serve finds the operation of a request, and performs it. on collects what is looked up on the way.
 func (g *gateway) serve(w *frontend.Writer, r *request.Request, on *request.Resource) error {
 	err := g.locate(r)
 	g.buckets.AllowOrigin(w, r, on) // also for errors
@@ -178,7 +169,7 @@ func (g *gateway) serve(w *frontend.Writer, r *request.Request, on *request.Reso
 	return g.perform(w, r, row, on)
 }
 
-// perform identifies the caller, decides, and calls the handler of the row.
+// perform identifies the caller, waits for memory, decides, and calls the handler of the row.
 func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, on *request.Resource) error {
 	if err := row.identify(r); err != nil {
 		return err
@@ -190,6 +181,16 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 		return request.NotImplemented(row.op, row.sub)
 	}
 	if err := cmp.Or(row.checkParams(r.Query, r.Request), request.CheckHeaders(r)); err != nil {
+		return err
+	}
+	if g.cfg.Secure && r.Caller == nil {
+		leave, err := g.admission.EnterAnonymous()
+		if err != nil {
+			return err
+		}
+		defer leave()
+	}
+	if err := g.admit(r); err != nil {
 		return err
 	}
 	if err := g.history.Locate(r); err != nil {
@@ -213,11 +214,6 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 
 // authorize decides whether the caller may use the operation of row, unless its handler decides.
 func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) error {
-	if r.Auth.Kind != sigv4.Anonymous {
-		r.Incoming.SetVerified()
-	} else if g.cfg.Secure {
-		r.Incoming.SetUnverified(r.Ticket, row.op != "PostObject") // everything but uploads is buffered
-	}
 	if row.public || row.decides != "" {
 		return nil
 	}
@@ -230,13 +226,7 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 			return err
 		}
 	}
-	r.Incoming.SetVerified()
 	return invalid
-}
-
-func (g *gateway) leave(t *frontend.Ticket) {
-	g.metrics.inFlight.Dec()
-	t.Release()
 }
 
 // finish is deferred. It turns a panic into a 500 response, and updates metrics and logs.
@@ -271,9 +261,6 @@ func (g *gateway) sendError(w *frontend.Writer, r *request.Request, err error) {
 	if r.Context().Err() != nil && !errors.As(err, &known) { // the request failed because the client has gone
 		w.Abort = true
 		return
-	}
-	if r.Ticket != nil {
-		r.Ticket.Release() // the client may be slow to receive the document
 	}
 	r.Incoming.Refuse(w.Header())
 	request.WriteError(w, r, err)

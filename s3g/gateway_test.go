@@ -196,39 +196,14 @@ type torn2 struct{ torn }
 
 func (torn2) Ready() error { return ozerr.New(ozerr.Unavailable, "no replica") }
 
-// Requests beyond the limit get 503 SlowDown. Slots become free again.
+// A request that a queue refuses gets 503 SlowDown.
 func TestSlowDown(t *testing.T) {
-	enter, leave := make(chan struct{}), make(chan struct{})
 	store := odd{store: newStore(t), get: func() (client.Object, error) {
-		enter <- struct{}{}
-		<-leave
-		return client.Object{}, ozerr.New(ozerr.KeyNotFound, "")
+		return client.Object{}, &ozerr.Error{Code: ozerr.Unavailable, Detail: ozerr.Busy}
 	}}
-	cfg := s3g.DefaultConfig()
-	cfg.MaxInFlight, cfg.QueueTimeout = 1, time.Millisecond
-	url := serveStore(t, cfg, store, zerolog.Nop())
-	first := make(chan int)
-	go func() {
-		resp, err := http.Get(url + "/bucket/k")
-		if err != nil {
-			first <- 0
-			return
-		}
-		_ = resp.Body.Close()
-		first <- resp.StatusCode
-	}()
-	<-enter
-	status, h, body := ask(t, "GET", url+"/bucket/k", "")
+	status, h, body := ask(t, "GET", serveStore(t, s3g.DefaultConfig(), store, zerolog.Nop())+"/bucket/k", "")
 	if status != 503 || !strings.Contains(body, "<Code>SlowDown</Code>") || h.Get("Retry-After") == "" {
 		t.Errorf("%d %s", status, body)
-	}
-	close(leave)
-	if status := <-first; status != 404 {
-		t.Errorf("first: %d", status)
-	}
-	go func() { <-enter }()
-	if status, _, _ := ask(t, "GET", url+"/bucket/k", ""); status != 404 {
-		t.Errorf("third: %d", status)
 	}
 }
 

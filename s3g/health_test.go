@@ -90,3 +90,5 @@ func TestPresignedIsNoHealthCheck(t *testing.T) {
 }
 
 func (*switchedStore) ReportProblems(context.Context, string, []client.Problem) error { return nil }
+
+func (*switchedStore) Load() client.Load { return client.Load{} }

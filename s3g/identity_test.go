@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -605,45 +604,6 @@ func processorTime(b *testing.B) time.Duration {
 		b.Fatal(err)
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
-// blocked is a body that does not arrive. reading is closed when the gateway waits for it.
-type blocked struct {
-	reading, end chan struct{}
-	once         sync.Once
-}
-
-func (b *blocked) Read([]byte) (int, error) {
-	b.once.Do(func() { close(b.reading) })
-	<-b.end
-	return 0, io.EOF
-}
-
-// Requests to IAM are kept in memory before their signature is known, so all of them together have a limit.
-func TestUnsignedQueriesHaveLimitedMemory(t *testing.T) {
-	cfg := s3g.DefaultConfig()
-	cfg.Secure, cfg.StreamMemory, cfg.QueueTimeout = true, 1, time.Millisecond // memory for one large body
-	h, err := s3g.Handler(cfg, standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure())), zerolog.Nop())
-	if err != nil {
-		t.Fatal(err)
-	}
-	post := func(body io.Reader) int {
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", body)
-		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		r.ContentLength = 200_000
-		answer := httptest.NewRecorder()
-		h.ServeHTTP(answer, r)
-		return answer.Code
-	}
-	first := &blocked{reading: make(chan struct{}), end: make(chan struct{})}
-	var wg sync.WaitGroup
-	wg.Go(func() { post(first) })
-	<-first.reading
-	if status := post(strings.NewReader("Action=GetCallerIdentity")); status != http.StatusServiceUnavailable {
-		t.Errorf("another large request: %d", status)
-	}
-	close(first.end)
-	wg.Wait()
 }
 
 // The access keys of root's user have the rights of an administrator, so the user cannot be renamed.

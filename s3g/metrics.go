@@ -1,11 +1,14 @@
 package s3g
 
 import (
+	"errors"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
 // metrics holds the metrics of a gateway. Those of each operation are created at the start.
@@ -94,6 +97,9 @@ func (g *gateway) count(o *request.Outcome) {
 		class = 0
 	}
 	m.byStatus[class].Inc()
+	if class == 5 && o.Err != nil && errors.Is(request.Translate(r, o.Err), s3err.SlowDown) {
+		g.metrics.shed.Inc()
+	}
 	m.seconds.Observe(o.Took.Seconds())
 	g.metrics.sent.Add(float64(w.Bytes))
 	if r.ContentLength > 0 {

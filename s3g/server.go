@@ -82,6 +82,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 		return nil, errors.Join(err, s.flush())
 	}
 	m.observe(reg, s.front)
+	reg.MustRegister(prometheus.CollectorFunc(s.gateway.collectQueues))
 	if s.admin, err = daemon.ListenHTTP(cfg.AdminAddress, s.adminMux(reg), log); err != nil {
 		return nil, errors.Join(fmt.Errorf("s3g: %w", err), s.Close())
 	}

@@ -75,7 +75,7 @@ type pending struct {
 	lastOff uint64    // of the last chunk
 	lastLen uint32
 	lastCRC uint32
-	touched time.Time
+	touched *time.Time     // of the last write or probe; guarded by container.mu
 	commit  *commit        // the commit record is in the log
 	excess  []format.Piece // cut off by a truncation
 }

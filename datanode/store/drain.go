@@ -36,28 +36,36 @@ func (s *Set) Drain(ctx context.Context) error {
 	return nil
 }
 
-// admit returns errDraining for a request that a draining Set does not accept.
+// admit returns errDraining for a request that a draining Set does not accept. It answers a probe with
+// ozerr.ContainerClosed if the block should end, so that a slow writer does not delay the closing.
 func (s *Set) admit(req *dnpb.WriteRequest) error {
 	endsBlock := req.GetTruncate() || (req.GetCommit() && req.GetOffset() > 0)
 	refused := s.draining.Load() && !endsBlock
+	open := true
 	if refused || req.GetProbe() {
 		if c, err := s.find(logFor(req)); err == nil {
-			c.noteWriter(req.GetBlock().GetLocal())
+			open = c.noteWriter(req.GetBlock().GetLocal())
 		}
 	}
-	if refused {
+	switch {
+	case refused:
 		return errDraining
+	case !open:
+		return ozerr.New(ozerr.ContainerClosed, "container %d is closing", req.GetBlock().GetContainer())
 	}
 	return nil
 }
 
-// noteWriter notes that the writer of an unfinished block is alive, although it stores nothing.
-func (c *container) noteWriter(local uint64) {
+// noteWriter notes that the writer of an unfinished block is alive, although it stores nothing. It reports whether the
+// container is open.
+func (c *container) noteWriter(local uint64) (open bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.pending[local] != nil {
 		c.writerHeard = c.opt.Now()
+		*c.pending[local].touched = c.writerHeard
 	}
+	return c.state == dnpb.ContainerState_OPEN
 }
 
 // hasActiveWriter reports whether the container has an unfinished block that its writer may still commit.

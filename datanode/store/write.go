@@ -141,7 +141,7 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 	if err != nil || !fresh {
 		return 0, err
 	}
-	next.touched = c.opt.Now()
+	next.touched = new(c.opt.Now())
 	return c.setPending(next), nil
 }
 
@@ -241,7 +241,7 @@ func (c *container) payloadOf(r record) int64 {
 func (c *container) setPending(p *pending) (wait int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pending[p.local], c.writerHeard = p, p.touched
+	c.pending[p.local], c.writerHeard = p, *p.touched
 	c.markChanged()
 	if p.commit == nil {
 		return 0

@@ -69,7 +69,7 @@ func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc 
 		BlockLength: length, Crc32C: crc, Token: r.token}
 	f.block, f.list, f.stripes, f.tried = block, nil, nil, true // a read of the file would not set the list
 	for len(dst) > 0 {
-		n := min(len(dst), f.c.chunks.largeSize)
+		n := min(len(dst), f.c.cfg.ChunkSize)
 		ch, err := f.fetch(ctx, piece{block: block, replicas: r.replicas, from: off, to: off + uint64(n)})
 		if err != nil {
 			return nil, err

@@ -1,6 +1,12 @@
 package client
 
-import "context"
+import (
+	"cmp"
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+)
 
 type callerKey struct{}
 
@@ -33,6 +39,15 @@ func WithOrigin(ctx context.Context, o Origin) context.Context {
 func originOf(ctx context.Context) Origin {
 	o, _ := ctx.Value(originKey{}).(Origin)
 	return o
+}
+
+// QueueUser returns the user in whose turn the work of ctx is done. Work that belongs to no request is background work.
+func QueueUser(ctx context.Context) string {
+	o, ok := ctx.Value(originKey{}).(Origin)
+	if !ok && rpc.RequestID(ctx) == "" {
+		return fairqueue.Background
+	}
+	return cmp.Or(o.Actor, Caller(ctx))
 }
 
 type asReplicaKey struct{}

@@ -1,17 +1,17 @@
 package client
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
-// smallChunk is the size of the buffers for small objects, unless chunks are even smaller. It keeps
-// concurrent small transfers from using a full chunk each.
-const smallChunk = 64 << 10
+// SmallBody is the size in bytes up to which an object waits in none of the client's queues.
+// The caller limits how many such requests run at the same time.
+const SmallBody = 64 << 10
 
 // chunk is pooled memory with some bytes of a body or a block. It returns to the pool when the
-// last holder has released it.
+// last holder has released it. A chunk that is never released is left to the garbage collector.
 type chunk struct {
 	mem  []byte
 	data []byte // a slice of mem
@@ -28,97 +28,29 @@ func (c *chunk) release() {
 	}
 }
 
-// share holds c until release is called.
-func (c *chunk) share() (release func()) {
-	c.hold()
-	return c.release
-}
+// chunkSizes are the capacities of pooled chunks. The largest has room for a cell of a stripe with its trailer.
+var chunkSizes = [...]int{16 << 10, SmallBody + 8<<10, 256 << 10, 512 << 10, 1<<20 + 8<<10}
 
-// chunkPool provides chunks of three sizes, and larger ones for stripes.
-type chunkPool struct {
-	smallSize, size, largeSize int
-	small, usual, large        sync.Pool
-	stripes                    [22]sync.Pool // by their size in MiB
-	transfers                  chan struct{} // one element for each transfer that uses large chunks
-}
+// chunkPool reuses the memory of chunks. It limits nothing: its callers have waited for that memory in a queue.
+type chunkPool [len(chunkSizes)]sync.Pool
 
-func newChunkPool(cfg Config) *chunkPool {
-	return &chunkPool{
-		smallSize: min(cfg.ChunkSize, smallChunk), size: cfg.ChunkSize, largeSize: max(cfg.ChunkSize, cfg.LargeChunk),
-		transfers: make(chan struct{}, cfg.LargeTransfers),
-	}
-}
-
-// get returns a chunk with room for n bytes. The caller must release it.
+// get returns a chunk with n bytes of memory. The caller must release it.
 func (p *chunkPool) get(n int) *chunk {
-	var home *sync.Pool
-	size, mebibytes := n, (n+1<<20-1)>>20
-	switch {
-	case n <= p.smallSize:
-		home, size = &p.small, p.smallSize
-	case n <= p.size:
-		home, size = &p.usual, p.size
-	case n == p.largeSize:
-		home, size = &p.large, p.largeSize
-	case mebibytes < len(p.stripes):
-		home, size = &p.stripes[mebibytes], mebibytes<<20
-	}
 	var c *chunk
-	if home != nil {
-		c, _ = home.Get().(*chunk)
+	if class, _ := slices.BinarySearch(chunkSizes[:], n); class == len(chunkSizes) {
+		c = &chunk{mem: make([]byte, n)}
+	} else if c, _ = p[class].Get().(*chunk); c == nil {
+		c = &chunk{mem: make([]byte, chunkSizes[class]), home: &p[class]}
 	}
-	if c == nil {
-		c = &chunk{mem: make([]byte, size), home: home}
-	}
-	c.data, c.last = nil, false
+	c.mem, c.data, c.last = c.mem[:n], nil, false
 	c.refs.Store(1)
 	return c
 }
 
-const (
-	// largeAfter is the number of chunks of the usual size before a transfer uses larger ones.
-	largeAfter = 8
-	// slowChunk is the time for one chunk above which a body gets no more large chunks.
-	// Otherwise a datanode would wait too long for the next write.
-	slowChunk = time.Second
-	// quickFraction is the fraction of its time limit within which a call on a datanode counts as quick. Only a quick
-	// call is followed by a larger one, which can take four times as long on a slow link.
-	quickFraction = 8
-)
-
-// chunkSize decides how large the next chunk of a transfer is. Each chunk ends with a wait for a
-// datanode, or for all replicas, so large ones are faster. But they need more memory, so only
-// Config.LargeTransfers hold them at the same time.
-type chunkSize struct {
-	pool  *chunkPool
-	done  int  // bytes transferred
-	slow  bool // the last chunk took long, so a large chunk would take too long
-	large bool // holds a place in pool.transfers
-}
-
-// next returns the size of the next chunk after one of n bytes.
-func (s *chunkSize) next(n int) int {
-	s.done += n
-	if s.slow { // a place in pool.transfers is kept, because earlier large chunks may still be in memory
-		return s.pool.size
+// chunkMemory returns how much memory a chunk of n bytes takes.
+func chunkMemory(n int) int64 {
+	if class, _ := slices.BinarySearch(chunkSizes[:], n); class < len(chunkSizes) {
+		n = chunkSizes[class]
 	}
-	if !s.large && s.done >= largeAfter*s.pool.size {
-		select {
-		case s.pool.transfers <- struct{}{}:
-			s.large = true
-		default:
-		}
-	}
-	if s.large {
-		return s.pool.largeSize
-	}
-	return s.pool.size
-}
-
-// end lets another transfer use large chunks.
-func (s *chunkSize) end() {
-	if s.large {
-		s.large = false
-		<-s.pool.transfers
-	}
+	return int64(n)
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-	"golang.org/x/sync/semaphore"
 
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/fdpass"
 )
@@ -24,17 +24,17 @@ type Client struct {
 	cfg   Config
 	names *sequencer
 
-	chunks   *chunkPool
+	chunks   chunkPool
 	health   *health
-	spinUps  *spinUps
+	peers    sync.Map  // of *peer, by peerKey
+	started  time.Time // the start of a store uses all disks
 	leases   leasePool
 	buckets  *lru.Cache[BucketRef, bucketEntry]
 	reports  chan struct{} // one element for each report that is being sent
 	unused   unused
 	inFlight inFlight
 
-	collecting, sending *semaphore.Weighted // bytes, see Config.StripeMemory
-	hedges              *semaphore.Weighted // see hedgePermit
+	uploads, inTransit *fairqueue.Queue // bytes of memory, see memory.go
 
 	ctx    context.Context // of background work; ends with Close
 	cancel context.CancelFunc
@@ -49,11 +49,10 @@ type Client struct {
 func New(om Submitter, nodes Nodes, cfg Config) *Client {
 	c := &Client{
 		om: om, nodes: nodes, cfg: cfg, names: newSequencer(),
-		chunks: newChunkPool(cfg), health: &health{avoidFor: cfg.AvoidFor},
-		spinUps: &spinUps{limit: cfg.SpinUp, start: time.Now(), disks: map[string]diskUse{}},
+		started: time.Now(), health: &health{avoidFor: cfg.AvoidFor},
 		reports: make(chan struct{}, maxReports), calls: make(chan func()),
-		collecting: semaphore.NewWeighted(cfg.StripeMemory / 2), sending: semaphore.NewWeighted(cfg.StripeMemory / 2),
-		hedges: semaphore.NewWeighted(maxHedges), readCached: fdpass.ReadCached,
+		uploads: fairqueue.New(cfg.Memory.Uploads()), inTransit: fairqueue.New(cfg.Memory.InTransit()),
+		readCached: fdpass.ReadCached,
 	}
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}
 	c.inFlight.charged = map[UsageScope]int64{}

@@ -111,9 +111,8 @@ func newWorld(nodes, factor, minimum int) *world {
 // client returns a client with small chunks, and a function that closes it and ends the world.
 func (w *world) client() (*Client, func()) {
 	cfg := DefaultConfig()
-	cfg.ChunkSize, cfg.LargeChunk, cfg.LargeTransfers = 64, 208, 8
+	cfg.ChunkSize = 64
 	c := New(w, w, cfg)
-	c.chunks.smallSize = 32
 	return c, func() {
 		close(w.ended)
 		_ = c.Close()

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"os"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -37,6 +38,12 @@ type LocalBlocks interface {
 	OpenFile(ctx context.Context, req *dnpb.ReadRequest) (*dnpb.ReadResponse, *os.File, error)
 	// LocalAndIdle reports whether the datanode is known to be on this machine, and serves no call of this client.
 	LocalAndIdle() bool
+}
+
+// RemoteBlocks is a Blocks behind a network link.
+type RemoteBlocks interface {
+	// LastSlowTransfer returns when bytes last moved of a payload that needs more than a second on the link.
+	LastSlowTransfer() time.Time
 }
 
 // Nodes returns the Blocks of a datanode. It is a *dnclient.Pool, or a map of the datanodes in

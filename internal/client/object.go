@@ -21,6 +21,9 @@ type Digests struct {
 
 // PutOptions are the options of PutObject and PutPart.
 type PutOptions struct {
+	// Size is the expected size of the body in bytes, before encryption. It only serves to reserve less memory for a
+	// short body. A value below 1 means that the size is unknown.
+	Size          int64
 	Meta          Meta
 	Condition     Condition
 	ExpectedOwner string // required owner of the bucket; "" for any

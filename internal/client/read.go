@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
@@ -25,7 +27,7 @@ type Reader interface {
 // ozerr.ChecksumMismatch if none is valid.
 func (c *Client) ReadObject(ctx context.Context, o Object, off, n int64) Reader {
 	o.blocks.c = c
-	r := &objectReader{c: c, size: chunkSize{pool: c.chunks}, list: o.blocks, cursor: blockCursor{blockList: o.blocks}}
+	r := &objectReader{c: c, list: o.blocks, cursor: blockCursor{blockList: o.blocks}}
 	for i := range r.fetchers {
 		r.fetchers[i] = fetcher{c: c, object: o.blocks}
 	}
@@ -37,32 +39,38 @@ func (c *Client) ReadObject(ctx context.Context, o Object, off, n int64) Reader 
 	if n >= 0 && n < size-min(off, size) {
 		r.end = r.pos + uint64(n)
 	}
+	r.size = int64(r.end - r.pos)
 	if total := r.list.size(); total != uint64(size) && r.pos < r.end {
 		r.err = ozerr.New(ozerr.Internal, "object %q of %d stored bytes has blocks of %d", o.Key, size, total)
 	}
 	return r
 }
 
-// objectReader is a Reader. A single piece is read when it is needed. If there are more, a
-// goroutine reads ahead.
+// objectReader is a Reader. read_ahead.go fetches its pieces.
 type objectReader struct {
 	c        *Client
 	ctx      context.Context
 	cancel   context.CancelFunc
-	size     chunkSize // of a piece
+	size     int64 // of the range
 	list     blockList
-	fetchers [2]fetcher // only readAhead uses the second one
+	fetchers [2]fetcher
+	fetching [2]chan struct{} // closed when the latest piece of that fetcher has arrived
+	wg       sync.WaitGroup
 
-	cursor   blockCursor // at the block of pos
-	pos, end uint64      // the range that is still to be fetched
-	piece    int         // bytes of the last piece
+	mu       sync.Mutex      // excludes watch
+	cursor   blockCursor     // at the block of pos
+	pos, end uint64          // the range that is not in pending yet
+	pending  []*pendingPiece // in order; the first one begins with the next byte for the caller
+	rest     []byte          // of the first pending piece; empty if that piece has yet to be fetched
+	err      error           // sticky
 
-	ahead chan *pendingPiece // nil until the goroutine runs
-	wg    sync.WaitGroup
-
-	cur  *chunk // the chunk that is being returned
-	rest []byte // of cur
-	err  error  // sticky
+	// The pace of the caller.
+	watched  bool      // watch is running
+	offered  time.Time // when rest was last filled
+	consumed int       // bytes since then
+	paused   bool      // at some time since then
+	slow     bool
+	lastRead time.Time
 }
 
 // nextPiece returns the next piece to fetch, or false if there is none.
@@ -78,51 +86,49 @@ func (r *objectReader) nextPiece() (piece, bool) {
 	from := b.GetOffset() + r.pos - b.start // in the stored block
 	last := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
 	p := piece{start: b.start, block: b.Block, replicas: b.replicas, from: from}
-	size := uint64(r.size.next(r.piece))
+	size := uint64(r.c.cfg.ChunkSize)
 	p.to = min(last, from/size*size+size) // aligned, so that no unit is read twice
-	r.piece = int(p.to - from)
 	r.pos += p.to - from
 	return p, true
 }
 
-// advance waits for the next bytes in rest, or sets err.
-func (r *objectReader) advance() {
-	for len(r.rest) == 0 && r.err == nil {
-		if r.cur != nil {
-			r.cur.release()
-			r.cur = nil
+// advance waits for the next bytes in rest, or returns an error. r.mu is held.
+func (r *objectReader) advance() error {
+	if len(r.rest) == 0 && r.err == nil {
+		if r.consumed > 0 {
+			r.slow = isSlowCaller(r.consumed, time.Since(r.offered))
 		}
-		r.cur, r.err = r.next()
-		if r.err == nil {
-			r.rest = r.cur.data
+		if !r.plan(0) {
+			r.err = io.EOF
+		} else if r.err = r.fetchFirst(); r.err == nil {
+			r.rest = r.pending[0].chunk.data
 		}
+		r.offered, r.consumed, r.paused = time.Now(), 0, false
 	}
+	r.lastRead = time.Now()
+	return r.err
 }
 
-// next returns the next chunk, or io.EOF after the last.
-func (r *objectReader) next() (*chunk, error) {
-	if r.ahead == nil {
-		p, ok := r.nextPiece()
-		if !ok {
-			return nil, io.EOF
-		}
-		if r.pos == r.end {
-			return r.fetchers[0].fetchRenewing(r.ctx, p)
-		}
-		r.ahead = make(chan *pendingPiece, r.c.cfg.Window)
-		r.wg.Go(func() { r.readAhead(p) })
-		r.wg.Go(func() { r.list.keep(r.ctx) })
+// consume removes n bytes from rest. If that ends a piece, consume returns the piece, which the caller must drop.
+func (r *objectReader) consume(n int) (ended *pendingPiece) {
+	first := r.pending[0]
+	first.from += uint64(n)
+	r.consumed += n
+	if r.rest = r.rest[n:]; len(r.rest) > 0 {
+		return nil
 	}
-	return r.awaitPiece()
+	r.rest, r.pending = nil, slices.Delete(r.pending, 0, 1)
+	return first
 }
 
 // Ready implements Reader.
 func (r *objectReader) Ready() error {
-	r.advance()
-	if r.err == io.EOF {
-		return nil
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.advance(); err != io.EOF {
+		return err
 	}
-	return r.err
+	return nil
 }
 
 // Read implements io.Reader.
@@ -130,50 +136,72 @@ func (r *objectReader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	r.advance()
-	if r.err != nil {
-		return 0, r.err
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.advance(); err != nil {
+		return 0, err
 	}
-	n := copy(p, r.rest)
-	r.rest = r.rest[n:]
-	return n, nil
+	return r.copyTo(p), nil
 }
 
-// WriteTo implements io.WriterTo. It passes the chunks to w without a copy.
-func (r *objectReader) WriteTo(w io.Writer) (int64, error) {
-	var written int64
+func (r *objectReader) copyTo(p []byte) int {
+	n := copy(p, r.rest)
+	if ended := r.consume(n); ended != nil {
+		ended.drop()
+	}
+	return n
+}
+
+// WriteTo implements io.WriterTo.
+func (r *objectReader) WriteTo(w io.Writer) (written int64, err error) {
 	for {
-		r.advance()
-		if r.err == io.EOF {
+		data, release, err := r.lend()
+		if err == io.EOF {
 			return written, nil
 		}
-		if r.err != nil {
-			return written, r.err
-		}
-		n, err := w.Write(r.rest)
-		written += int64(n)
-		r.rest = r.rest[n:]
 		if err != nil {
+			return written, err
+		}
+		n, err := w.Write(data)
+		release()
+		if written += int64(n); err != nil {
 			return written, err
 		}
 	}
 }
 
+// sliceSize is how many bytes of a download are out of reach while a slow client receives them: one TLS record.
+const sliceSize = 16 << 10
+
+// lend returns the next bytes, which the caller may keep for any time until it calls release. They are a whole piece if
+// nobody can be waiting for that memory, and otherwise a short copy.
+func (r *objectReader) lend() (data []byte, release func(), err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.advance(); err != nil {
+		return nil, nil, err
+	}
+	if first := r.pending[0]; first.memory.Borrowed() || first.memory == nil {
+		data = r.rest
+		return data, r.consume(len(data)).drop, nil
+	}
+	ch := r.c.chunks.get(sliceSize)
+	return ch.mem[:r.copyTo(ch.mem)], ch.release, nil
+}
+
 // Close stops reading ahead and frees the memory. It always returns nil.
 func (r *objectReader) Close() error {
 	r.cancel()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.wg.Wait()
-	r.size.end()
 	for i := range r.fetchers {
 		r.fetchers[i].closeLocal()
 	}
-	if r.cur != nil {
-		r.cur.release()
-		r.cur, r.rest = nil, nil
+	for _, p := range r.pending {
+		p.drop()
 	}
-	if r.err == nil || r.err == io.EOF {
-		r.err = errReaderClosed
-	}
+	r.pending, r.rest, r.err = nil, nil, errReaderClosed
 	return nil
 }
 

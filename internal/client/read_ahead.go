@@ -1,68 +1,164 @@
-// This file fetches the next pieces of an object while the caller consumes the current piece.
+// This file decides which pieces of a download are in memory.
+//
+// Invariant: only the first piece waits for its memory. Later pieces are read ahead in spare memory, and only for
+// a quick caller. While a caller pauses and others wait for memory, the caller's pieces are dropped, and are fetched
+// again when the caller continues. So a slow download holds almost nothing.
 
 package client
 
 import (
-	"io"
+	"slices"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// pendingPiece is a piece that is being fetched. The other fields are valid once done is closed.
+// pauseAfter is the time without a read after which a caller counts as pausing.
+const pauseAfter = 100 * time.Millisecond
+
+// pendingPiece is a piece that the caller has not consumed yet.
 type pendingPiece struct {
-	done chan struct{}
-	readResult
-	took time.Duration
+	piece
+	memory *fairqueue.Grant
+	done   chan struct{} // nil if the piece is not in memory; closed when the fields below are valid
+	chunk  *chunk
+	failed error
 }
 
-// readAhead fetches p and all later pieces, until a piece fails or the reader is closed. While a large transfer of
-// stripes is quick, the fetchers take turns, so that the network and the datanodes stay busy between two pieces.
-//
-// Invariant: r.ahead receives the pieces in order, and each fetcher works on one piece at a time.
-func (r *objectReader) readAhead(p piece) {
-	defer close(r.ahead)
-	var latest [len(r.fetchers)]*pendingPiece
-	turn, quick := 0, false
-	for more := true; more; p, more = r.nextPiece() {
-		latest[turn] = &pendingPiece{done: make(chan struct{})}
-		select {
-		case r.ahead <- latest[turn]:
-			r.startFetch(&r.fetchers[turn], p, latest[turn])
-		case <-r.ctx.Done():
+// drop frees the memory of a piece that is not being fetched.
+func (p *pendingPiece) drop() {
+	if p.chunk != nil {
+		p.chunk.release()
+	}
+	p.memory.Release()
+	*p = pendingPiece{piece: p.piece}
+}
+
+// plan reports whether there are more than i pending pieces, after adding one if necessary.
+func (r *objectReader) plan(i int) bool {
+	if i == len(r.pending) {
+		if p, more := r.nextPiece(); more {
+			r.pending = append(r.pending, &pendingPiece{piece: p})
+		}
+	}
+	return i < len(r.pending)
+}
+
+// fetchFirst returns when the first pending piece is in memory.
+func (r *objectReader) fetchFirst() (err error) {
+	first := r.pending[0]
+	if !r.watched && r.pos == r.end && first.payloadRoom() <= SmallBody { // needs neither a queue nor a goroutine
+		first.chunk, err = r.fetchers[0].fetchRenewing(r.ctx, first.piece)
+		return err
+	}
+	if !r.watched {
+		r.watched = true
+		r.wg.Go(r.watch)
+		r.wg.Go(func() { r.list.keep(r.ctx) })
+	}
+	if first.done == nil && !r.startInSpareMemory(first) {
+		if r.slow && r.paused {
+			r.splitFirst()
+		}
+		first.memory, err = r.c.inTransit.Acquire(r.ctx, classOf(r.ctx, r.size), r.c.memoryToFetch(first.piece))
+		if err != nil {
+			return ozerr.Ended(r.ctx, "waiting for memory")
+		}
+		r.start(first)
+	}
+	r.readAhead()
+	if <-first.done; r.ctx.Err() != nil { // every fetch ends soon after r.ctx
+		return ozerr.Ended(r.ctx, "reading")
+	}
+	return first.failed
+}
+
+func (r *objectReader) readAhead() {
+	for i := 1; i <= r.c.cfg.Window && r.plan(i); i++ {
+		if p := r.pending[i]; p.done == nil && !r.startInSpareMemory(p) {
 			return
 		}
-		if quick && r.size.large && p.encoded() {
-			turn = (turn + 1) % len(r.fetchers)
-		}
-		if previous := latest[turn]; previous != nil {
-			if <-previous.done; previous.err != nil {
-				return
-			}
-			quick = previous.took < r.c.cfg.HedgeAfter/quickFraction
-		}
-		r.size.slow = !quick && !p.encoded() // a large piece of stripes is many small calls, on several disks
 	}
 }
 
-func (r *objectReader) startFetch(f *fetcher, p piece, result *pendingPiece) {
+// splitFirst ends the first piece with its first checksum unit, which is the least that can be verified.
+func (r *objectReader) splitFirst() {
+	first, rest := r.pending[0], &pendingPiece{piece: r.pending[0].piece}
+	if end := first.from/usualUnit*usualUnit + usualUnit; end < first.to {
+		first.to, rest.from = end, end
+		r.pending = slices.Insert(r.pending, 1, rest)
+	}
+}
+
+func (r *objectReader) startInSpareMemory(p *pendingPiece) bool {
+	if r.slow {
+		return false
+	}
+	if p.memory = r.c.inTransit.Borrow(r.c.memoryToFetch(p.piece)); p.memory != nil {
+		r.start(p)
+	}
+	return p.memory != nil
+}
+
+// start fetches a piece in the background. Each fetcher works on one piece at a time. For stripes, the fetchers take
+// turns, because neighbouring pieces are on different disks.
+func (r *objectReader) start(p *pendingPiece) {
+	turn := 0
+	if p.encoded() {
+		turn = int(p.from/uint64(r.c.cfg.ChunkSize)) % len(r.fetchers)
+	}
+	previous, done := r.fetching[turn], make(chan struct{})
+	p.done, r.fetching[turn] = done, done
 	r.wg.Go(func() {
-		defer close(result.done)
-		begun := time.Now()
-		result.chunk, result.err = f.fetchRenewing(r.ctx, p)
-		result.took = time.Since(begun)
+		defer close(done)
+		if previous != nil {
+			<-previous
+		}
+		p.chunk, p.failed = r.fetchers[turn].fetchRenewing(r.ctx, p.piece)
+		p.memory.Shrink(chunkMemory(p.payloadRoom()))
 	})
 }
 
-// awaitPiece returns the next piece from readAhead, or io.EOF after the last one. Every fetch ends soon after r.ctx.
-func (r *objectReader) awaitPiece() (*chunk, error) {
-	pending, more := <-r.ahead
+// memoryToFetch returns the memory for a piece, and for the ranges of shards from which the piece is copied or decoded.
+func (c *Client) memoryToFetch(p piece) int64 {
+	memory := chunkMemory(p.payloadRoom())
 	switch {
-	case r.ctx.Err() != nil: // readAhead may have stopped before the end
-		return nil, ozerr.Ended(r.ctx, "reading")
-	case !more:
-		return nil, io.EOF
+	case !p.encoded():
+		return memory
+	case slices.ContainsFunc(p.replicas.GetNodes(), func(n *commonpb.Node) bool { return c.health.isSlow(n.GetId()) }):
+		return memory * int64(1+p.replicas.GetEncoding().GetData())
 	}
-	<-pending.done
-	return pending.chunk, pending.err
+	return 2 * memory
+}
+
+// watch looks for pauses of the caller until the reader is closed.
+func (r *objectReader) watch() {
+	for ticks.Sleep(r.ctx, pauseAfter) {
+		if r.mu.TryLock() { // otherwise the caller is reading
+			r.dropIfPaused()
+			r.mu.Unlock()
+		}
+	}
+}
+
+func (r *objectReader) dropIfPaused() {
+	if time.Since(r.lastRead) < pauseAfter {
+		return
+	}
+	r.paused = true
+	if r.c.inTransit.Stats().Waiting == 0 {
+		return
+	}
+	r.slow = true
+	for _, p := range r.pending {
+		select {
+		case <-p.done:
+			p.drop()
+			r.rest = nil
+		default:
+		}
+	}
 }

@@ -79,7 +79,7 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	return nil, err
 }
 
-// round tries the replicas in turn. If one fails, or is slow, it also tries the next one. The first
+// round tries the replicas in turn. If one fails, or is late, it also tries the next one. The first
 // good response wins. Each call has its own goroutine, even on the only replica: a datanode in the same
 // process may not return while its disk hangs.
 func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
@@ -94,19 +94,9 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the other reads
 	responses := make(chan response, len(order))
-	progress := newSignal()
-	asked := 0
-	ask := func() {
-		n := order[asked]
-		asked++
-		known := f.list
-		f.c.start(func() { responses <- f.c.ask(ctx, n, p, known, progress.send) })
-	}
-	ask()
-	patience := time.NewTimer(f.c.patience(asked, order))
-	defer patience.Stop()
-	permit := hedgePermit{c: f.c, begun: time.Now()}
-	defer permit.release()
+	latest, asked := f.c.ask(ctx, order[0], p, f.list, responses), 1
+	hedge := time.NewTimer(f.c.cfg.HedgeAfter)
+	defer hedge.Stop()
 	var failure *ozerr.Error
 	for failed := 0; failed < len(order); {
 		select {
@@ -117,37 +107,24 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 			}
 			failed++
 			failure = worse(failure, a)
-			if failed < asked || asked == len(order) {
+			if a.node != latest.node {
 				continue
 			}
-		case <-progress:
-			patience.Reset(f.c.patience(asked, order))
-			continue
-		case <-patience.C:
-			if asked == len(order) { // a datanode client that ignores its deadline
-				return response{}, ozerr.New(ozerr.Unavailable, "reading: no replica answered in %v",
-					f.c.cfg.ReadTimeout)
-			}
-			if !permit.allows(order[asked-1]) {
-				patience.Reset(f.c.cfg.HedgeAfter / hedgeRetries)
+		case <-hedge.C:
+			if wait := latest.untilLate(); wait > 0 {
+				hedge.Reset(wait)
 				continue
 			}
 		case <-ctx.Done():
 			return response{}, ozerr.Ended(ctx, "reading")
 		}
-		ask()
-		patience.Reset(f.c.patience(asked, order))
+		if asked < len(order) {
+			latest = f.c.ask(ctx, order[asked], p, f.list, responses)
+			asked++
+			hedge.Reset(f.c.cfg.HedgeAfter)
+		}
 	}
 	return response{}, failure
-}
-
-// patience returns how long to wait for a response before the next replica is tried, or the read
-// is given up.
-func (c *Client) patience(asked int, order []*commonpb.Node) time.Duration {
-	if asked == len(order) {
-		return c.cfg.ReadTimeout + overtime
-	}
-	return c.cfg.HedgeAfter
 }
 
 // slower records that the replicas that were tried before the winner are slow, unless the winner was slow too.
@@ -175,31 +152,33 @@ func worse(before *ozerr.Error, a response) *ozerr.Error {
 	return e
 }
 
-// ask reads p from one replica and verifies it. It remembers a fault and reports it to om.
-func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, waiting func()) response {
-	want := known == nil && p.block.GetBlockLength() > usualUnit
+// ask starts to read p from one replica, and later sends the verified response to a channel that must have room for it.
+// It remembers a fault and reports it to om.
+func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, to chan<- response) *call {
+	want, begun := known == nil && p.block.GetBlockLength() > usualUnit, time.Now()
 	var a response
-	begun := time.Now()
-	err := Attempt(ctx, c.cfg.ReadTimeout, waiting, func(ctx context.Context) error {
+	read := func(ctx context.Context) error {
 		if a = c.readVerified(ctx, n, p, known, want); a.err == errNeedList {
 			a = c.readVerified(ctx, n, p, nil, true)
 		}
-		return a.err
-	})
-	if err == errNeedList {
-		err = ozerr.New(ozerr.ChecksumMismatch, "the replica did not send the checksums of the whole block")
-	}
-	switch {
-	case ctx.Err() != nil: // another replica was faster, or the caller gave up
-		if a.chunk != nil {
-			a.chunk.release()
+		if a.err == errNeedList {
+			return ozerr.New(ozerr.ChecksumMismatch, "the replica did not send the checksums of the whole block")
 		}
-		return response{node: n, err: ozerr.Ended(ctx, "reading")}
-	case err != nil:
-		c.blameRead(p.block.GetId(), n, err)
+		return a.err
 	}
-	a.node, a.took, a.err = n, time.Since(begun), err
-	return a
+	k := c.newCall(n, reading, p.payloadRoom())
+	k.start(ctx, read, func(err error) {
+		switch {
+		case ctx.Err() != nil: // another replica was faster, or the caller gave up
+			to <- response{node: n, err: ozerr.Ended(ctx, "reading")}
+		case err != nil:
+			c.blameRead(p.block.GetId(), n, err)
+			to <- response{node: n, err: err}
+		default:
+			to <- response{node: n, chunk: a.chunk, list: a.list, took: time.Since(begun)}
+		}
+	})
+	return k
 }
 
 func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, known *unitList, want bool) response {
@@ -209,7 +188,7 @@ func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, kn
 		Length:        p.to - p.from,
 		WantChecksums: want,
 		Token:         p.block.GetToken(),
-		ProgressMs:    ProgressMs(c.cfg.ReadTimeout),
+		ProgressMs:    c.progressMs(),
 	}
 	room := p.payloadRoom()
 	ch := c.chunks.get(room)
@@ -243,16 +222,4 @@ func (c *Client) blameRead(id *commonpb.BlockID, n *commonpb.Node, err error) {
 	}
 	key := replicaKey{container: id.GetContainer(), local: id.GetLocal(), node: n.GetId()}
 	c.report(key, &ompb.ReportBadReplica{Block: id, NodeId: n.GetId(), Reason: err.Error()})
-}
-
-// signal wakes a waiting goroutine after one or more events.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
 }

@@ -12,26 +12,32 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// narrowLinks gives each datanode a link that carries one response at a time, at 3 MiB/s.
+// narrowLinks gives each datanode a link that carries one payload at a time.
 type narrowLinks struct {
 	Nodes
+	rate int      // bytes per second
 	busy sync.Map // by node id: a channel that is full while the link is in use
 }
 
 type narrowLink struct {
 	Blocks
 	busy chan struct{}
+	rate int
 }
 
 func (l *narrowLinks) Node(n *commonpb.Node) Blocks {
 	busy, _ := l.busy.LoadOrStore(n.Id, make(chan struct{}, 1))
-	return narrowLink{l.Nodes.Node(n), busy.(chan struct{})}
+	return narrowLink{l.Nodes.Node(n), busy.(chan struct{}), l.rate}
+}
+
+func (l narrowLink) transfer(n uint64) {
+	l.busy <- struct{}{}
+	time.Sleep(time.Duration(n) * time.Second / time.Duration(l.rate))
+	<-l.busy
 }
 
 func (l narrowLink) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
-	l.busy <- struct{}{}
-	time.Sleep(time.Duration(req.Length) * time.Second / (3 * mib))
-	<-l.busy
+	l.transfer(req.Length)
 	return l.Blocks.Read(ctx, req, buf)
 }
 
@@ -56,7 +62,7 @@ func TestHedgedReadsDoNotOverloadCongestedLinks(t *testing.T) {
 		inStripeWorld(t, nodes, nil, func(t *testing.T, w *stripeWorld, writer *Client) {
 			mustPut(t, writer, "k", data)
 			measure := func(cfg Config) time.Duration {
-				c := New(w, &narrowLinks{Nodes: w}, cfg)
+				c := New(w, &narrowLinks{Nodes: w, rate: 3 * mib}, cfg)
 				defer c.Close()
 				defer time.Sleep(time.Hour) // the links deliver the abandoned responses
 				began := time.Now()
@@ -66,8 +72,8 @@ func TestHedgedReadsDoNotOverloadCongestedLinks(t *testing.T) {
 			never := DefaultConfig()
 			never.HedgeAfter = time.Hour
 			with, without := measure(DefaultConfig()), measure(never)
-			if t.Logf("%d datanodes: %v with hedging, %v without", nodes, with, without); with > 2*without {
-				t.Error("hedging has more than doubled the time")
+			if t.Logf("%d datanodes: %v with hedging, %v without", nodes, with, without); with > without*5/4 {
+				t.Error("hedging has added more than a quarter to the time")
 			}
 		})
 	}
@@ -83,18 +89,6 @@ func TestManyReadsLeaveHangingDatanodesQuickly(t *testing.T) {
 			if readConcurrently(t, c, 100, data); time.Since(began) > 5*c.cfg.HedgeAfter {
 				t.Errorf("with %d datanodes, the reads took %v", nodes, time.Since(began))
 			}
-		})
-	}
-}
-
-func TestReadWithoutPermitStillLeavesAHangingDatanode(t *testing.T) {
-	data := testBytes(100_000, 1)
-	for _, nodes := range []int{3, 6} {
-		inStripeWorld(t, nodes, nil, func(t *testing.T, w *stripeWorld, c *Client) {
-			mustPut(t, c, "k", data)
-			w.fail(map[int]fault{0: hangForever, 1: hangForever})
-			c.hedges.TryAcquire(maxHedges)
-			readConcurrently(t, c, 10, data)
 		})
 	}
 }

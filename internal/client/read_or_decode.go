@@ -44,25 +44,25 @@ type shardAnswer struct {
 // shardRead is one call of readOrDecode.
 type shardRead struct {
 	shardRange
-	c        *Client
-	asked    int          // holders
-	running  map[int]bool // by index of the holder; true: the answer is late, and may be replaced
-	got      []*chunk     // by shard
-	answers  chan shardAnswer
-	progress signal
-	failure  error
-	waited   bool // a late answer was used, so the datanodes that have not answered are not unusually slow
+	c       *Client
+	asked   int          // holders
+	running map[int]bool // by index of the holder; true: the answer is late, and may be replaced
+	calls   []*call      // by index of the holder
+	got     []*chunk     // by shard
+	answers chan shardAnswer
+	failure error
+	waited  bool // a late answer was used, so the datanodes that have not answered are not unusually slow
 }
 
-// readOrDecode fills dst with the range, from its own shard if possible. If that fails or takes longer than
-// Config.HedgeAfter, it also reads other shards (see hedgePermit).
+// readOrDecode fills dst with the range, from its own shard if possible. If that read fails or is late (see
+// call.untilLate), it also reads other shards.
 // Each call has its own memory, so a late one cannot change dst.
 // The error is BlockNotFound or ChecksumMismatch only if another attempt with these holders is futile.
 func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) error {
 	r.Holders = c.bestFirst(r)
 	s := &shardRead{
 		shardRange: r, c: c, running: map[int]bool{}, got: make([]*chunk, r.Scheme.Shards()),
-		answers: make(chan shardAnswer, len(r.Holders)), progress: newSignal(),
+		answers: make(chan shardAnswer, len(r.Holders)), calls: make([]*call, len(r.Holders)),
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the other reads
@@ -110,16 +110,12 @@ func (s *shardRead) isWanted(h Holder) bool { return s.Want == anyShard || s.Wan
 
 // collect reads until it has the wanted shard, which it returns, or enough others.
 func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
-	hedge, silence := time.NewTimer(s.c.cfg.HedgeAfter), time.NewTimer(s.c.cfg.ReadTimeout+overtime)
+	hedge := time.NewTimer(s.c.cfg.HedgeAfter)
 	defer hedge.Stop()
-	defer silence.Stop()
-	permit := hedgePermit{c: s.c, begun: time.Now()}
-	defer permit.release()
 	for !s.enough(false) {
 		for !s.enough(true) && s.asked < len(s.Holders) {
 			s.askNext(ctx)
 			hedge.Reset(s.c.cfg.HedgeAfter)
-			silence.Reset(s.c.cfg.ReadTimeout + overtime)
 		}
 		if len(s.running) == 0 {
 			return nil, s.tooFew()
@@ -130,19 +126,25 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 				return a.chunk, nil
 			}
 		case <-hedge.C:
-			for i, late := range s.running {
-				s.running[i] = late || s.asked == len(s.Holders) || permit.allows(s.Holders[i].Node)
-			}
-			hedge.Reset(s.c.cfg.HedgeAfter / hedgeRetries)
-		case <-s.progress:
-			silence.Reset(s.c.cfg.ReadTimeout + overtime)
-		case <-silence.C: // a datanode client that ignores its deadline
-			return nil, ozerr.New(ozerr.Unavailable, "reading: too few shards answered in %v", s.c.cfg.ReadTimeout)
+			hedge.Reset(s.markLate())
 		case <-ctx.Done():
 			return nil, ozerr.Ended(ctx, "reading")
 		}
 	}
 	return nil, nil
+}
+
+// markLate marks the running reads that are late, and returns when to look again.
+func (s *shardRead) markLate() time.Duration {
+	next := s.c.cfg.HedgeAfter
+	for i := range s.running {
+		if wait := s.calls[i].untilLate(); wait > 0 {
+			next = min(next, wait)
+		} else {
+			s.running[i] = true
+		}
+	}
+	return next
 }
 
 // enough reports whether enough shards have been read to decode the range. If expected is set, pending
@@ -170,23 +172,28 @@ func (s *shardRead) askNext(ctx context.Context) {
 	if s.asked++; s.got[h.Number] != nil {
 		return
 	}
-	s.running[index] = false
-	s.c.start(func() {
-		ch, begun := s.c.chunks.get(s.Room), time.Now()
-		err := Attempt(ctx, s.c.cfg.ReadTimeout, s.progress.send, func(ctx context.Context) (err error) {
-			ch.data, err = s.Read(ctx, h, ch.mem[:s.Room:s.Room])
-			return err
-		})
-		if err != nil {
+	s.running[index], s.calls[index] = false, s.c.newCall(h.Node, reading, s.Room)
+	begun := time.Now()
+	var ch *chunk
+	read := func(ctx context.Context) (err error) {
+		ch = s.c.chunks.get(s.Room)
+		if ch.data, err = s.Read(ctx, h, ch.mem[:s.Room:s.Room]); err != nil {
 			ch.release()
+		}
+		return err
+	}
+	s.calls[index].start(ctx, read, func(err error) {
+		if err == nil {
+			s.answers <- shardAnswer{index: index, chunk: ch, took: time.Since(begun)}
+			return
 		}
 		if code := ozerr.CodeOf(err); ctx.Err() == nil && (code == ozerr.Unavailable || code == ozerr.Timeout) {
 			s.c.health.nodeFailed(h.Node.GetId())
 		}
-		if err != nil && ctx.Err() == nil && s.Failed != nil {
+		if ctx.Err() == nil && s.Failed != nil {
 			s.Failed(h, err)
 		}
-		s.answers <- shardAnswer{index, ch, time.Since(begun), err}
+		s.answers <- shardAnswer{index: index, err: err}
 	})
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -9,28 +10,29 @@ import (
 )
 
 // readOrder returns nodes in the order in which to try them. An idle datanode on this machine comes first, because it
-// saves a round trip. Datanodes that are slow or have failed come last. Among equals, a random one begins, to
-// distribute the load. A strict rotation would not work: it would read each piece of an object with three pieces from
-// the same replica every time, and never notice a bad one.
-func (h *health) readOrder(nodes []*commonpb.Node, localAndIdle func(*commonpb.Node) bool) []*commonpb.Node {
+// saves a round trip. Datanodes that are slow or have failed come last. Among equals, the one with the shortest queue
+// begins, or else a random one. A strict rotation would not work: it would read each piece of an object with three
+// pieces from the same replica every time, and never notice a bad one.
+func (c *Client) readOrder(nodes []*commonpb.Node) []*commonpb.Node {
 	if len(nodes) < 2 {
 		return nodes
 	}
 	first := rand.IntN(len(nodes))
 	order := slices.Concat(nodes[first:], nodes[:first])
-	rank := func(n *commonpb.Node) int {
-		switch {
-		case h.failed.has(n.GetId()):
-			return 2
-		case h.slow.has(n.GetId()):
-			return 1
-		case localAndIdle(n):
-			return -1
-		}
-		return 0
-	}
-	slices.SortStableFunc(order, func(a, b *commonpb.Node) int { return cmp.Compare(rank(a), rank(b)) })
+	slices.SortStableFunc(order, func(a, b *commonpb.Node) int { return cmp.Compare(c.readRank(a), c.readRank(b)) })
 	return order
+}
+
+func (c *Client) readRank(n *commonpb.Node) int {
+	switch {
+	case c.health.failed.has(n.GetId()):
+		return math.MaxInt
+	case c.health.slow.has(n.GetId()):
+		return math.MaxInt - 1
+	case c.localAndIdle(n):
+		return -1
+	}
+	return c.peerOf(n, reading).queue.Stats().Waiting
 }
 
 func (c *Client) localAndIdle(n *commonpb.Node) bool {
@@ -40,7 +42,7 @@ func (c *Client) localAndIdle(n *commonpb.Node) bool {
 
 // order returns the datanodes of p in the order in which to try them.
 func (f *fetcher) order(p piece) []*commonpb.Node {
-	order := f.c.health.readOrder(p.replicas.GetNodes(), f.c.localAndIdle)
+	order := f.c.readOrder(p.replicas.GetNodes())
 	if f.first != nil && !f.c.health.isSlow(f.first.GetId()) {
 		return moveFirst(order, f.first)
 	}

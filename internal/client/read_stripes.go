@@ -154,7 +154,7 @@ func (r *StripeReader) ask(ctx context.Context, h Holder, at uint64, n int,
 	buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	return r.c.nodes.Node(h.Node).Read(ctx, &dnpb.ReadRequest{
 		Block: r.block.GetId(), Shard: uint32(r.scheme.Shard(h.Number)), Offset: at, Length: uint64(n),
-		Token: r.block.GetToken(), ProgressMs: ProgressMs(r.c.cfg.ReadTimeout), Background: r.Background,
+		Token: r.block.GetToken(), ProgressMs: r.c.progressMs(), Background: r.Background,
 	}, buf)
 }
 
@@ -191,7 +191,7 @@ func (r *StripeReader) Describe(ctx context.Context) error {
 	var failure error = ozerr.New(ozerr.BlockNotFound, "fewer than %d pieces agree", r.scheme.Data)
 	for _, h := range r.holders {
 		var footer []byte
-		err := Attempt(ctx, r.c.cfg.ReadTimeout, nil, func(ctx context.Context) error {
+		err := r.c.newCall(h.Node, reading, stripe.Footer).run(ctx, func(ctx context.Context) error {
 			resp, _, err := r.ask(ctx, h, 0, 0, nil)
 			if length := max(resp.GetBlockLength(), stripe.Footer); err == nil {
 				footer, err = r.readFooter(ctx, h, length)

@@ -13,9 +13,6 @@ const closedFor = 10 * time.Minute
 // fullFor is how long a datanode without room is avoided: a heartbeat interval.
 const fullFor = 3 * time.Second
 
-// busyFor is how long after its last answer a slow datanode counts as busy rather than stalled.
-const busyFor = 2 * time.Second
-
 // recent remembers keys for a limited time. It is safe for concurrent use.
 type recent[K comparable] struct {
 	mu    sync.Mutex
@@ -93,7 +90,6 @@ type health struct {
 	failed   recent[string] // nodes
 	full     recent[string] // those of the failed nodes that only had no room
 	slow     recent[string] // nodes from which a read took so long that another replica was tried
-	answered recent[string] // nodes that have answered within busyFor
 	closed   recent[uint64] // containers
 	reported recent[replicaKey]
 }
@@ -130,11 +126,7 @@ func (h *health) nodeSlow(id string) { h.slow.add(id, h.avoidFor) }
 func (h *health) nodeWorks(id string) {
 	h.failed.remove(id)
 	h.slow.remove(id)
-	h.answered.add(id, busyFor)
 }
-
-// isStalled reports whether the node is slow and has stopped answering.
-func (h *health) isStalled(id string) bool { return h.slow.has(id) && !h.answered.has(id) }
 
 // isSlow reports whether a recent call to the node failed, or a read was slow.
 func (h *health) isSlow(id string) bool { return h.slow.has(id) || h.failed.has(id) }

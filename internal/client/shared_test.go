@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"sync"
 	"testing"
+	"time"
 )
 
-// holder is a body that reads its bytes again at the end.
+// holder is a body that reads its bytes again later.
 type holder struct {
 	io.Reader
-	held []heldBytes
+	held  []heldBytes
+	later func(heldBytes) // may be nil
 }
 
 type heldBytes struct {
@@ -22,6 +25,9 @@ func (h *holder) ReadShared(p []byte, hold func() func()) (int, error) {
 	n, err := h.Read(p)
 	if n > 0 {
 		h.held = append(h.held, heldBytes{p[:n], bytes.Clone(p[:n]), hold()})
+		if h.later != nil {
+			h.later(h.held[len(h.held)-1])
+		}
 	}
 	return n, err
 }
@@ -34,15 +40,18 @@ func TestSharedReader(t *testing.T) {
 		inWorld(t, newWorld(4, 3, 2), func(t *testing.T, c *Client) {
 			mustPut(t, c, "k", testBytes(10, 1))
 			data := testBytes(1000, 2)
-			body := &holder{Reader: bytes.NewReader(data)}
-			_, err := c.PutObject(t.Context(), key, body, PutOptions{Finish: func(int64) (Digests, error) {
-				mustPut(t, c, "other", testBytes(1000, 3)) // uses all free memory of the pool
-				for _, h := range body.held {
+			var hashing sync.WaitGroup
+			body := &holder{Reader: bytes.NewReader(data), later: func(h heldBytes) {
+				hashing.Go(func() {
+					time.Sleep(time.Second) // meanwhile, the chunk is written, and later chunks take memory from the pool
 					if !bytes.Equal(h.memory, h.want) {
 						t.Error("held memory has changed")
 					}
 					h.release()
-				}
+				})
+			}}
+			_, err := c.PutObject(t.Context(), key, body, PutOptions{Finish: func(int64) (Digests, error) {
+				hashing.Wait()
 				return Digests{ETag: "e"}, verdict
 			}})
 			if !errors.Is(err, verdict) || len(body.held) < 2 {

@@ -211,7 +211,7 @@ func (n lateNode) Node(*commonpb.Node) Blocks { return n }
 
 func (n lateNode) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 	n.writes.Add(1)
-	time.Sleep(DefaultConfig().WriteTimeout + time.Second)
+	time.Sleep(DefaultConfig().Silence + time.Second)
 	return ozerr.New(ozerr.InProgress, "the disk is slow")
 }
 

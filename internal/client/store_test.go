@@ -230,8 +230,8 @@ func TestOneBadReplicaOnWrite(t *testing.T) {
 						mustHave(t, c, fmt.Sprint("k", i), data)
 					}
 					limit := 40 * time.Second
-					if f == slow {
-						limit = 200 * time.Second // a response after a second is not a fault
+					if f == slow || f == slower {
+						limit = 600 * time.Second // a late response is not a fault
 					}
 					if d := time.Since(start); d > limit {
 						t.Errorf("three writes took %v", d)
@@ -262,7 +262,7 @@ func TestReplicaLostMidway(t *testing.T) {
 			inWorld(t, w, func(t *testing.T, c *Client) {
 				data := testBytes(900, 1)
 				mustPut(t, c, "k", data)
-				if blocks := w.keys["k"].Blocks; f != slow && len(blocks) < 2 {
+				if blocks := w.keys["k"].Blocks; (f == slow || f == slower) != (len(blocks) == 1) {
 					t.Fatalf("written into %d blocks", len(blocks))
 				}
 				mustHave(t, c, "k", data)
@@ -449,7 +449,7 @@ func TestRefusedObjectsTakeNoSpace(t *testing.T) {
 	}{
 		{"stored", bytes.NewReader(testBytes(2500, 1)), nil, nil, 0},
 		{"wrong bytes", bytes.NewReader(testBytes(2500, 1)), func(int64) (Digests, error) { return Digests{}, bad }, nil, 2500},
-		{"the client is gone", io.MultiReader(bytes.NewReader(testBytes(2500, 1)), iotest.ErrReader(bad)), nil, nil, 2176},
+		{"the client is gone", io.MultiReader(bytes.NewReader(testBytes(2500, 1)), iotest.ErrReader(bad)), nil, nil, 2496},
 		{"a condition fails", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.PreconditionFailed, "it is there"), 2500},
 		{"a lock forbids it", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.KeyLocked, "held"), 2500},
 		{"a bad id", bytes.NewReader(testBytes(2500, 1)), nil, ozerr.New(ozerr.InvalidArgument, "no id"), 2500},
@@ -684,8 +684,7 @@ func TestLeasesAreFetchedInBatches(t *testing.T) {
 	})
 }
 
-// A datanode that freezes delays only one write, by about a second, because the bytes are safe
-// without it. If all datanodes are slow, no replica is given up.
+// A datanode that freezes delays only one write, until its silence counts as a failure.
 func TestFrozenReplicaHoldsUpOnce(t *testing.T) {
 	for _, f := range []fault{hang, hangForever} {
 		for _, size := range []int{50, 2500} {
@@ -698,14 +697,12 @@ func TestFrozenReplicaHoldsUpOnce(t *testing.T) {
 					}
 					return healthy
 				})
-				var longest time.Duration
+				began := time.Now()
 				for i := range 20 {
-					began := time.Now()
 					mustPut(t, c, fmt.Sprint(i), testBytes(size, byte(i)))
-					longest = max(longest, time.Since(began))
 				}
-				if longest > 2*time.Second {
-					t.Errorf("fault %d, %d bytes: the longest write took %v", f, size, longest)
+				if took := time.Since(began); took > c.cfg.Silence+time.Second {
+					t.Errorf("fault %d, %d bytes: all writes together took %v", f, size, took)
 				}
 				if reasons := w.reasons(); !strings.Contains(reasons, "node1 close=true") {
 					t.Errorf("om got no report: %q", reasons)
@@ -753,7 +750,7 @@ func TestOnlyReplicaHangs(t *testing.T) {
 			if _, err := get(c, "k", 0, -1); !errors.Is(err, ozerr.Unavailable) {
 				t.Errorf("fault %d: %v", f, err)
 			}
-			if took := time.Since(began); took > readRounds*(c.cfg.ReadTimeout+time.Second) {
+			if took := time.Since(began); took > readRounds*(c.cfg.Silence+time.Second) {
 				t.Errorf("fault %d: the read took %v", f, took)
 			}
 			w.setFaults(nil)

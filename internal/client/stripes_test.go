@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -33,7 +31,6 @@ type stripeWorld struct {
 	schemes map[uint64]Scheme // by container
 	written atomic.Int64      // bytes that the nodes have accepted
 	read    atomic.Int64
-	large   atomic.Int64 // calls with more than one cell or one usual chunk
 }
 
 const mib = 1 << 20
@@ -113,7 +110,6 @@ func (n stripeNode) Write(ctx context.Context, req *dnpb.WriteRequest, data []by
 		return ozerr.New(ozerr.Unavailable, "the response was lost")
 	}
 	n.in.written.Add(int64(len(data)))
-	n.in.notePayload(data)
 	return err
 }
 
@@ -131,7 +127,6 @@ func (n stripeNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte)
 		return nil, nil, err
 	}
 	n.in.read.Add(int64(len(payload)))
-	n.in.notePayload(payload)
 	if payload = append(buf[:0], payload...); f == flipPayload || f == flipStored {
 		for i := 0; i < len(payload); i += 1000 {
 			payload[i] ^= 1
@@ -141,12 +136,6 @@ func (n stripeNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte)
 		resp.Checksums = crc32c.Units(nil, payload, usualUnit)
 	}
 	return resp, payload, nil
-}
-
-func (w *stripeWorld) notePayload(p []byte) {
-	if len(p) >= 2*mib {
-		w.large.Add(1)
-	}
 }
 
 // fail gives reads of some nodes a fault each, and lets the client forget earlier ones.
@@ -206,21 +195,19 @@ func TestAnyTwoShardsMayBeLost(t *testing.T) {
 	})
 }
 
-func withLargeChunks(cfg *Config) { cfg.LargeTransfers = 1 } // as in a gateway
-
 // In this test, each call takes a second. So the durations count the calls that do not overlap.
 func TestLongTransfersNeedFewRoundTrips(t *testing.T) {
 	testenv.WithoutRace(t)
 	data := testBytes(24*mib-1, 3)
-	inStripeWorld(t, 4, withLargeChunks, func(t *testing.T, w *stripeWorld, c *Client) {
-		c.cfg.HedgeAfter, c.cfg.StragglerAfter = 9*time.Second, 9*time.Second // so that a second is quick
+	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+		c.cfg.HedgeAfter = 9 * time.Second
 		w.fail(map[int]fault{0: slow, 1: slow, 2: slow, 3: slow})
 		began := time.Now()
-		if mustPut(t, c, "k", data); time.Since(began) > 9*time.Second {
+		if mustPut(t, c, "k", data); time.Since(began) > 12*time.Second {
 			t.Errorf("12 stripes were written in %v", time.Since(began))
 		}
 		began = time.Now()
-		if mustHave(t, c, "k", data); time.Since(began) > 12*time.Second {
+		if mustHave(t, c, "k", data); time.Since(began) > 13*time.Second {
 			t.Errorf("24 cells were read in %v", time.Since(began))
 		}
 		w.fail(map[int]fault{0: failBefore, 1: flipStored})
@@ -228,23 +215,6 @@ func TestLongTransfersNeedFewRoundTrips(t *testing.T) {
 			t.Errorf("a long range without two shards: %v", err)
 		}
 	})
-}
-
-// On a slow link, a large call would exceed the time limits that a call of the usual size meets.
-func TestOnlyQuickDatanodesGetLargeCalls(t *testing.T) {
-	testenv.WithoutRace(t)
-	data := testBytes(12*mib, 3)
-	for _, nodes := range []int{3, 4} { // replicas and stripes
-		inStripeWorld(t, nodes, withLargeChunks, func(t *testing.T, w *stripeWorld, c *Client) {
-			for _, f := range []fault{slow, healthy} {
-				w.setFaults(func(int, bool) fault { return f })
-				mustPut(t, c, "k", data)
-				if mustHave(t, c, "k", data); (w.large.Load() > 0) != (f == healthy) {
-					t.Errorf("%d datanodes with fault %v got %d large calls", nodes, f, w.large.Load())
-				}
-			}
-		})
-	}
 }
 
 // A wide stripe that was collected for one container becomes many narrow stripes in the next container.
@@ -325,8 +295,8 @@ func TestRandomFaultsOfShards(t *testing.T) {
 	all, stored := testBytes(8*mib, 4), 0
 	for seed := range uint64(testenv.Cases(30)) {
 		nodes, configure := 5, func(*Config) {}
-		if seed%2 == 1 { // after 2 MiB, a write carries several stripes
-			nodes, configure = 4, func(cfg *Config) { cfg.ChunkSize, cfg.LargeTransfers = usualUnit, 1 }
+		if seed%2 == 1 { // the cells are copied from several chunks
+			nodes, configure = 4, func(cfg *Config) { cfg.ChunkSize = usualUnit }
 		}
 		inStripeWorld(t, nodes, configure, func(t *testing.T, w *stripeWorld, c *Client) {
 			rng := rand.New(rand.NewPCG(seed, 0))
@@ -382,36 +352,8 @@ func uploadSlowlyAcrossAClose(t *testing.T, nodes int, data []byte) {
 			t.Fatal(err)
 		}
 		mustHave(t, c, key.Key, data)
-		if got := w.spare(t, c, key.Key); !slices.Equal(got, []int{2, 2, 2}) {
+		if got := w.spare(t, c, key.Key); !slices.Equal(got, []int{2, 2, 2, 2}) {
 			t.Errorf("the blocks have %v spare pieces", got)
-		}
-	})
-}
-
-// TestStripesShareTheirMemory: uploads that find none to collect a stripe go on with shorter blocks.
-func TestStripesShareTheirMemory(t *testing.T) {
-	data := testBytes(4*mib, 6)
-	inStripeWorld(t, 6, func(c *Config) { c.StripeMemory = 6 * mib }, func(t *testing.T, w *stripeWorld, c *Client) {
-		var wg sync.WaitGroup
-		for i := range 4 {
-			wg.Go(func() {
-				body := trickle{bytes.NewReader(data), func() { time.Sleep(time.Millisecond) }}
-				if _, err := c.PutObject(t.Context(), keyNamed(fmt.Sprint(i)), body, PutOptions{}); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		wg.Wait()
-		blocks := 0
-		for i := range 4 {
-			mustHave(t, c, fmt.Sprint(i), data)
-			blocks += len(w.keys[fmt.Sprint(i)].Blocks)
-		}
-		if blocks == 4 || w.written.Load() > 4*int64(len(data))*1501/1000 {
-			t.Errorf("%d blocks, %d bytes written", blocks, w.written.Load())
-		}
-		if !c.collecting.TryAcquire(3*mib) || !c.sending.TryAcquire(3*mib) {
-			t.Error("memory was not given back")
 		}
 	})
 }

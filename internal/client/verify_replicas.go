@@ -45,10 +45,12 @@ func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, 
 
 func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas *ompb.Replicas,
 	n *commonpb.Node) error {
-	size, end := uint64(c.chunks.size), b.GetOffset()+b.GetLength()
+	size, end := uint64(c.cfg.ChunkSize), b.GetOffset()+b.GetLength()
 	for from := b.GetOffset(); from < end; {
 		to := min(end, from/size*size+size) // aligned, so that no unit is read twice
-		a := c.ask(ctx, n, piece{block: b, replicas: replicas, from: from, to: to}, nil, func() {})
+		responses := make(chan response, 1)
+		c.ask(ctx, n, piece{block: b, replicas: replicas, from: from, to: to}, nil, responses)
+		a := <-responses
 		if a.err != nil {
 			return a.err
 		}
@@ -68,7 +70,7 @@ func (r *StripeReader) verifyPiece(ctx context.Context, h Holder) error {
 		if cell, err = want.Next(int(min(stripe.Cell, length-at))); err != nil {
 			break
 		}
-		err = Attempt(ctx, r.c.cfg.ReadTimeout, nil, func(ctx context.Context) error {
+		err = r.c.newCall(h.Node, reading, len(cell)).run(ctx, func(ctx context.Context) error {
 			got, err := r.readPiece(ctx, h, length, at, len(cell), buf)
 			if err == nil && !bytes.Equal(got, cell) {
 				err = ozerr.New(ozerr.ChecksumMismatch, "the piece is not that of the block")

@@ -5,10 +5,11 @@ import (
 	"context"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -32,7 +33,7 @@ func (c *Client) store(ctx context.Context, bucket BucketRef, kind blockKind, bo
 		// Hide the SharedReader interface, because only Finish could report the result of its check of the bytes.
 		body = struct{ io.Reader }{body}
 	}
-	blocks, size, err := c.writeBody(ctx, bucket, kind, body)
+	blocks, size, err := c.writeBody(ctx, bucket, kind, c.newBodySource(body, o.Size))
 	var digests Digests
 	if err == nil && o.Finish != nil {
 		digests, err = o.Finish(int64(size))
@@ -47,37 +48,56 @@ func (c *Client) store(ctx context.Context, bucket BucketRef, kind blockKind, bo
 	return blocks, size, digests, nil
 }
 
-// writeBody writes body into blocks. After an error, it gives them back without waiting for the sender of body.
+// writeBody writes a body into blocks.
 func (c *Client) writeBody(ctx context.Context, bucket BucketRef, kind blockKind,
-	body io.Reader) ([]*commonpb.Block, uint64, error) {
-	source := newBodySource(ctx, body, c.chunks, c.cfg.Window)
-	defer source.stop()
-	w := &writer{c: c, ctx: ctx, kind: kind}
+	source *bodySource) ([]*commonpb.Block, uint64, error) {
+	w := &writer{c: c, ctx: ctx, kind: kind, class: classOf(ctx, source.expected)}
 	defer w.end()
-	reserved := reservation{c: c, bucket: bucket}
+	small, err := source.readSmall()
+	switch {
+	case err != nil:
+		return nil, 0, err
+	case small == nil:
+		err = w.stream(bucket, source)
+	default:
+		w.kind.small = len(small.data) <= ompb.SmallBlock
+		if err = w.add(small); err != nil {
+			w.discard()
+		}
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	return w.blocks, w.size, nil
+}
+
+// stream writes a large body. After an error, it gives the blocks back without waiting for the sender of the body.
+func (w *writer) stream(bucket BucketRef, source *bodySource) error {
+	memory, err := w.c.admitUpload(w.ctx, w.kind, source)
+	if err != nil {
+		return err
+	}
+	defer memory.Release()
+	defer source.start(w.ctx)()
+	w.alive.mustEnd = make(chan *commonpb.BlockID)
+	defer ticks.Go(w.ctx, func(ctx context.Context) { w.alive.run(ctx, w.c) })()
+	reserved := reservation{c: w.c, bucket: bucket}
 	defer reserved.release()
 	for !w.last {
-		ch, err := source.next(w.idleAt())
-		switch err {
-		case nil:
-			size := int64(len(ch.data))
-			if err = w.add(ch); err == nil && !w.last {
-				err = reserved.grow(ctx, size)
-			}
-		case errIdle:
-			err = w.idle()
-		case io.EOF:
-			return nil, 0, nil
+		ch, err := w.nextChunk(source)
+		if err == nil {
+			err = w.add(ch)
+		}
+		if err == nil && !w.last {
+			err = reserved.grow(w.ctx, int64(source.chunkSize()))
+			failpoint.Hit("client/mid-body")
 		}
 		if err != nil {
 			w.discard()
-			return nil, 0, err
-		}
-		if !w.last {
-			failpoint.Hit("client/mid-body")
+			return err
 		}
 	}
-	return w.blocks, w.size, nil
+	return nil
 }
 
 // writer writes one body into blocks, one after the other.
@@ -85,6 +105,8 @@ type writer struct {
 	c      *Client
 	ctx    context.Context
 	kind   blockKind
+	class  fairqueue.Class
+	alive  keepAlive
 	blocks []*commonpb.Block // committed
 	size   uint64            // bytes in them
 	cur    *openBlock        // nil: the next byte begins a new block
@@ -93,7 +115,6 @@ type writer struct {
 	waiting [][]byte
 	chunks  []*chunk // chunks[i] holds waiting[i]
 	bytes   int      // of waiting
-	charged int      // of Client.collecting
 	last    bool     // no more will follow
 }
 
@@ -106,9 +127,6 @@ type openBlock struct {
 	crc      uint32
 	// commitSent is true if a datanode may have committed the block, whatever the writer has heard.
 	commitSent bool
-	written    time.Time // when off last grew
-	contacted  time.Time // when the datanodes last got a write or a probe
-	quick      bool      // the last write was quick, so the next write may be large
 
 	sums   []uint32 // with stripes: of the units of the block
 	pieces []uint32 // and the checksum of each piece so far, by shard
@@ -116,9 +134,6 @@ type openBlock struct {
 
 // add takes over a chunk and writes it, into more than one block if necessary.
 func (w *writer) add(ch *chunk) error {
-	if w.cur == nil && len(w.blocks)+w.bytes == 0 {
-		w.kind.small = ch.last && len(ch.data) <= ompb.SmallBlock
-	}
 	w.waiting, w.chunks = append(w.waiting, ch.data), append(w.chunks, ch)
 	w.bytes, w.last = w.bytes+len(ch.data), ch.last
 	for w.bytes > 0 {
@@ -136,8 +151,7 @@ func (w *writer) add(ch *chunk) error {
 
 // drop forgets the first n of the waiting bytes.
 func (w *writer) drop(n int) {
-	w.c.collecting.Release(int64(w.charged))
-	w.bytes, w.charged = w.bytes-n, 0
+	w.bytes -= n
 	for len(w.waiting) > 0 && n >= len(w.waiting[0]) {
 		n -= len(w.waiting[0])
 		w.chunks[0].release()
@@ -160,9 +174,6 @@ func (w *writer) open() error {
 		return nil
 	}
 	l, err := w.c.leases.take(w.ctx, w.kind)
-	for i := 1; i < w.c.cfg.Attempts && err == errNoUsableLease; i++ {
-		l, err = w.c.leases.take(w.ctx, w.kind)
-	}
 	if err != nil {
 		return err
 	}
@@ -179,12 +190,9 @@ func (w *writer) open() error {
 
 // next returns how many of the waiting bytes go to b with one write, and whether they complete it.
 func (w *writer) next(b *openBlock) (n int, commit bool) {
-	n, room, stripes := len(w.waiting[0]), int(b.size-b.off), maxStripes
-	if !b.quick {
-		n, stripes = min(n, w.c.cfg.ChunkSize), 1
-	}
-	if size := b.stripeSize(); size > 0 {
-		n = cmp.Or(min(w.bytes/size, stripes)*size, w.bytes) // whole stripes, or else a short one
+	n, room := len(w.waiting[0]), int(b.size-b.off)
+	if b.striped() {
+		n = min(w.bytes, b.stripeSize())
 	}
 	n = min(n, room)
 	return n, n == room || (w.last && n == w.bytes) || n < b.stripeSize() // only a last stripe can be short
@@ -203,10 +211,9 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	if err != nil {
 		return 0, err
 	}
-	defer out.free()
 	b.commitSent = b.commitSent || commit
-	begun := time.Now()
-	acked, lost := w.c.replicate(w.ctx, b.replicas, b.min, out)
+	w.alive.block.Store(new(*b))
+	acked, lost := w.c.replicate(w.ctx, b.replicas, out)
 	for _, node := range acked {
 		w.c.health.nodeWorks(node.GetId())
 	}
@@ -222,17 +229,18 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	if err := checkAcks(b, len(acked), lost); err != nil {
 		return len(lost), err
 	}
-	next.replicas, next.off, next.commitSent, next.written = acked, b.off+uint64(n), b.commitSent, time.Now()
-	next.contacted, next.quick = next.written, time.Since(begun) < w.c.cfg.StragglerAfter/quickFraction
+	next.replicas, next.off, next.commitSent = acked, b.off+uint64(n), b.commitSent
 	*b = next
 	return len(lost), nil
 }
 
 // copies prepares the write of n waiting bytes to the replicas of b, and updates the checksum of b.
 func (w *writer) copies(b *openBlock, n int, commit bool) (outgoing, error) {
-	out, data := outgoing{free: func() {}}, []byte(nil)
+	var out outgoing
+	var data []byte
 	if n > 0 {
-		out.memory, data = w.chunks[0], w.waiting[0][:n]
+		w.chunks[0].hold()
+		out.chunks, data = []*chunk{w.chunks[0]}, w.waiting[0][:n]
 	}
 	req := w.request(b, b.off, &b.crc, data, commit)
 	req.Truncate = n == 0
@@ -244,7 +252,7 @@ func (w *writer) copies(b *openBlock, n int, commit bool) (outgoing, error) {
 func (w *writer) request(b *openBlock, off uint64, crc *uint32, data []byte, commit bool) *dnpb.WriteRequest {
 	req := &dnpb.WriteRequest{
 		Block: b.id, Offset: off, Crc32C: crc32c.Sum(data), Token: b.token,
-		ProgressMs: ProgressMs(w.c.cfg.WriteTimeout),
+		ProgressMs: w.c.progressMs(),
 	}
 	if *crc = crc32c.Combine(*crc, req.Crc32C, int64(len(data))); commit {
 		req.Commit, req.BlockLength, req.BlockCrc32C = true, off+uint64(len(data)), *crc
@@ -275,12 +283,14 @@ func (w *writer) abandon() {
 		w.c.release([]*commonpb.Block{{Id: b.id, BlockLength: b.off}})
 	}
 	w.cur = nil
+	w.alive.block.Store(nil)
 }
 
 // close adds the committed block to the list.
 func (w *writer) close() error {
 	b := w.cur
 	w.cur = nil
+	w.alive.block.Store(nil)
 	w.size += b.off
 	w.blocks = append(w.blocks, &commonpb.Block{Id: b.id, BlockLength: b.off, Crc32C: b.crc, Length: b.off})
 	return w.c.ensureRepair(w.ctx, b)

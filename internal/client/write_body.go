@@ -1,189 +1,209 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"io"
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // SharedReader is a body that still reads the bytes that it has returned, for example to hash
 // them while they are being stored.
 type SharedReader interface {
 	// ReadShared is like Read. After a call of hold, p does not change until the returned
-	// release function is called. io.EOF means that all bytes were read. PutOptions.Finish reports
-	// whether they are right.
+	// release function is called, which must not wait for further reads. io.EOF means that all bytes were read.
+	// PutOptions.Finish reports whether they are right.
 	ReadShared(p []byte, hold func() (release func())) (n int, err error)
 }
 
-// bodySource splits a body into chunks, and marks the last one. The caller of next reads the
-// first chunk, which is enough for a small object. For the others, a goroutine reads ahead.
+// unsharedOverhead is the memory of a body that is not a SharedReader, in which it is hashed and encrypted.
+const unsharedOverhead = 384 << 10
+
+// bodySource splits a body into chunks, and marks the last one. A goroutine reads each chunk on order.
+//
+// Invariant: a chunk is ordered either because the writer cannot continue without it, and is then covered by the
+// upload's own memory, or in advance, and is then covered by an element of borrowed.
 type bodySource struct {
-	ctx     context.Context
-	body    io.Reader
-	shared  SharedReader // body, if it is one
-	pool    *chunkPool
-	size    chunkSize
-	ahead   int
-	out     chan readResult // nil until the goroutine runs
-	stopped chan struct{}
-	wg      sync.WaitGroup
+	c        *Client
+	body     io.Reader
+	shared   SharedReader // body, if it is one
+	expected int64        // bytes, see PutOptions.Size
+	carry    []byte       // read from body, but not in a chunk yet
+	ended    bool         // body has returned io.EOF
+	hashing  sync.WaitGroup
+
+	orders   chan bool // true: in advance
+	results  chan readResult
+	borrowed []*fairqueue.Grant
 }
 
 type readResult struct {
 	chunk *chunk
+	took  time.Duration
 	err   error
 }
 
-func newBodySource(ctx context.Context, body io.Reader, pool *chunkPool, ahead int) *bodySource {
+func (c *Client) newBodySource(body io.Reader, expected int64) *bodySource {
 	shared, _ := body.(SharedReader)
-	return &bodySource{
-		ctx:     ctx,
-		body:    body,
-		shared:  shared,
-		pool:    pool,
-		size:    chunkSize{pool: pool},
-		ahead:   ahead,
-		stopped: make(chan struct{}),
-	}
+	return &bodySource{c: c, body: body, shared: shared, expected: expected}
 }
 
-// errIdle means that the next chunk has not come in time.
-var errIdle = errors.New("the body is slow")
-
-// next returns the next chunk, which the caller must release. io.EOF means that the body is
-// empty. It returns errIdle at the time idleAt, unless that is zero. Do not call next after a chunk with last set.
-func (s *bodySource) next(idleAt time.Time) (*chunk, error) {
-	if s.out == nil {
-		first, err := s.first()
-		if err != nil || first.last {
-			return first, err
+// readSmall returns the whole body if it is small, and otherwise nil. It waits for the beginning of a large body, so
+// that a silent sender holds no memory.
+func (s *bodySource) readSmall() (*chunk, error) {
+	if s.expected > SmallBody {
+		if s.shared == nil { // even one byte would fill the body's own buffers
+			return nil, nil
 		}
-		s.out = make(chan readResult, max(s.ahead-1, 0))
-		s.wg.Go(func() { s.run(first) })
+		return nil, s.peek()
 	}
-	var idle <-chan time.Time
-	if !idleAt.IsZero() {
-		idle = time.After(time.Until(idleAt))
+	ch := s.c.chunks.get(min(int(cmp.Or(max(s.expected, 0), SmallBody))+sizeSlack, s.c.cfg.ChunkSize))
+	n, err := s.fill(ch, 0)
+	if ch.data, ch.last = ch.mem[:n], s.ended; ch.last || err != nil {
+		return ch, err
 	}
-	select {
-	case r := <-s.out:
-		return r.chunk, r.err
-	case <-idle:
-		return nil, errIdle
-	case <-s.ctx.Done():
-		return nil, ozerr.Ended(s.ctx, "reading the body")
+	s.carry, s.expected = ch.data, 0
+	return nil, nil
+}
+
+// sizeSlack is by how much a body of less than a chunk may exceed its expected size, because it is encrypted.
+const sizeSlack = 1 << 10
+
+// chunkSize returns the size of all chunks but the last, which is a whole number of checksum units.
+func (s *bodySource) chunkSize() int {
+	if s.expected <= 0 {
+		return s.c.cfg.ChunkSize
+	}
+	return int(min((s.expected+sizeSlack)/usualUnit*usualUnit+usualUnit, int64(s.c.cfg.ChunkSize)))
+}
+
+// memoryFor returns the memory that collecting a stripe takes. The size of a stripe is 0 for replicas.
+func (s *bodySource) memoryFor(stripe int) int64 {
+	size, need := int64(s.chunkSize()), int64(max(stripe, 1))
+	if s.expected > 0 {
+		need = min(need, s.expected)
+	}
+	memory := (need + size - 1) / size * chunkMemory(int(size))
+	if s.shared == nil {
+		memory += unsharedOverhead
+	}
+	return memory
+}
+
+// start starts the goroutine. stop waits until the body is no longer read.
+func (s *bodySource) start(ctx context.Context) (stop func()) {
+	s.orders, s.results = make(chan bool, s.c.cfg.Window+1), make(chan readResult, s.c.cfg.Window+1)
+	stopReading := ticks.Go(ctx, s.run)
+	return func() {
+		stopReading()
+		for _, grant := range s.borrowed {
+			grant.Release()
+		}
 	}
 }
 
-// first reads the first chunk, into a small buffer if it fits.
-func (s *bodySource) first() (*chunk, error) {
-	c := s.pool.get(s.pool.smallSize)
-	n, eof, err := s.fill(c, 0)
-	if err == nil && !eof {
-		small := c
-		c = s.pool.get(s.pool.size)
-		copy(c.mem, small.mem)
-		small.release()
-		var more int
-		more, eof, err = s.fill(c, n)
-		n += more
+// order returns the channel of the next chunk. The caller passes the result to received, and releases the chunk.
+func (s *bodySource) order() <-chan readResult {
+	if len(s.borrowed) == 0 {
+		s.orders <- false
+	} else {
+		s.borrowed[0].Release()
+		s.borrowed = s.borrowed[1:]
 	}
-	switch {
-	case err != nil:
-		c.release()
-		return nil, err
-	case n == 0:
-		c.release()
-		return nil, io.EOF
-	}
-	c.data, c.last = c.mem[:n], eof
-	return c, nil
+	return s.results
 }
 
-// run sends held and the following chunks. It sends each chunk only when it knows whether
-// another one follows.
-func (s *bodySource) run(held *chunk) {
-	for {
-		next := s.pool.get(s.size.next(len(held.data)))
+// received orders further chunks in advance, if the sender is quick and there is spare memory.
+func (s *bodySource) received(r readResult) {
+	if r.err != nil || r.chunk.last || isSlowCaller(len(r.chunk.data), r.took) {
+		return
+	}
+	for len(s.borrowed) < s.c.cfg.Window {
+		grant := s.c.uploads.Borrow(2 * chunkMemory(s.chunkSize())) // an earlier chunk may still be being hashed
+		if grant == nil {
+			return
+		}
+		s.borrowed = append(s.borrowed, grant)
+		s.orders <- true
+	}
+}
+
+// run reads the ordered chunks.
+func (s *bodySource) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		select {
+		case inAdvance := <-s.orders:
+			if !inAdvance {
+				s.hashing.Wait() // until the memory of the earlier chunks is free
+			}
+		case <-ctx.Done():
+			return
+		}
 		begun := time.Now()
-		n, eof, err := s.fill(next, 0)
-		s.size.slow = time.Since(begun) > slowChunk
-		if err != nil {
-			next.release()
-			held.release()
-			s.send(readResult{err: err})
-			return
-		}
-		if n == 0 {
-			next.release()
-			held.last = true
-			s.send(readResult{chunk: held})
-			return
-		}
-		if !s.send(readResult{chunk: held}) {
-			next.release()
-			return
-		}
-		next.data, next.last = next.mem[:n], eof
-		held = next
-		if eof {
-			s.send(readResult{chunk: held})
+		ch, err := s.readChunk()
+		s.results <- readResult{ch, time.Since(begun), err}
+		if err != nil || ch.last {
 			return
 		}
 	}
 }
 
-func (s *bodySource) send(r readResult) bool {
-	select {
-	case s.out <- r:
-		return true
-	case <-s.stopped:
-		if r.chunk != nil {
-			r.chunk.release()
-		}
-		return false
+// readChunk reads a chunk and one more byte, because the last chunk must be known as such: it carries the commit.
+func (s *bodySource) readChunk() (*chunk, error) {
+	ch := s.c.chunks.get(s.chunkSize())
+	n, err := s.fill(ch, copy(ch.mem, s.carry))
+	if err == nil {
+		err = s.peek()
 	}
+	ch.data, ch.last = ch.mem[:n], len(s.carry) == 0
+	return ch, err
 }
 
-// stop stops the goroutine, and waits until the body is no longer read.
-func (s *bodySource) stop() {
-	close(s.stopped)
-	s.wg.Wait()
-	s.size.end()
+// peek reads the next byte into carry, if there is one.
+func (s *bodySource) peek() error {
+	one := &chunk{mem: make([]byte, 1)}
+	n, err := s.fill(one, 0)
+	s.carry = one.mem[:n]
+	return err
 }
 
-// fill reads into c's memory, from offset from on, until it is full or the body ends. Only
-// io.EOF itself is the end. A truncated body returns io.ErrUnexpectedEOF, which io.ReadFull
-// would hide.
-func (s *bodySource) fill(c *chunk, from int) (n int, eof bool, err error) {
-	b := c.mem[from:]
-	for empty := 0; n < len(b); {
-		m, err := s.read(c, b[n:])
+// fill reads into c's memory, from offset n on, until it is full or the body ends, and returns the new offset. Only
+// io.EOF itself is the end. A truncated body returns io.ErrUnexpectedEOF, which io.ReadFull would hide.
+func (s *bodySource) fill(c *chunk, n int) (int, error) {
+	for empty := 0; n < len(c.mem) && !s.ended; {
+		m, err := s.read(c, c.mem[n:])
 		n += m
 		switch {
 		case err == io.EOF:
-			return n, true, nil
+			s.ended = true
 		case err != nil:
-			return n, false, err
+			return n, err
 		case m > 0:
 			empty = 0
 		default:
 			if empty++; empty == 100 {
-				return n, false, io.ErrNoProgress
+				return n, io.ErrNoProgress
 			}
 		}
 	}
-	return n, false, nil
+	return n, nil
 }
 
 // read reads into p, a slice of c's memory.
 func (s *bodySource) read(c *chunk, p []byte) (int, error) {
-	if s.shared != nil {
-		return s.shared.ReadShared(p, c.share)
+	if s.shared == nil {
+		return s.body.Read(p)
 	}
-	return s.body.Read(p)
+	return s.shared.ReadShared(p, func() (release func()) {
+		c.hold()
+		s.hashing.Add(1)
+		return func() {
+			c.release()
+			s.hashing.Done()
+		}
+	})
 }

@@ -18,6 +18,9 @@ import (
 // and all of them may close while the client has leases for them.
 const maxClosed = 16
 
+// maxSilent is how often one chunk may wait in vain for silent datanodes.
+const maxSilent = 2
+
 // errLeaseClosed means that the container of a lease has closed before its block was begun on
 // every replica.
 var errLeaseClosed = errors.New("the container has closed")
@@ -30,17 +33,15 @@ var errNodeStopping = errors.New("a datanode is stopping")
 // fails, place truncates it at its last acknowledged length, and writes the bytes to another block.
 func (w *writer) place() (int, error) {
 	var failure error
-	begun, closed := time.Now(), 0
-	var wasted time.Duration // without progress; time of a slow disk does not count
-	for i := 0; i < w.c.cfg.Attempts && closed < maxClosed && wasted < 2*w.c.cfg.WriteTimeout; i++ {
-		attempt := time.Now()
+	begun, closed, silent := time.Now(), 0, 0
+	for i := 0; i < w.c.cfg.Attempts && closed < maxClosed && silent < maxSilent; i++ {
 		if err := w.open(); errors.Is(err, ozerr.Timeout) && errors.Is(failure, ozerr.DiskFull) && w.ctx.Err() == nil {
 			continue // om holds the request while it frees space, which may take several steps
 		} else if err != nil {
 			return 0, err
 		}
-		if !w.cur.ends.IsZero() && time.Now().After(w.cur.ends) {
-			if err := w.interrupt(); err != nil { // a slow writer's token is about to expire
+		if w.cur.tokenExpires() {
+			if err := w.interrupt(); err != nil {
 				return 0, err
 			}
 			if err := w.open(); err != nil {
@@ -60,7 +61,9 @@ func (w *writer) place() (int, error) {
 			return n, w.interrupt()
 		}
 		failure = err
-		wasted += min(time.Since(attempt), w.c.cfg.WriteTimeout+overtime)
+		if errors.Is(err, ozerr.Timeout) {
+			silent++
+		}
 		// If too many datanodes have committed the whole block, it can no longer be truncated. The
 		// write must then be retried until the full datanodes accept it too.
 		mustFinish := commit && w.cur.off > 0 && failed < w.cur.min

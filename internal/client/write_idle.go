@@ -1,48 +1,72 @@
-// This file looks after an unfinished block while its writer waits for a slow body.
+// This file keeps an unfinished block open while its writer waits: for a slow body, for memory or for a slow datanode.
 
 package client
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-const (
-	// probeEvery is how often a waiting writer asks whether a datanode of its block is stopping. Such a datanode
-	// waits only some seconds for the commit.
-	probeEvery = time.Second
-	// maxBlockIdle is how long a block waits for its next bytes. After that, the block is committed, because
-	// a container that is closing drops a block after half a minute without a write.
-	maxBlockIdle = 10 * time.Second
-)
+// probeEvery is how often a waiting writer tells the datanodes of its block that it is alive. A datanode that is
+// stopping waits only some seconds for the commit.
+const probeEvery = time.Second
 
-// idleAt returns when to call idle if nothing is written in the meantime. The zero time means never.
-func (w *writer) idleAt() time.Time {
-	if b := w.cur; b != nil && b.off > 0 {
-		return b.contacted.Add(probeEvery)
-	}
-	return time.Time{}
+// keepAlive probes the datanodes of a writer's open block.
+type keepAlive struct {
+	block   atomic.Pointer[openBlock] // a copy from the last write; nil if no block has unfinished bytes
+	mustEnd chan *commonpb.BlockID    // receives a block that cannot wait for its next bytes
 }
 
-// idle commits the open block if it cannot wait any longer for its next bytes.
-func (w *writer) idle() error {
-	if b := w.cur; time.Since(b.written) >= maxBlockIdle || w.probe(b) {
-		return w.interrupt()
+// run probes the block whenever it has not grown for a while, until ctx ends.
+func (k *keepAlive) run(ctx context.Context, c *Client) {
+	for last := k.block.Load(); ticks.Sleep(ctx, probeEvery); last = k.block.Load() {
+		if b := k.block.Load(); b != nil && b == last && (!c.probe(ctx, b) || b.tokenExpires()) {
+			select {
+			case k.mustEnd <- b.id:
+			default: // the writer is not waiting for its body
+			}
+		}
 	}
-	return nil
 }
 
-// probe reports whether a datanode of b is stopping. It ignores other failures, which may be over at the next write.
-func (w *writer) probe(b *openBlock) bool {
-	ctx, cancel := context.WithTimeout(w.ctx, probeEvery)
+// probe reports whether b can stay open: no datanode is stopping, and the container is not closing. It ignores other
+// failures, which may be over at the next write. Its answers do not show that a disk works, so probe is not a call.
+func (c *Client) probe(ctx context.Context, b *openBlock) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeEvery)
 	defer cancel()
-	to := func(n *commonpb.Node) (*dnpb.WriteRequest, []byte) {
-		return &dnpb.WriteRequest{Block: b.id, Shard: b.shardOf(n), Token: b.token, Probe: true}, nil
+	results := make(chan writeResult, len(b.replicas))
+	for i, n := range b.replicas {
+		req := &dnpb.WriteRequest{Block: b.id, Shard: b.shardOf(n), Token: b.token, Probe: true}
+		c.start(func() { results <- writeResult{i, c.nodes.Node(n).Write(ctx, req, nil)} })
 	}
-	_, lost := w.c.replicate(ctx, b.replicas, len(b.replicas), outgoing{to: to})
-	b.contacted = time.Now()
-	return stopping(lost)
+	return !slices.ContainsFunc(awaitWrites(ctx, len(b.replicas), results), func(err error) bool {
+		return errors.Is(err, ozerr.NodeStopping) || errors.Is(err, ozerr.ContainerClosed)
+	})
+}
+
+// nextChunk waits for the next chunk of the body. Meanwhile, it commits the open block if that cannot wait.
+func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
+	for ready := source.order(); ; {
+		select {
+		case r := <-ready:
+			source.received(r)
+			return r.chunk, r.err
+		case id := <-w.alive.mustEnd:
+			if w.cur != nil && w.cur.id == id {
+				if err := w.interrupt(); err != nil {
+					return nil, err
+				}
+			}
+		case <-w.ctx.Done():
+			return nil, ozerr.Ended(w.ctx, "reading the body")
+		}
+	}
 }

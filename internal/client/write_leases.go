@@ -33,6 +33,9 @@ type lease struct {
 	onFailedNodes bool
 }
 
+// tokenExpires reports whether the block must be committed now, while its token is still valid.
+func (l *lease) tokenExpires() bool { return !l.ends.IsZero() && time.Now().After(l.ends) }
+
 // blockKind says how a block is to be stored. Blocks of different kinds are in different containers.
 type blockKind struct {
 	ReplicationConfig
@@ -61,7 +64,7 @@ type leaseFetch struct {
 
 // take returns a lease for a block that may be written now.
 func (p *leasePool) take(ctx context.Context, kind blockKind) (lease, error) {
-	for {
+	for failures := 0; ; {
 		l, fetch := p.pop(kind)
 		if fetch == nil {
 			return l, nil
@@ -72,9 +75,22 @@ func (p *leasePool) take(ctx context.Context, kind blockKind) (lease, error) {
 			return lease{}, ozerr.Ended(ctx, "allocating a block")
 		}
 		if fetch.err != nil {
-			return lease{}, fetch.err
+			if failures++; fetch.err != errNoUsableLease || failures == p.c.cfg.Attempts {
+				return lease{}, fetch.err
+			}
 		}
 	}
+}
+
+// peek returns the lease that take would return now, and leaves the lease in the pool.
+func (p *leasePool) peek(ctx context.Context, kind blockKind) (lease, error) {
+	l, err := p.take(ctx, kind)
+	if err == nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.queues[kind].ready = slices.Insert(p.queues[kind].ready, 0, l)
+	}
+	return l, err
 }
 
 // pop returns a usable lease, or the fetch to wait for. It starts one when few

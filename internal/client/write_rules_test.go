@@ -116,10 +116,10 @@ func TestABodyThatBreaksAtAnyByteIsNotStored(t *testing.T) {
 }
 
 func TestASharedReaderHoldsChunksOfEverySize(t *testing.T) {
-	pool := newChunkPool(DefaultConfig())
-	for _, size := range []int{pool.smallSize, pool.size, pool.largeSize} {
-		body, ch := &holder{Reader: strings.NewReader("data")}, pool.get(size)
-		if _, _, err := newBodySource(t.Context(), body, pool, 1).fill(ch, 0); err != nil {
+	c := new(Client)
+	for _, size := range chunkSizes {
+		body, ch := &holder{Reader: strings.NewReader("data")}, c.chunks.get(size)
+		if _, err := c.newBodySource(body, 0).fill(ch, 0); err != nil {
 			t.Fatal(err)
 		}
 		if ch.release(); ch.refs.Load() != 1 {

@@ -12,9 +12,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// maxStripes is how many stripes one write can carry. A datanode accepts 4 MiB at once, including the trailer.
-const maxStripes = 3
-
 func (l *lease) striped() bool { return l.scheme.Shards() > 0 }
 
 // stripeSize returns the bytes of a full stripe, 0 for replicas.
@@ -28,16 +25,9 @@ func (l *lease) shardOf(node *commonpb.Node) uint32 {
 	return uint32(l.scheme.Shard(slices.Index(l.replicas, node)))
 }
 
-// waitsForStripe reports whether to keep buffering until the waiting bytes fill a stripe. If there is no
-// memory for that, the bytes are written at once. This ends the block early, but uses no extra disk space.
+// waitsForStripe reports whether to keep collecting until the waiting bytes fill a stripe.
 func (w *writer) waitsForStripe() bool {
-	b := w.cur
-	if w.last || w.bytes >= min(b.stripeSize(), int(b.size-b.off)) ||
-		!w.c.collecting.TryAcquire(int64(w.bytes-w.charged)) {
-		return false
-	}
-	w.charged = w.bytes
-	return true
+	return !w.last && w.bytes < min(w.cur.stripeSize(), int(w.cur.size-w.cur.off))
 }
 
 // stripe is like copies, for the shards of b.
@@ -51,20 +41,9 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 	if commit {
 		trailer, b.crc = stripe.Trailer(b.sums, length), crc32c.Whole(b.sums, stripe.Unit, int64(length))
 	}
-	room := stripe.Room(b.scheme, n, trailer)
-	charge := min(int64(room), w.c.cfg.StripeMemory/2)
-	if w.c.sending.Acquire(w.ctx, charge) != nil {
-		return outgoing{}, ozerr.Ended(w.ctx, "waiting for memory")
-	}
-	out := outgoing{memory: w.c.chunks.get(room)}
-	out.free = func() {
-		out.memory.release()
-		w.c.sending.Release(charge)
-	}
-	cells, err := stripe.Cut(b.scheme, w.waiting, n, trailer, out.memory.mem)
+	out, cells, err := w.cut(b.scheme, n, trailer)
 	if err != nil {
-		out.free()
-		return outgoing{}, ozerr.Wrap(ozerr.Internal, err, "computing the parity of %v", b.scheme)
+		return outgoing{}, err
 	}
 	reqs, pieces := make([]*dnpb.WriteRequest, len(cells)), make([]uint32, len(cells))
 	copy(pieces, b.pieces)
@@ -78,4 +57,36 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 		return reqs[i], cells[i]
 	}
 	return out, nil
+}
+
+// cut returns what each shard gets of the first n waiting bytes. Chunks that are whole cells are sent without a copy.
+func (w *writer) cut(s Scheme, n int, trailer []byte) (out outgoing, cells [][]byte, err error) {
+	isPartial := func(part []byte) bool { return len(part) != stripe.Cell }
+	inPlace := n == int(stripe.Size(s)) && trailer == nil && !slices.ContainsFunc(w.waiting[:s.Data], isPartial)
+	if inPlace {
+		cells, out.chunks = slices.Clone(w.waiting[:s.Data]), slices.Clone(w.chunks[:s.Data])
+		for _, ch := range out.chunks {
+			ch.hold()
+		}
+	}
+	size := int(stripe.CellsLength(s, uint64(n))) + len(trailer)
+	if n > 0 { // a stopping datanode does not wait long for the trailer alone
+		out.memory, err = w.c.inTransit.Acquire(w.ctx, w.class, int64(s.Shards()-len(cells))*chunkMemory(size))
+		if err != nil {
+			return outgoing{}, nil, ozerr.Ended(w.ctx, "waiting for memory")
+		}
+	}
+	for len(cells) < s.Shards() {
+		ch := w.c.chunks.get(size)
+		cells, out.chunks = append(cells, ch.mem), append(out.chunks, ch)
+	}
+	if inPlace {
+		err = stripe.Encode(s, cells)
+	} else {
+		err = stripe.Cut(s, w.waiting, n, trailer, cells)
+	}
+	if err != nil {
+		out.memory.Release()
+	}
+	return out, cells, ozerr.Wrap(ozerr.Internal, err, "computing the parity of %v", s)
 }

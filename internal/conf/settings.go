@@ -126,6 +126,9 @@ var keys = []Key{
 	{Name: "mini.machine.name", Kind: KindString, Default: "",
 		Doc: "The machine on which this server runs, if its host name does not say so, as in a container. " +
 			"Servers with the same name count as failing together."},
+	{Name: "mini.memory", Kind: KindSize, Default: "0", Min: "0",
+		Doc: "Memory that a server may use. When it is used up, requests wait. 0 means three quarters of the " +
+			"limit of the server's container or cgroup, or else half of the machine's memory."},
 	{Name: "mini.metrics.public", Kind: KindBool, Default: "false",
 		Doc: "Secure mode: serve /metrics on the web address of each server without a token. " +
 			"Metrics contain the names of buckets."},
@@ -260,9 +263,6 @@ var keys = []Key{
 			"Forwarding headers from all others are ignored."},
 	{Name: "mini.s3g.region", Kind: KindString, Default: "us-east-1",
 		Doc: "Region that buckets report, unless the request that created them named one."},
-	{Name: "mini.s3g.requests.max", Kind: KindInt, Default: "1024", Min: "1", Max: "1000000", Unstable: true,
-		Doc: "Maximum number of S3 requests that one gateway processes at the same time, " +
-			"without those whose response is being sent. Others wait up to 3 s, then get 503 SlowDown."},
 	{Name: "mini.s3g.root.access.key", Kind: KindString, Default: "", Env: "OZONE_ROOT_ACCESS_KEY",
 		Doc: "Secure mode: access key of the administrator, who may do everything with S3; empty: none. " +
 			"Must be the same on every gateway."},
@@ -277,11 +277,6 @@ var keys = []Key{
 	{Name: "mini.s3g.storage.classes", Kind: KindList, Default: "STANDARD_IA=auto,GLACIER_IR=auto",
 		Doc: "Schemes of erasure coding for objects of these storage classes, whatever their bucket has: " +
 			"none, auto, or one such as rs-4-2-1024k."},
-	{Name: "mini.s3g.streams.memory.max", Kind: KindSize, Default: "1GB", Min: "16MB", Unstable: true,
-		Doc: "Memory of a gateway for S3 bodies over 64 KiB. " +
-			"Each takes 4 MiB, and an eighth of the memory is reserved for larger chunks (ozone.scm.chunk.size). " +
-			"The stripes of erasure coding take up to a quarter more. " +
-			"If there is none left, requests with such bodies wait up to 3 s, then get 503 SlowDown."},
 	{Name: "mini.s3g.tls.cert.file", Kind: KindString, Default: "",
 		Doc: "Certificate (PEM) for S3 over TLS, followed by those of its issuers; empty: no TLS. " +
 			"It can be replaced without a restart. For several host names, separate several files by commas."},
@@ -397,9 +392,6 @@ var keys = []Key{
 		Doc: "Address of the gateway's health, metrics and configuration pages."},
 	{Name: "ozone.scm.block.size", Kind: KindSize, Default: "256MB", Min: "1MB", Max: "2GB", Unstable: true,
 		Doc: "Largest block of an object."},
-	{Name: "ozone.scm.chunk.size", Kind: KindSize, Default: "4MB", Min: "256KB", Max: "4MB", Unstable: true,
-		Doc: "Maximum size of one read or write of a block, a multiple of 256 KB. " +
-			"Small objects, and the first 8 MB of large ones, use 1 MB at most."},
 	{Name: "ozone.scm.container.size", Kind: KindSize, Default: "5GB", Min: "1MB", Max: "1TB", Unstable: true,
 		Doc: "Size of a container. A shard of an encoded one takes at most a fiftieth of its disk, or 8 MB."},
 	{Name: "ozone.scm.dead.node.interval", Kind: KindDuration, Default: "2m",

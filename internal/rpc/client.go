@@ -71,6 +71,8 @@ type Client struct {
 	bulk    []*slot
 	local   atomic.Bool // the latest connection led to this machine
 
+	slowTransfer atomic.Pointer[time.Time] // see LastSlowTransfer
+
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // dials and connections

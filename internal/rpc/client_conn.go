@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -13,16 +14,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// settleTime is how long an abandoned call waits for a transfer from or to its memory that
-// has begun. If the peer does not finish it in that time, the connection is closed. That fails all
-// other calls on the connection, so the time must be enough for a congested link.
-const settleTime = 10 * time.Second
-
 // clientConn is a client's connection and the calls on it.
 type clientConn struct {
 	*link
-	addr  string
-	calls sync.Pool // *call
+	client *Client
+	calls  sync.Pool // *call
 
 	mu      sync.Mutex
 	last    uint64
@@ -44,7 +40,7 @@ type call struct {
 }
 
 func newClientConn(c *Client, nc net.Conn) *clientConn {
-	cc := &clientConn{link: newLink(nc, &c.pool), addr: c.addr, pending: map[uint64]*call{}}
+	cc := &clientConn{link: newLink(nc, &c.pool), client: c, pending: map[uint64]*call{}}
 	open := c.secure == nil
 	if open {
 		hello := cc.pool.get(prefaceLen)
@@ -78,6 +74,9 @@ func (cc *clientConn) readLoop(open bool) error {
 			err = cc.deliver(f)
 		case kindPong:
 			f.content.free()
+			if f.call != 0 {
+				cc.client.noteSlowTransfer()
+			}
 		default:
 			f.content.free()
 			err = ozerr.New(ozerr.InvalidRequest, "a server sent a frame of kind %d", f.kind)
@@ -93,7 +92,8 @@ func (cc *clientConn) deliver(f frame) error {
 	c := cc.remove(f.call)
 	if c == nil { // the caller gave up
 		f.content.free()
-		return cc.skip(f.header.payload)
+		_, err := io.CopyN(io.Discard, cc.payload(), int64(f.header.payload))
+		return err
 	}
 	c.response = f
 	var err error
@@ -103,7 +103,7 @@ func (cc *clientConn) deliver(f frame) error {
 		} else {
 			c.payload = make([]byte, n)
 		}
-		if err = cc.read(c.payload); err != nil {
+		if _, err = io.ReadFull(cc.payload(), c.payload); err != nil {
 			c.err = cc.unavailable(err)
 		}
 	}
@@ -128,9 +128,11 @@ func (cc *clientConn) lose() {
 // AdminKeyRefused stays as it is, because a retry would fail too.
 func (cc *clientConn) unavailable(err error) error {
 	if errors.Is(err, ozerr.AdminKeyRefused) {
-		return ozerr.Wrap(ozerr.AdminKeyRefused, err, "connection to %s", cc.addr)
+		return ozerr.Wrap(ozerr.AdminKeyRefused, err, "connection to %s", cc.client.addr)
 	}
-	return &ozerr.Error{Code: ozerr.Unavailable, Message: "connection to " + cc.addr + ": " + err.Error(), Err: err}
+	return &ozerr.Error{
+		Code: ozerr.Unavailable, Message: "connection to " + cc.client.addr + ": " + err.Error(), Err: err,
+	}
 }
 
 func (cc *clientConn) add(c *call) (uint64, error) {
@@ -202,38 +204,21 @@ func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method stri
 	case <-c.done:
 	case <-ctx.Done():
 		if cc.remove(id) == nil {
-			cc.settle(c.done) // the response is being read
+			<-c.done // the response is being read
 			break
 		}
-		gaveUp = ozerr.Ended(ctx, method+" on "+cc.addr)
+		gaveUp = ozerr.Ended(ctx, method+" on "+cc.client.addr)
 		if !cc.withdraw(id) {
 			cc.signal(kindCancel, id)
 		}
 	}
 	if sending {
-		cc.settle(c.sent)
+		<-c.sent
 	}
 	if gaveUp != nil {
 		return gaveUp
 	}
 	return c.err
-}
-
-// settle waits for a transfer to end. Closing the link ends it.
-func (cc *clientConn) settle(done <-chan struct{}) {
-	select {
-	case <-done:
-		return
-	default:
-	}
-	t := time.NewTimer(settleTime)
-	defer t.Stop()
-	select {
-	case <-done:
-	case <-t.C:
-		cc.fail(ozerr.New(ozerr.Unavailable, "the peer stopped in the middle of a frame"))
-		<-done
-	}
 }
 
 // result decodes the response and frees it.

@@ -31,12 +31,13 @@
 //
 // The header carries the remaining time instead of a deadline, because clocks may differ. A call is
 // answered by one response with the same id. After a cancel with that id there may be none. A ping
-// is answered by a pong with the same id; a server may also send pongs unasked.
+// is answered by a pong with the same id; a server may also send pongs unasked. Their id is 0, or that
+// of a call whose payload is arriving slowly.
 // A frame that breaks these rules ends the stream: after damage nothing on it can be trusted.
 //
 // # Promises
 //
-//   - A call ends with its ctx, but a payload that is being transferred gets 10 seconds more.
+//   - A call ends with its ctx, but a payload that is being transferred is completed first.
 //   - A stream without any data, not even a pong, is closed, which ends its calls.
 //   - After a call has returned, the memory passed to it (in, buf, req, resp) is not used.
 //   - A small call does not wait behind a large payload, which has a connection of its own.

@@ -101,7 +101,7 @@ func FuzzFrames(f *testing.F) {
 				t.Fatalf("content of %d bytes, not %d", got, fr.body())
 			}
 			fr.content.free()
-			if l.skip(fr.header.payload) != nil {
+			if _, err := l.in.Discard(fr.header.payload); err != nil {
 				return
 			}
 			used += headerLen + fr.body() + fr.header.payload

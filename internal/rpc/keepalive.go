@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"io"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -37,17 +38,53 @@ func (l *link) watch(every, timeout time.Duration, ping bool) {
 	}
 }
 
-// pongEvery is how often a server shows that it is alive while it receives a payload.
-const pongEvery = time.Second
+// signalEvery is how often the receiver of payloads shows that it is alive. A payload that takes longer is slow.
+const signalEvery = time.Second
 
-// payloadReader reads the payloads of requests. It sends pongs unasked, because on a slow link the client's ping
-// waits behind the payloads.
-type payloadReader serverConn
+// payloadReader reads one payload. It sends signals unasked, because on a slow link the other side's pings and pongs
+// wait behind its payloads.
+type payloadReader struct {
+	*link
+	begun time.Time
+	send  func(slow bool)
+}
 
 func (r *payloadReader) Read(p []byte) (int, error) {
-	if time.Since(r.lastPong) >= pongEvery {
-		r.lastPong = time.Now()
-		r.signal(kindPong, 0)
+	if now := time.Now(); now.Sub(r.lastSignal) >= signalEvery {
+		r.lastSignal = now
+		r.send(now.Sub(r.begun) >= signalEvery)
 	}
 	return r.in.Read(p)
+}
+
+// payload returns the reader of a request's payload. While the payload is slow, its pongs carry the id of the call.
+func (sc *serverConn) payload(call uint64) io.Reader {
+	return &payloadReader{sc.link, time.Now(), func(slow bool) {
+		if slow {
+			sc.signal(kindPong, call)
+		} else {
+			sc.signal(kindPong, 0)
+		}
+	}}
+}
+
+// payload returns the reader of a response's payload.
+func (cc *clientConn) payload() io.Reader {
+	return &payloadReader{cc.link, time.Now(), func(slow bool) {
+		cc.signal(kindPing, 0)
+		if slow {
+			cc.client.noteSlowTransfer()
+		}
+	}}
+}
+
+func (c *Client) noteSlowTransfer() { c.slowTransfer.Store(new(time.Now())) }
+
+// LastSlowTransfer returns when bytes last moved, in either direction, of a payload that had been in transit for more
+// than a second. It returns the zero time if there has been no such payload.
+func (c *Client) LastSlowTransfer() time.Time {
+	if last := c.slowTransfer.Load(); last != nil {
+		return *last
+	}
+	return time.Time{}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -50,13 +51,15 @@ func (f *frame) requestIDOf() string {
 }
 func (f *frame) messageBytes() []byte { return f.content.b[f.method+f.header.requestID:] }
 
-// link is one side of a connection. One goroutine reads (next, read, skip), another runs
+// link is one side of a connection. One goroutine reads (next, then the payload), another runs
 // writeLoop, and any may send. It ends by fail.
 type link struct {
 	raw  net.Conn // to close it
 	conn net.Conn // raw, or a secure connection over it
 	in   *bufio.Reader
 	pool *pool
+
+	lastSignal time.Time // see payloadReader
 
 	reads  atomic.Uint64 // successful reads from conn, which show that the peer is alive
 	wake   chan struct{} // capacity 1: the queue is not empty
@@ -149,7 +152,7 @@ func (l *link) encode(h header, method, requestID string, m proto.Message, paylo
 func (l *link) signal(k kind, call uint64) {
 	head, err := l.encode(header{kind: k, call: call}, "", "", nil, 0)
 	if err == nil {
-		_ = l.send(outgoing{call: call, head: head}) // a broken link needs no signals
+		_ = l.send(outgoing{head: head}) // a broken link needs no signals
 	}
 }
 
@@ -322,10 +325,5 @@ func (l *link) next() (frame, error) {
 
 func (l *link) read(dst []byte) error {
 	_, err := io.ReadFull(l.in, dst)
-	return err
-}
-
-func (l *link) skip(n int) error {
-	_, err := l.in.Discard(n)
 	return err
 }

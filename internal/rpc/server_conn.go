@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"sync"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -16,8 +15,6 @@ type serverConn struct {
 	*link
 	server *Server
 	ctx    context.Context // the server's, with the connection's end for ConnClosed
-
-	lastPong time.Time // see payloadReader
 
 	mu      sync.Mutex
 	cancels map[uint64]context.CancelFunc // of the running calls; nil after the link is lost
@@ -92,7 +89,7 @@ func (sc *serverConn) receive(f frame) error {
 		return sc.refuse(f, busy("the server has no memory for more payloads"), true)
 	}
 	in := sc.pool.get(n)
-	if _, err := io.ReadFull((*payloadReader)(sc), in.b); err != nil {
+	if _, err := io.ReadFull(sc.payload(f.call), in.b); err != nil {
 		in.free()
 		f.content.free()
 		sc.server.bytes.Release(int64(n))
@@ -113,7 +110,7 @@ func (sc *serverConn) refuse(f frame, err error, begun bool) error {
 		0); encErr == nil {
 		_ = sc.send(outgoing{call: f.call, head: head}) // the next read notices a closed link
 	}
-	_, err = io.CopyN(io.Discard, (*payloadReader)(sc), int64(f.header.payload))
+	_, err = io.CopyN(io.Discard, sc.payload(f.call), int64(f.header.payload))
 	return err
 }
 

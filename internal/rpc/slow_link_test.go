@@ -90,13 +90,26 @@ func TestAbandonedCallsDoNotHarmTheNextCall(t *testing.T) {
 	}
 }
 
-// The whole payload would take a minute, and the server never falls silent.
-func TestAbandonedTransferHasATimeLimit(t *testing.T) {
-	overSlowLink(t, func(t *testing.T, c *Client) {
-		began := time.Now()
-		_, err := c.CallBulk(within(t, time.Second), "write", &dnpb.WriteRequest{}, make([]byte, MaxPayload), nil, nil)
-		if took := time.Since(began); err == nil || took > 11*time.Second {
-			t.Errorf("the call returned %v after %v", err, took)
-		}
-	})
+// Each payload takes a minute, which is longer than any time limit of the connection.
+func TestSlowPayloadsShowTheirProgress(t *testing.T) {
+	large := make([]byte, MaxPayload)
+	for name, call := range map[string]func(context.Context, *Client) ([]byte, error){
+		"write": func(ctx context.Context, c *Client) ([]byte, error) {
+			return c.CallBulk(ctx, "write", &dnpb.WriteRequest{BlockLength: MaxPayload}, large, nil, nil)
+		},
+		"read": func(ctx context.Context, c *Client) ([]byte, error) {
+			return c.CallBulk(ctx, "read", &dnpb.ReadRequest{Length: MaxPayload}, nil, nil, large)
+		},
+	} {
+		overSlowLink(t, func(t *testing.T, c *Client) {
+			_, err := call(t.Context(), c)
+			if silent := time.Since(c.LastSlowTransfer()); err != nil || silent > 2*time.Second {
+				t.Errorf("%s: want success and recent progress, got %v and progress %v ago", name, err, silent)
+			}
+			time.Sleep(time.Minute)
+			if silent := time.Since(c.LastSlowTransfer()); silent < time.Minute {
+				t.Errorf("%s: an idle link showed progress %v ago", name, silent)
+			}
+		})
+	}
 }

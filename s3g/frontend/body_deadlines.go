@@ -10,12 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// While other requests wait for the memory that a body holds, its client must be faster: it
-// must send pressureRate bytes per second, measured over 1/pressureShare of the stall time.
-const (
-	pressureRate  = 32 << 10
-	pressureShare = 6
-)
+// freeBytes is how much of a body is read before its request waits for memory, so that a silent client holds none.
+const freeBytes = 16 << 10
 
 // bodyCheckInterval is how often a body that is still arriving runs the check of SetCheck.
 const bodyCheckInterval = 5 * time.Second
@@ -30,8 +26,9 @@ type Body struct {
 	admission *Admission
 	linger    *linger // nil: the rest of the body can stay unread
 
-	unverified *Ticket // of a client without valid credentials, nil otherwise
-	buffered   bool    // the operation keeps all of the body in memory
+	release func()       // see SetMemory; nil once it has been called
+	reserve func() error // likewise
+	total   int64        // bytes read
 
 	check   func() error // see SetCheck; may be nil
 	checked time.Time    // when check was set, or has last passed
@@ -43,7 +40,7 @@ type Body struct {
 }
 
 // NewBody wraps r's body. It returns nil for an empty one. By default, net/http reads the rest of
-// an HTTP/1 body before it sends the response, so the request would hold its ticket while it waits
+// an HTTP/1 body before it sends the response, so the request would hold its memory while it waits
 // for the client. NewBody disables this. Finish reads the rest after the response instead.
 func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 	if r.Body == nil || r.Body == http.NoBody || r.ContentLength == 0 {
@@ -57,17 +54,11 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 	return b
 }
 
-// SetUnverified marks the client as one without valid credentials. While Read waits for it, other
-// requests can use the slot and the memory of t. buffered means that the operation keeps the whole
-// body in memory. In this case t keeps its memory.
-func (b *Body) SetUnverified(t *Ticket, buffered bool) {
-	if b != nil {
-		b.unverified, b.buffered = t, buffered
-	}
+// SetMemory makes Read call release before it first waits for the client, and reserve once freeBytes or the whole body
+// have arrived. Read fails with the error of reserve.
+func (b *Body) SetMemory(release func(), reserve func() error) {
+	b.release, b.reserve = release, reserve
 }
-
-// SetVerified removes the mark of SetUnverified.
-func (b *Body) SetVerified() { b.SetUnverified(nil, false) }
 
 // SetCheck makes Read call check every few seconds, and fail with its error.
 func (b *Body) SetCheck(check func() error) {
@@ -124,13 +115,17 @@ func (b *Body) Read(p []byte) (int, error) {
 		}
 		b.checked = time.Now()
 	}
-	if b.unverified == nil {
-		return b.read(p)
+	if b.release != nil {
+		b.release()
+		b.release = nil
 	}
-	b.unverified.pause(b.buffered)
 	n, err := b.read(p)
-	if busy := b.unverified.resume(b.request.Context()); busy != nil {
-		return 0, busy
+	b.total += int64(n)
+	if reserve := b.reserve; reserve != nil && (b.total >= freeBytes || b.ended) {
+		b.reserve = nil
+		if err := reserve(); err != nil {
+			return 0, err
+		}
 	}
 	return n, err
 }
@@ -154,12 +149,7 @@ func (b *Body) read(p []byte) (int, error) {
 func (b *Body) checkRate(n int, waited time.Duration) error {
 	b.waited += waited
 	b.received += int64(n)
-	stall := b.admission.stall
-	if b.waited < stall {
-		if b.waited >= stall/pressureShare && b.received < int64(b.waited.Seconds()*pressureRate) &&
-			b.admission.underPressure() {
-			return s3err.RequestTimeout
-		}
+	if b.waited < b.admission.stall {
 		return nil
 	}
 	if b.received < int64(b.waited.Seconds())*minRate {

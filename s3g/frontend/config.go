@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
 )
 
 // Config holds the settings of the front end. internal/conf/settings.go describes those that have a key.
@@ -18,9 +21,7 @@ type Config struct {
 	// ConsoleAddress is another address for the same requests. It uses TLS if HTTPAddress is empty.
 	ConsoleAddress string `conf:"mini.s3g.console.address"`
 
-	MaxInFlight  int           `conf:"mini.s3g.requests.max"`
-	QueueTimeout time.Duration // the longest wait for a slot or for memory
-	StreamMemory int64         `conf:"mini.s3g.streams.memory.max"`
+	Memory       memory.Budget // of the gateway
 	StallTimeout time.Duration `conf:"mini.s3g.stall.timeout"`
 
 	ReadHeaderTimeout time.Duration // for the headers of a request
@@ -33,11 +34,17 @@ type Config struct {
 // DefaultConfig returns the default settings without those that have a key.
 func DefaultConfig() Config {
 	return Config{
-		QueueTimeout:      3 * time.Second,
+		Memory:            memory.Ample,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    32 << 10,
 	}
+}
+
+// connections returns the largest number of S3 connections: the configured one, or what the memory and the process's
+// limit on open files allow.
+func (c *Config) connections() int {
+	return openfiles.Connections(min(c.MaxConnections, c.Memory.Connections()), openfiles.S3)
 }
 
 // Validate checks what package conf does not.

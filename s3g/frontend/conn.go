@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // minRate is the lowest accepted rate of a client, in bytes per second. Slower clients are
@@ -30,9 +32,23 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	limitUnsent(c)
 	out := &conn{TCPConn: c, stall: l.stall, plain: l.plain, linger: l.linger, buffers: &l.buffers}
 	out.expectRequest()
 	return out, nil
+}
+
+// maxUnsent is how many bytes of a response may wait in the kernel, besides those that are on their way. By default,
+// the kernel keeps up to 4 MiB for a slow client, and counts them against the memory limit of the container.
+const maxUnsent = 64 << 10
+
+// limitUnsent applies maxUnsent. It ignores errors, because the connection also works without that limit.
+func limitUnsent(c *net.TCPConn) {
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+		})
+	}
 }
 
 // conn is a connection whose Write fails if the client receives nothing for the stall time, or

@@ -4,8 +4,6 @@ import (
 	"io"
 	"net"
 	"time"
-
-	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
 )
 
 // A client that is still sending when its connection is closed gets a reset, and loses a response
@@ -28,10 +26,9 @@ type linger struct {
 	idle  time.Duration
 }
 
-// newLinger limits lingering to as many connections as there are slots for requests, and to a
-// quarter of all connections.
+// newLinger limits lingering to an eighth of all connections.
 func newLinger(cfg Config) *linger {
-	n := min(cfg.MaxInFlight, openfiles.Connections(cfg.MaxConnections, openfiles.S3)/4)
+	n := cfg.connections() / 8
 	return &linger{slots: make(chan struct{}, max(1, n)), idle: min(lingerIdle, cfg.StallTimeout)}
 }
 

@@ -66,26 +66,24 @@ func (s *Server) connChanged(c net.Conn, state http.ConnState) {
 	s.connections.Changed(c, state)
 }
 
-// connectionLimit returns the largest number of S3 connections: the configured one, or what
-// the process's limit on open files allows.
+// connectionLimit returns the largest number of S3 connections, and logs if that is less than configured.
 func connectionLimit(cfg Config, log zerolog.Logger) int {
-	n := openfiles.Connections(cfg.MaxConnections, openfiles.S3)
+	n := cfg.connections()
 	if n < cfg.MaxConnections {
 		files, _ := openfiles.Limit()
 		log.Info().Int("connections", n).Int("configured", cfg.MaxConnections).Uint64("open_files", files).
-			Msg("fewer S3 connections than mini.s3g.connections.max: raise the limit on open files (ulimit -n)")
+			Int64("memory", int64(cfg.Memory)).
+			Msg("fewer S3 connections than mini.s3g.connections.max: more need more memory or open files (ulimit -n)")
 	}
 	return n
 }
 
-// Over HTTP/2, this many bytes of a body, and of all bodies on a connection, can be on their way to
-// the server. With a round trip of 100 ms this is enough for 40 MB/s and 160 MB/s.
-const (
-	streamWindow     = 4 << 20
-	connectionWindow = 16 << 20
-)
+// maxHTTP2Window is how many bytes of all bodies on a connection can be on their way to a server with ample memory.
+// With a round trip of 100 ms this is enough for 160 MB/s.
+const maxHTTP2Window = 16 << 20
 
 func (s *Server) httpServer(h http.Handler) *http.Server {
+	window := int(min(s.cfg.Memory/128, maxHTTP2Window))
 	return &http.Server{
 		Handler:           h,
 		ConnContext:       withConn,
@@ -96,7 +94,7 @@ func (s *Server) httpServer(h http.Handler) *http.Server {
 		ErrorLog:          stdlog.New(debugWriter{s.log}, "", 0),
 		HTTP2: &http.HTTP2Config{
 			WriteByteTimeout:          s.cfg.StallTimeout,
-			MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: connectionWindow,
+			MaxReceiveBufferPerStream: window / 4, MaxReceiveBufferPerConnection: window,
 		},
 
 		DisableGeneralOptionsHandler: true, // it waits for the body of OPTIONS * without a deadline

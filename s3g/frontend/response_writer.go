@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 )
 
 // Writer is the http.ResponseWriter of handlers. It records what has been sent.
@@ -19,12 +21,12 @@ type Writer struct {
 	Undelivered bool      // a write to the client has failed
 	Vary        []string  // replaces the Vary header when the headers are sent, unless nil
 	Isolate     bool      // browsers open the response in a sandbox
-	Ticket      *Ticket   // of the request; nil before it has been admitted
 
-	size   int64   // of the body, 0 if it is unknown
-	head   bool    // the response has no body
-	stream *stream // of HTTP/2; nil otherwise
-	conn   *conn   // of HTTP/1 without TLS; nil otherwise
+	memory *fairqueue.Grant // see Admission.Admit
+	size   int64            // of the body, 0 if it is unknown
+	head   bool             // the response has no body
+	stream *stream          // of HTTP/2; nil otherwise
+	conn   *conn            // of HTTP/1 without TLS; nil otherwise
 }
 
 // maxJoined is the largest body that is sent in one write with its headers.
@@ -78,6 +80,9 @@ func NewRequestID() string {
 	return string(id[:])
 }
 
+// ReleaseMemory gives back what the request has got from Admission.Admit.
+func (w *Writer) ReleaseMemory() { w.memory.Release() }
+
 // Unwrap implements the interface that http.ResponseController uses.
 func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
@@ -95,9 +100,7 @@ func (w *Writer) WriteHeader(status int) {
 			delete(w.Header(), "Content-Type")
 		}
 		w.size = w.bodySize()
-		if w.Ticket != nil {
-			w.Ticket.respond(w.size)
-		}
+		w.memory.Shrink(w.size) // the client may be slow to receive the response
 	}
 	if w.stream != nil { // HTTP/2 has only lower case
 		w.ResponseWriter.WriteHeader(status)

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/s3g/fairqueue"
 )
 
 // Store is the part of *client.Client that a Directory uses.

@@ -18,8 +18,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/time/rate"
 
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/s3g/fairqueue"
 )
 
 // verifier verifies the tokens of identity providers. It fetches the keys of the providers with a

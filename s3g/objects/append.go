@@ -75,7 +75,7 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	defer func() { _ = body.Close() }()
 	var digests client.Digests
 	options.Storage, options.Encryption = s.Classes.config(o.Meta.StorageClass), encrypter.Encryption()
-	options.ExpectedOwner = r.ExpectedOwner(on)
+	options.Size, options.ExpectedOwner = body.Size(), r.ExpectedOwner(on)
 	if o.Replication != client.One { // the new bytes are as safe as the old ones, and as the bucket requires
 		options.Storage.Replication = o.Replication
 	}

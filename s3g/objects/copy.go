@@ -274,9 +274,7 @@ func (s *Service) digestSource(r *request.Request, from *client.Object, customer
 // closes it.
 func (s *Service) readSource(r *request.Request, from *client.Object, customer *encryption.CustomerKey, part span,
 	algorithm string) (body *payload.Body, done func(), err error) {
-	if err := r.ReserveMemory(part.n); err != nil {
-		return nil, nil, err
-	}
+	r.BeginDownload(part.n)
 	source, err := s.Encryption.Read(r.Context(), *from, customer, part.off, part.n)
 	if err != nil {
 		return nil, nil, err
@@ -318,6 +316,7 @@ func (s *Service) copyBytes(r *request.Request, from *client.Object, customer *e
 	obj, err := s.Store.PutObject(r.Context(), r.KeyRef(), encrypter.Reader(body), client.PutOptions{
 		Meta: o.Meta, Protection: o.Protection, Condition: o.Condition, ExpectedOwner: o.ExpectedOwner,
 		Storage:    s.Classes.config(o.Meta.StorageClass),
+		Size:       body.Size(),
 		Encryption: encrypter.Encryption(),
 		Finish:     func(int64) (client.Digests, error) { return encrypter.Digests(body) },
 	})

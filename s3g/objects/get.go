@@ -32,9 +32,7 @@ func (s *Service) SendObject(w http.ResponseWriter, r *request.Request, on *requ
 		w.WriteHeader(status)
 		return nil
 	}
-	if err := r.ReserveMemory(v.n); err != nil {
-		return err
-	}
+	r.BeginDownload(v.n)
 	body, err := s.Encryption.Read(r.Context(), o, v.key, v.off, v.n)
 	if err != nil {
 		return err

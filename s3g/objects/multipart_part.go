@@ -71,6 +71,7 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 func (s *Service) putPart(r *request.Request, on *request.Resource, up client.Upload, number int, body *payload.Body,
 	by *encryption.Encrypter) (client.Part, error) {
 	return s.Store.PutPart(r.Context(), r.UploadRef(on), number, by.Reader(body), client.PutOptions{
+		Size:          body.Size(),
 		ExpectedOwner: r.ExpectedOwner(on),
 		Storage:       s.Classes.config(up.Meta.StorageClass),
 		Encryption:    by.Encryption(),

@@ -50,7 +50,6 @@ func (s *Service) PostObject(w http.ResponseWriter, r *request.Request, on *requ
 	if err := s.Access.Allow(put, on, put.Action, put.KeyRef()); err != nil {
 		return err
 	}
-	r.Incoming.SetVerified()
 	o, err := s.storeObject(w.Header(), put, on, limits)
 	if err != nil {
 		return err

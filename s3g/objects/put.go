@@ -52,6 +52,7 @@ func (s *Service) storeObject(h http.Header, r *request.Request, on *request.Res
 		}
 	}
 	options.Encryption, options.ExpectedOwner = encrypter.Encryption(), r.ExpectedOwner(on)
+	options.Size = body.Size()
 	appends := options.WriteOffset != nil
 	options.Finish = func(int64) (client.Digests, error) {
 		digests, err := encrypter.Digests(body)

@@ -11,6 +11,7 @@ const (
 	// MD5 gets little CPU time.
 	queued    = 2
 	pieceSize = 256 << 10 // smaller reads are collected before they go through a lane
+	copySize  = 64 << 10  // the same for reads that must be copied
 	promoteAt = 64 << 10  // larger bodies are hashed in lanes
 )
 
@@ -106,10 +107,10 @@ func (d *digester) copy(p []byte) {
 			d.copied.hold()
 		}
 		c := d.copied
-		n := min(len(p), pieceSize-len(c.bytes))
+		n := min(len(p), copySize-len(c.bytes))
 		c.bytes = append(c.bytes, p[:n]...)
 		p = p[n:]
-		if len(c.bytes) == pieceSize {
+		if len(c.bytes) == copySize {
 			d.sendCopy()
 		}
 	}
@@ -130,7 +131,7 @@ type copied struct {
 	holds atomic.Int32
 }
 
-var copies = sync.Pool{New: func() any { return &copied{bytes: make([]byte, 0, pieceSize)} }}
+var copies = sync.Pool{New: func() any { return &copied{bytes: make([]byte, 0, copySize)} }}
 
 func (c *copied) hold() (release func()) {
 	c.holds.Add(1)

@@ -8,8 +8,6 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
@@ -36,12 +34,10 @@ type Request struct {
 	Start    time.Time
 	Received *http.Request // unchanged; Request holds the host that the client addressed
 	Client   forwarded.Client
-	Region   string             // of the gateway
-	Shed     prometheus.Counter // of refused requests
+	Region   string // of the gateway
 	Writer   *frontend.Writer
-	Ticket   *frontend.Ticket // nil before the request has been admitted
-	Incoming *frontend.Body   // nil if empty
-	Budget   *authz.Budget    // for all its decisions
+	Incoming *frontend.Body // nil if empty
+	Budget   *authz.Budget  // for all its decisions
 	Record   Recorder
 
 	// What it addresses.
@@ -97,13 +93,12 @@ func (r *Request) Operation() string {
 	return cmp.Or(r.Op, "Unknown")
 }
 
-// ReserveMemory waits for the memory that n bytes of an object need in the gateway.
-func (r *Request) ReserveMemory(n int64) error {
-	err := r.Ticket.Grow(r.Context(), n)
-	if err != nil {
-		r.Shed.Inc()
+// BeginDownload is called before n bytes of an object are read. A large download gives back the memory of its request,
+// because it waits for the memory of each piece in package client.
+func (r *Request) BeginDownload(n int64) {
+	if n > client.SmallBody {
+		r.Writer.ReleaseMemory()
 	}
-	return err
 }
 
 // Endpoint is what clients reach at the address of S3 besides S3 itself, such as the websites of buckets.

@@ -62,6 +62,7 @@ type Objects interface {
 	// StatObject is GetObject for the current version, without parts and bytes.
 	StatObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error)
 	// ReadObject reads n bytes from offset off of exactly this version.
+	Load() client.Load
 	ReadObject(ctx context.Context, o client.Object, off, n int64) client.Reader
 	ListObjects(ctx context.Context, ref client.BucketRef, o client.ListOptions) (client.Listing, error)
 	DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,

@@ -9,7 +9,7 @@
 // In the first form each server is one process with one copy (see bench.StartStore), and the job
 // is 4 KiB objects by 32 callers, 64 MiB ones by one, or pages of 1,000 keys by four. With -cluster each argument is a
 // directory with the programs om, datanode and s3g, and may have settings behind it, as in
-// bin,ozone.scm.chunk.size=1MB. An om, three datanodes and a gateway run as
+// bin,mini.memory=256MB. An om, three datanodes and a gateway run as
 // processes, with three copies of all data, and do all the jobs of docs/performance.md.
 package main
 

@@ -19,7 +19,7 @@ import (
 
 // Options configure a Pool; the zero value is usable.
 type Options struct {
-	Timeout time.Duration // for calls whose ctx has no deadline; 0 means 10 s
+	Timeout time.Duration // for calls with neither a deadline nor progress_ms; 0 means 10 s
 	RPC     rpc.ClientOptions
 	// FileSocket is Config.FileSocket of the datanodes; "": no files are read directly.
 	FileSocket string
@@ -112,7 +112,7 @@ var _ client.Blocks = (*Node)(nil)
 
 // Write implements client.Blocks.
 func (n *Node) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
-	ctx, cancel := n.deadline(ctx)
+	ctx, cancel := n.deadline(ctx, req.GetProgressMs())
 	defer cancel()
 	// A copy, because the replicas of a block share the request.
 	req = proto.CloneOf(req)
@@ -123,7 +123,7 @@ func (n *Node) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) e
 
 // Read implements client.Blocks.
 func (n *Node) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
-	ctx, cancel := n.deadline(ctx)
+	ctx, cancel := n.deadline(ctx, req.GetProgressMs())
 	defer cancel()
 	req = proto.CloneOf(req)
 	req.Node = n.id
@@ -137,7 +137,7 @@ func (n *Node) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dn
 
 // ListBlocks returns a page of a container's committed blocks, by local id.
 func (n *Node) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
-	ctx, cancel := n.deadline(ctx)
+	ctx, cancel := n.deadline(ctx, 0)
 	defer cancel()
 	req = proto.CloneOf(req)
 	req.Node = n.id
@@ -148,8 +148,12 @@ func (n *Node) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*dn
 	return &resp, nil
 }
 
-func (n *Node) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
-	if _, ok := ctx.Deadline(); ok {
+// LastSlowTransfer implements client.RemoteBlocks.
+func (n *Node) LastSlowTransfer() time.Time { return n.rpc.LastSlowTransfer() }
+
+// deadline adds the default deadline, unless the caller has its own, or watches the progress of the call.
+func (n *Node) deadline(ctx context.Context, progressMs uint32) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok || progressMs > 0 {
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, n.timeout)

@@ -23,7 +23,7 @@ func (n *Node) OpenFile(ctx context.Context, req *dnpb.ReadRequest) (*dnpb.ReadR
 		return nil, nil, errors.ErrUnsupported
 	}
 	defer c.Close()
-	ctx, cancel := n.deadline(ctx)
+	ctx, cancel := n.deadline(ctx, 0)
 	defer cancel()
 	resp, _, err := n.Read(ctx, &dnpb.ReadRequest{
 		Block:         req.Block,

@@ -13,9 +13,10 @@ type Piece struct {
 	// ReadAt fills dst with whole units of the block.
 	ReadAt func(dst []byte, off uint64) error
 
-	off       uint64 // in the block, of the next stripe
-	rest      []byte // of the piece: computed, but not returned yet
-	data, mem []byte
+	off   uint64 // in the block, of the next stripe
+	rest  []byte // of the piece: computed, but not returned yet
+	data  []byte
+	cells [][]byte
 }
 
 // Next returns the next n bytes of the piece, which must have as many. They are valid until the next call.
@@ -50,9 +51,9 @@ func (p *Piece) nextCell() ([]byte, error) {
 	if err := p.ReadAt(p.data[:n], off); err != nil {
 		return nil, err
 	}
-	if p.mem == nil {
-		p.mem = make([]byte, Room(p.Scheme, int(n), nil))
+	size := CellsLength(p.Scheme, n)
+	for len(p.cells) < p.Scheme.Shards() {
+		p.cells = append(p.cells, make([]byte, size))
 	}
-	cells, err := Cut(p.Scheme, [][]byte{p.data}, int(n), nil, p.mem)
-	return cells[p.Number], err
+	return p.cells[p.Number][:size], Cut(p.Scheme, [][]byte{p.data}, int(n), nil, p.cells)
 }

@@ -82,37 +82,33 @@ func ParseTrailer(b []byte, block uint64, crc uint32) (sums []uint32, ok bool) {
 	return sums, crc32c.Whole(sums, Unit, int64(block)) == crc
 }
 
-// Room returns how much memory Cut needs.
-func Room(s ompb.Scheme, n int, trailer []byte) int {
-	return s.Shards() * (int(CellsLength(s, uint64(n))) + len(trailer))
-}
-
-// Cut returns what each shard gets of n bytes that begin with a stripe: its cells, and then the trailer, which is empty
-// unless the bytes end the block. The bytes are the first n of parts. The results are slices of mem.
-func Cut(s ompb.Scheme, parts [][]byte, n int, trailer, mem []byte) ([][]byte, error) {
+// Cut fills out with what each shard gets of a stripe of n bytes: its cell, and then the trailer, which is empty unless
+// the stripe ends the block. The bytes are the first n of parts. Each element of out must have room for both.
+func Cut(s ompb.Scheme, parts [][]byte, n int, trailer []byte, out [][]byte) error {
 	size := int(CellsLength(s, uint64(n)))
-	cells, out := make([][]byte, s.Shards()), make([][]byte, s.Shards())
+	cells := make([][]byte, s.Shards())
 	for i := range out {
-		out[i], mem = mem[:size+len(trailer)], mem[size+len(trailer):]
 		cells[i] = out[i][:size]
 		copy(out[i][size:], trailer)
 	}
 	if size == 0 {
-		return out, nil
+		return nil
 	}
 	data := io.LimitReader(new(net.Buffers(slices.Clone(parts))), int64(n))
-	for at := 0; at < size; at += Cell {
-		for _, shard := range cells[:s.Data] {
-			cell := shard[at:min(at+Cell, size)]
-			filled, _ := io.ReadFull(data, cell) // the only error is the end of the data
-			clear(cell[filled:])
-		}
+	for _, cell := range cells[:s.Data] {
+		filled, _ := io.ReadFull(data, cell) // the only error is the end of the data
+		clear(cell[filled:])
 	}
+	return Encode(s, cells)
+}
+
+// Encode computes the parity cells of a stripe from its data cells. All cells have the same length.
+func Encode(s ompb.Scheme, cells [][]byte) error {
 	code, err := newCode(s)
-	if err == nil {
-		err = code.Encode(cells)
+	if err != nil {
+		return err
 	}
-	return out, err
+	return code.Encode(cells)
 }
 
 // Decode fills dst with a range of the data shard want. ranges has the same range of at least Data other shards, by

@@ -3,6 +3,7 @@ package stripe
 import (
 	"bytes"
 	"encoding/hex"
+	"slices"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
@@ -26,7 +27,8 @@ func TestFormat(t *testing.T) {
 // TestOneDataShard: the parity shards of a single data shard are copies of it.
 func TestOneDataShard(t *testing.T) {
 	scheme, block := ompb.Scheme{Data: 1, Parity: 3}, []byte("block")
-	cells, err := Cut(scheme, [][]byte{block}, len(block), nil, make([]byte, Room(scheme, len(block), nil)))
+	cells := slices.Collect(slices.Chunk(make([]byte, 4*len(block)), len(block)))
+	err := Cut(scheme, [][]byte{block}, len(block), nil, cells)
 	if err != nil || !bytes.Equal(bytes.Join(cells, nil), bytes.Repeat(block, 4)) {
 		t.Errorf("%q, %v", cells, err)
 	}

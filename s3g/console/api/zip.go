@@ -69,9 +69,6 @@ func (c *Service) DownloadArchive(w http.ResponseWriter, r *request.Request, on 
 	if form.Has("check") {
 		return request.WriteJSON(w, a)
 	}
-	if err := r.ReserveMemory(a.Bytes); err != nil {
-		return err
-	}
 	h := w.Header()
 	h["Content-Type"] = []string{"application/zip"}
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": form.Get("name")}))

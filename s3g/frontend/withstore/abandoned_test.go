@@ -28,7 +28,7 @@ import (
 func TestBodyThatNeverComes(t *testing.T) {
 	cert, key := certs.Write(t, t.TempDir(), 1)
 	s := listening(t, func(c *s3g.Config) {
-		c.StallTimeout, c.MaxInFlight = 200*time.Millisecond, 1 // one refused body is awaited at a time
+		c.StallTimeout, c.MaxConnections = 200*time.Millisecond, 120 // 15 refused bodies are awaited at a time
 		c.HTTPSAddress, c.CertFile, c.KeyFile = "127.0.0.1:0", cert, key
 	})
 	for _, head := range []string{"GET /absent/k", "PUT /absent/k", "POST /absent", "OPTIONS /absent", "OPTIONS *", "GET /healthz"} {
@@ -86,10 +86,10 @@ func (r slowReader) Write(p []byte) (int, error) {
 	return r.ResponseWriter.Write(p)
 }
 
-// Clients that are slow to receive a small response hold no slot.
-func TestSlowReadersHoldNoSlot(t *testing.T) {
+// Clients that are slow to receive a small response hold no more memory than that response has.
+func TestSlowReadersHoldOnlyTheirResponse(t *testing.T) {
 	cfg := s3g.DefaultConfig()
-	cfg.MaxInFlight = 4
+	cfg.Memory = 1 << 20 // for three requests
 	gateway, err := s3g.Handler(cfg, newStore(t), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -97,7 +97,7 @@ func TestSlowReadersHoldNoSlot(t *testing.T) {
 	send := func(w http.ResponseWriter, method, path, body string) {
 		gateway.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
 	}
-	content := strings.Repeat("x", 60<<10)
+	content := strings.Repeat("x", 6<<10)
 	send(httptest.NewRecorder(), "PUT", "/bucket", "")
 	send(httptest.NewRecorder(), "PUT", "/bucket/k", content)
 
@@ -105,7 +105,7 @@ func TestSlowReadersHoldNoSlot(t *testing.T) {
 	defer readers.Wait()
 	resume := make(chan struct{})
 	defer close(resume)
-	for i := range 2 * cfg.MaxInFlight { // each request begins while all earlier responses are held up
+	for i := range 8 { // each request begins while all earlier responses are held up
 		response, begun := httptest.NewRecorder(), make(chan struct{})
 		readers.Go(func() {
 			send(slowReader{response, sync.OnceFunc(func() { close(begun) }), resume}, "GET", "/bucket/k", "")

@@ -90,13 +90,13 @@ func TestRestOfRefusedBody(t *testing.T) {
 	}
 }
 
-// Clients without a valid signature hold neither a slot nor memory while the gateway waits for
+// Clients without a valid signature hold no memory while the gateway waits for
 // them: for the body of a refused request or for the fields of a form.
 func TestUnverifiedClientsHoldNothing(t *testing.T) {
 	cluster := ozonetest.Start(t, ozonetest.Secure())
 	cfg := s3g.DefaultConfig()
-	cfg.Secure, cfg.HTTPAddress, cfg.AdminAddress, cfg.HTTPSAddress = true, "127.0.0.1:0", "", ""
-	cfg.MaxInFlight, cfg.QueueTimeout, cfg.StreamMemory = 1, 10*time.Second, 4<<20 // one slot, and memory for one body
+	cfg.Secure, cfg.HTTPAddress, cfg.AdminAddress, cfg.HTTPSAddress = true, "127.0.0.1:0", "127.0.0.1:0", ""
+	cfg.Memory, cfg.PublicWebMetrics = 4<<20, true
 	s, err := s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -142,6 +142,9 @@ func TestUnverifiedClientsHoldNothing(t *testing.T) {
 		if line, err := r.ReadString('\n'); err != nil || !strings.Contains(line, "100") {
 			t.Fatalf("%q %v", line, err)
 		}
+	}
+	if !metric(t, s, `ozone_s3g_queue_used_bytes{datanode="",queue="request_memory"} 0`) {
+		t.Error("silent clients hold memory")
 	}
 	for range 3 {
 		if status := send(alice, "PUT", "/bucket/k", strings.Repeat("x", 100<<10)); status != 200 {

@@ -16,101 +16,42 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
-// A flood of large bodies uses up the memory for them. Further ones get SlowDown, at once or
-// after a wait. Small requests still succeed, and so do large ones once there is memory again.
-func TestLargeBodiesLeaveRoomForSmallRequests(t *testing.T) {
-	s := listening(t, func(c *s3g.Config) {
-		c.StreamMemory, c.MaxInFlight, c.QueueTimeout = 16<<20, 16, 100*time.Millisecond // four streams
-	})
-	url := "http://" + s.HTTPAddr()
-	ask(t, "PUT", url+"/bucket", "")
-	ask(t, "PUT", url+"/bucket/small", "small")
-	large := strings.Repeat("l", 1<<20)
-	if status, _, body := ask(t, "PUT", url+"/bucket/large", large); status != 200 {
-		t.Fatalf("%d %s", status, body)
-	}
-	head := "PUT /bucket/k%d HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\nsome"
-	var slow []net.Conn
-	for i := range 4 {
-		slow = append(slow, raw(t, s.HTTPAddr(), fmt.Sprintf(head, i)))
-	}
-	testenv.Eventually(t, "the memory is taken", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 4") })
-	var flood sync.WaitGroup
-	defer flood.Wait()
-	for range 40 { // more than may wait, too
-		flood.Go(func() {
-			status, h, body := ask(t, "PUT", url+"/bucket/flood", large)
-			if status != 503 || !strings.Contains(body, "<Code>SlowDown</Code>") || h.Get("Retry-After") == "" {
-				t.Errorf("flood: %d %s", status, body)
-			}
+// A flood of large documents waits for memory, also if they are read before their signature is known. Small requests
+// are served meanwhile, and in the end every document gets its answer.
+func TestLargeDocumentsWaitAndLeaveRoomForSmallRequests(t *testing.T) {
+	const flood, size = 20, 200_000
+	for _, head := range []string{"POST /bucket?delete HTTP/1.1\r\nContent-MD5: 1B2M2Y8AsgTpgAmY7PhCfg==",
+		"POST / HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded"} {
+		s := listening(t, func(c *s3g.Config) { c.Memory = 16 << 20 }) // for two such documents
+		url := "http://" + s.HTTPAddr() + "/bucket"
+		ask(t, "PUT", url, "")
+		var slow []net.Conn
+		for range flood {
+			slow = append(slow, raw(t, s.HTTPAddr(),
+				fmt.Sprintf("%s\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", head, size, strings.Repeat("x", size/4))))
+		}
+		testenv.Eventually(t, "all documents but two wait", func() bool {
+			return metric(t, s, `ozone_s3g_queue_waiting{datanode="",queue="request_memory"} 18`)
 		})
-	}
-	for range 20 {
-		if status, _, body := ask(t, "GET", url+"/bucket/small", ""); status != 200 || body != "small" {
-			t.Errorf("small GET: %d %s", status, body)
+		for _, content := range []string{"small", strings.Repeat("l", 2<<20)} {
+			ask(t, "PUT", url+"/k", content)
+			if status, _, body := ask(t, "GET", url+"/k", ""); status != 200 || body != content {
+				t.Errorf("want an object of %d bytes, got %d %.200s", len(content), status, body)
+			}
 		}
-		if status, _, body := ask(t, "PUT", url+"/bucket/small", "small"); status != 200 {
-			t.Errorf("small PUT: %d %s", status, body)
+		var sending sync.WaitGroup
+		for _, c := range slow {
+			sending.Go(func() { _, _ = io.WriteString(c, strings.Repeat("x", size-size/4)) })
 		}
-	}
-	if status, h, body := ask(t, "GET", url+"/bucket/large", ""); status != 503 || !strings.Contains(body, "<Code>SlowDown</Code>") || h.Get("Etag") != "" {
-		t.Errorf("large GET: %d %.200s", status, body)
-	}
-	flood.Wait()
-	for _, c := range slow {
-		_ = c.Close()
-	}
-	testenv.Eventually(t, "the memory comes back", func() bool {
-		return metric(t, s, "ozone_s3g_requests_in_flight 0")
-	})
-	if status, _, _ := ask(t, "PUT", url+"/bucket/large", large); status != 200 {
-		t.Errorf("large PUT after: %d", status)
-	}
-	if status, _, body := ask(t, "GET", url+"/bucket/large", ""); status != 200 || body != large {
-		t.Errorf("large GET after: %d, %d bytes", status, len(body))
-	}
-}
-
-// Copies whose bytes pass through the gateway need memory too, but not those that share the
-// blocks of the source.
-func TestCopiesNeedMemory(t *testing.T) {
-	s := listening(t, func(c *s3g.Config) {
-		c.StreamMemory, c.QueueTimeout = 4<<20, 10*time.Millisecond // one stream
-	})
-	url := "http://" + s.HTTPAddr() + "/bucket"
-	ask(t, "PUT", url, "")
-	ask(t, "PUT", url+"/large", strings.Repeat("l", 1<<20))
-	_, _, body := ask(t, "POST", url+"/copy?uploads", "")
-	_, id, _ := strings.Cut(body, "<UploadId>")
-	id, _, _ = strings.Cut(id, "</UploadId>")
-	const from, large = "X-Amz-Copy-Source", "bucket/large"
-	part := func() (int, string) {
-		status, _, body := ask(t, "PUT", url+"/copy?partNumber=1&uploadId="+id, "", from, large,
-			"X-Amz-Copy-Source-Range", "bytes=1-1048575")
-		return status, body
-	}
-	checksum := func() (int, string) {
-		status, _, body := ask(t, "PUT", url+"/copy", "", from, large, "X-Amz-Checksum-Algorithm", "SHA256")
-		return status, body
-	}
-	slow := raw(t, s.HTTPAddr(), "PUT /bucket/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\nsome")
-	testenv.Eventually(t, "the memory is taken", func() bool { return metric(t, s, "ozone_s3g_requests_in_flight 1") })
-	for name, copied := range map[string]func() (int, string){"part": part, "for a checksum": checksum} {
-		if status, body := copied(); status != 503 || !strings.Contains(body, "<Code>SlowDown</Code>") {
-			t.Errorf("%s: %d %s", name, status, body)
+		for _, c := range slow {
+			if status, _, body := answerOf(t, c); status/100 != 4 {
+				t.Errorf("want the invalid document to be read and rejected, got %d %.200s", status, body)
+			}
 		}
-	}
-	if status, _, body := ask(t, "PUT", url+"/copy", "", from, large); status != 200 {
-		t.Errorf("shared: %d %s", status, body)
-	}
-	_ = slow.Close()
-	testenv.Eventually(t, "the memory comes back", func() bool {
-		return metric(t, s, "ozone_s3g_requests_in_flight 0")
-	})
-	for name, copied := range map[string]func() (int, string){"part": part, "for a checksum": checksum} {
-		if status, body := copied(); status != 200 {
-			t.Errorf("%s, after: %d %s", name, status, body)
-		}
+		sending.Wait()
+		testenv.Eventually(t, "the memory comes back", func() bool {
+			return metric(t, s, `ozone_s3g_queue_used_bytes{datanode="",queue="request_memory"} 0`)
+		})
 	}
 }
 

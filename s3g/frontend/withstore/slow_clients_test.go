@@ -115,44 +115,6 @@ func TestStalledReader(t *testing.T) {
 	})
 }
 
-// A client that sends slowly is disconnected sooner when other requests wait for the memory of
-// its body.
-func TestSlowBodyUnderPressure(t *testing.T) {
-	s := listening(t, func(c *s3g.Config) {
-		c.StreamMemory, c.QueueTimeout, c.StallTimeout = 4<<20, time.Minute, time.Minute
-		c.StallTimeout = 6 * time.Second // a minute would make the test slow
-	})
-	ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket", "")
-	slow := raw(t, s.HTTPAddr(), "PUT /bucket/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\nx")
-	testenv.Eventually(t, "the slow one is at work", func() bool {
-		return metric(t, s, "ozone_s3g_requests_in_flight 1")
-	})
-	stop := make(chan struct{})
-	var trickle sync.WaitGroup
-	trickle.Go(func() { // 2 KiB/s, which is enough when no other request waits
-		tick := time.NewTicker(50 * time.Millisecond)
-		defer tick.Stop()
-		for {
-			select {
-			case <-stop:
-				return
-			case <-tick.C:
-				if _, err := slow.Write(make([]byte, 100)); err != nil {
-					return
-				}
-			}
-		}
-	})
-	if status, _, body := ask(t, "PUT", "http://"+s.HTTPAddr()+"/bucket/quick", strings.Repeat("q", 1<<20)); status != 200 {
-		t.Errorf("the quick one: %d %s", status, body)
-	}
-	if status, _, body := answerOf(t, slow); status != 400 || !strings.Contains(body, "<Code>RequestTimeout</Code>") {
-		t.Errorf("the slow one: %d %s", status, body)
-	}
-	close(stop)
-	trickle.Wait()
-}
-
 // A refused client that does not send its body gets the response soon. Otherwise, clients could
 // block a connection without a signature.
 func TestRefusedBodyIsNotAwaited(t *testing.T) {

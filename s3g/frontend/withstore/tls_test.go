@@ -37,7 +37,7 @@ func openTLS(t testing.TB, store s3g.Store, stall time.Duration) *s3g.Server {
 func serveTLS(t testing.TB, h func(*frontend.Admission, http.ResponseWriter, *http.Request)) string {
 	t.Helper()
 	cfg := frontend.DefaultConfig()
-	cfg.HTTPSAddress, cfg.StallTimeout, cfg.MaxInFlight, cfg.MaxConnections = "127.0.0.1:0", time.Minute, 10, 10
+	cfg.HTTPSAddress, cfg.StallTimeout, cfg.MaxConnections = "127.0.0.1:0", time.Minute, 10
 	cfg.CertFile, cfg.KeyFile = certs.Write(t, t.TempDir(), 1)
 	cfg.HTTP2 = true
 	a := frontend.NewAdmission(cfg)

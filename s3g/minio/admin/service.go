@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
-	"github.com/mini-ozone/mini-ozone/s3g/fairqueue"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"

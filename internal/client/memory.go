@@ -1,0 +1,66 @@
+// This file makes transfers wait for the memory of their content.
+//
+// Invariant: nothing waits for Client.uploads while it holds memory that it cannot give back, and no memory of
+// Client.inTransit but spare memory is kept from others while a slow caller is awaited. So every wait ends.
+
+package client
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// smallTransfer is the size up to which a transfer does not wait behind the large transfers of the same user.
+const smallTransfer = 1 << 20
+
+// isSlowCaller reports whether a caller that needs this long to supply or consume n bytes is slower than 4 MiB/s. Such
+// a caller gains nothing from spare memory.
+func isSlowCaller(n int, took time.Duration) bool {
+	return took > time.Duration(max(n, usualUnit))*time.Second/(4<<20)
+}
+
+// classOf returns the line in which a transfer of this size waits. A size below 1 is unknown.
+func classOf(ctx context.Context, size int64) fairqueue.Class {
+	return fairqueue.Class{User: QueueUser(ctx), Small: size > 0 && size <= smallTransfer}
+}
+
+// admitUpload waits for all the memory that an upload needs to finish: one chunk, or the data of one stripe.
+func (c *Client) admitUpload(ctx context.Context, kind blockKind, source *bodySource) (*fairqueue.Grant, error) {
+	l, err := c.leases.peek(ctx, kind)
+	if err != nil {
+		return nil, err
+	}
+	grant, err := c.uploads.Admit(ctx, classOf(ctx, source.expected), source.memoryFor(l.stripeSize()))
+	switch {
+	case errors.Is(err, fairqueue.ErrBusy):
+		return nil, &ozerr.Error{Code: ozerr.Unavailable, Detail: ozerr.Busy, Err: err,
+			Message: "earlier uploads have been using all the memory for " + fairqueue.Patience.String()}
+	case err != nil:
+		return nil, ozerr.Ended(ctx, "waiting for memory")
+	}
+	return grant, nil
+}
+
+// Load describes the queues of a client.
+type Load struct {
+	Uploads, InTransit fairqueue.Stats            // memory, see memory.Budget
+	Reads, Writes      map[string]fairqueue.Stats // bytes in flight, by the id of the datanode
+}
+
+// Load returns the present state of the queues.
+func (c *Client) Load() Load {
+	load := Load{Uploads: c.uploads.Stats(), InTransit: c.inTransit.Stats(),
+		Reads: map[string]fairqueue.Stats{}, Writes: map[string]fairqueue.Stats{}}
+	for k, p := range c.peers.Range {
+		if key, stats := k.(peerKey), p.(*peer).queue.Stats(); key.direction == reading {
+			load.Reads[key.node] = stats
+		} else {
+			load.Writes[key.node] = stats
+		}
+	}
+	return load
+}

@@ -1,0 +1,201 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+func withLittleMemory(cfg *Config) { cfg.Memory = 32 * mib }
+
+func asUser(t *testing.T, name string) context.Context {
+	return WithOrigin(WithCaller(t.Context(), name), Origin{})
+}
+
+// wantNothingHeld checks that all transfers have given their memory back.
+func wantNothingHeld(t *testing.T, c *Client) {
+	t.Helper()
+	synctest.Wait()
+	if load := c.Load(); load.Uploads.Used != 0 || load.InTransit.Used != 0 {
+		t.Errorf("want no memory in use, got %+v", load)
+	}
+}
+
+// Write shares the link with Read.
+func (l narrowLink) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
+	l.transfer(uint64(len(data)))
+	return l.Blocks.Write(ctx, req, data)
+}
+
+// oneNarrowLink slows down only the first datanode.
+type oneNarrowLink struct{ narrowLinks }
+
+func (l *oneNarrowLink) Node(n *commonpb.Node) Blocks {
+	if n.Id == "node0" {
+		return l.narrowLinks.Node(n)
+	}
+	return l.Nodes.Node(n)
+}
+
+// The slow datanode has a backlog of half a minute or more. It keeps all its copies, and no block is cut short.
+func TestASlowDatanodeOnlySlowsUploadsDown(t *testing.T) {
+	testenv.Slow(t)
+	const uploads = 10
+	data := testBytes(3*mib, 1)
+	for _, nodes := range []int{3, 4} { // replicas and stripes
+		for _, configure := range []func(*Config){nil, withLittleMemory} {
+			inStripeWorld(t, nodes, configure, func(t *testing.T, w *stripeWorld, direct *Client) {
+				c := New(w, &oneNarrowLink{narrowLinks{Nodes: w, rate: mib / 4}}, direct.cfg)
+				defer c.Close()
+				var all sync.WaitGroup
+				for i := range uploads {
+					all.Go(func() {
+						if _, err := c.PutObject(t.Context(), keyNamed(fmt.Sprint(i)), bytes.NewReader(data), PutOptions{}); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				all.Wait()
+				for i := range uploads {
+					if got := w.spare(t, direct, fmt.Sprint(i)); len(got) != 1 || got[0] != 2 {
+						t.Errorf("want one block with two spare copies, got %v", got)
+					}
+				}
+				if reasons := w.reasons(); reasons != "" {
+					t.Errorf("want no report, got %s", reasons)
+				}
+				wantNothingHeld(t, c)
+			})
+		}
+	}
+}
+
+// The pause is longer than the time for which a datanode keeps an idle block.
+func TestASlowUploadIsOneBlock(t *testing.T) {
+	data := testBytes(5*mib, 5)
+	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+		body := trickle{bytes.NewReader(data), func() {
+			time.Sleep(25 * time.Second)
+			for _, set := range w.sets {
+				if err := set.Maintain(t.Context(), time.Now()); err != nil {
+					t.Error(err)
+				}
+			}
+		}}
+		if _, err := c.PutObject(t.Context(), key, body, PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		if mustHave(t, c, key.Key, data); len(w.keys[key.Key].Blocks) != 1 {
+			t.Errorf("want one block, got %d", len(w.keys[key.Key].Blocks))
+		}
+	})
+}
+
+func TestStalledUploadsDelayOnlyTheLargeUploadsOfTheirUser(t *testing.T) {
+	data := testBytes(2*mib, 1)
+	inStripeWorld(t, 3, withLittleMemory, func(t *testing.T, _ *stripeWorld, c *Client) {
+		put := func(user string, body io.Reader, size int) error {
+			_, err := c.PutObject(asUser(t, user), key, body, PutOptions{Size: int64(size)})
+			return err
+		}
+		resume, results := make(chan struct{}), make(chan error)
+		const stalled = 20
+		for range stalled {
+			go func() { results <- put("alice", trickle{bytes.NewReader(data), func() { <-resume }}, len(data)) }()
+		}
+		synctest.Wait()
+		began, waiting := time.Now(), c.Load().Uploads.Waiting
+		for user, size := range map[string]int{"bob": len(data), "alice": 200_000} {
+			if err := put(user, bytes.NewReader(data[:size]), size); err != nil || time.Since(began) > 0 {
+				t.Errorf("want %s to be served at once, got %v after %v", user, err, time.Since(began))
+			}
+		}
+		for range max(waiting, 1) {
+			if err := <-results; !isBusy(err) || time.Since(began) != fairqueue.Patience {
+				t.Errorf("want a waiting upload to be refused in the end, got %v after %v", err, time.Since(began))
+			}
+		}
+		close(resume)
+		for range stalled - waiting {
+			if err := <-results; err != nil {
+				t.Errorf("an upload that had begun: %v", err)
+			}
+		}
+		wantNothingHeld(t, c)
+	})
+}
+
+// pausingWriter compares what it receives, and stops for a minute at its first and its tenth write.
+type pausingWriter struct {
+	want   []byte
+	writes int
+}
+
+func (w *pausingWriter) Write(p []byte) (int, error) {
+	if w.writes++; w.writes == 1 || w.writes == 10 {
+		time.Sleep(time.Minute)
+	}
+	if !bytes.HasPrefix(w.want, p) {
+		return 0, fmt.Errorf("wrong bytes, %d before the end", len(w.want))
+	}
+	w.want = w.want[len(p):]
+	return len(p), nil
+}
+
+// The pieces of the paused downloads would need several times the memory.
+func TestPausedDownloadsGiveTheirMemoryBack(t *testing.T) {
+	data := testBytes(2*mib+7, 1)
+	for _, nodes := range []int{3, 4} {
+		inStripeWorld(t, nodes, withLittleMemory, func(t *testing.T, _ *stripeWorld, c *Client) {
+			mustPut(t, c, key.Key, data)
+			o := mustGetObject(t, c)
+			var paused sync.WaitGroup
+			for off := range 30 {
+				paused.Go(func() {
+					r, to := c.ReadObject(t.Context(), o, int64(off), -1), &pausingWriter{want: data[off:]}
+					defer r.Close()
+					if _, err := r.WriteTo(to); err != nil || len(to.want) > 0 {
+						t.Errorf("a paused download ended %d bytes early: %v", len(to.want), err)
+					}
+				})
+			}
+			synctest.Wait()
+			began := time.Now()
+			if mustHave(t, c, key.Key, data); time.Since(began) > 5*time.Second {
+				t.Errorf("a quick download took %v", time.Since(began))
+			}
+			paused.Wait()
+			wantNothingHeld(t, c)
+		})
+	}
+}
+
+// Calls that wait behind a silent datanode fail together, and not one window after the other.
+func TestASilentDatanodeDelaysAllUploadsOnce(t *testing.T) {
+	data := testBytes(mib, 1)
+	inStripeWorld(t, 3, nil, func(t *testing.T, w *stripeWorld, c *Client) {
+		w.fail(map[int]fault{0: hangForever})
+		began := time.Now()
+		var all sync.WaitGroup
+		for range 20 {
+			all.Go(func() {
+				if err := tryPut(t, c, data); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		if all.Wait(); time.Since(began) > c.cfg.Silence+time.Second {
+			t.Errorf("the uploads took %v, want about %v", time.Since(began), c.cfg.Silence)
+		}
+	})
+}

@@ -1,0 +1,149 @@
+// This file limits the bytes in flight to each datanode, so that a slow disk or a full link makes calls wait in the
+// client, where users take turns and no clock is running.
+
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+)
+
+// The window of a peer grows while its calls take less than targetLatency, and shrinks while they take longer.
+const (
+	minWindow     = 6 << 20
+	maxWindow     = 128 << 20
+	targetLatency = 500 * time.Millisecond
+)
+
+// spinDownAfter is the idle time after which a hard disk may have stopped spinning.
+const spinDownAfter = 2 * time.Minute
+
+// direction separates reads from writes, because links and caches can be full in one direction only.
+type direction int
+
+const (
+	reading direction = iota
+	writing
+)
+
+type peerKey struct {
+	node string
+	direction
+}
+
+// peer is the state of the reads from one datanode, or of the writes to it.
+type peer struct {
+	queue *fairqueue.Queue // bytes in flight
+
+	mu       sync.Mutex
+	window   int64 // the capacity of queue
+	running  map[*call]struct{}
+	heard    time.Time     // the last answer, or the end of the last idle time
+	spinUp   bool          // there has been no answer since a long idle time
+	latency  time.Duration // of the slower recent calls
+	alive    context.Context
+	silenced context.CancelCauseFunc // ends alive, and so the calls that wait in queue
+}
+
+// peerOf returns the state of the calls on a datanode.
+func (c *Client) peerOf(n *commonpb.Node, d direction) *peer {
+	key := peerKey{n.GetId(), d}
+	known, ok := c.peers.Load(key)
+	if !ok {
+		p := &peer{queue: fairqueue.New(minWindow), window: minWindow, running: map[*call]struct{}{}, heard: c.started}
+		p.alive, p.silenced = context.WithCancelCause(context.Background())
+		known, _ = c.peers.LoadOrStore(key, p)
+	}
+	return known.(*peer)
+}
+
+// await waits until n more bytes may be in flight. It fails if the datanode falls silent in the meantime.
+func (p *peer) await(ctx context.Context, n int) (*fairqueue.Grant, error) {
+	if n <= SmallBody {
+		return nil, nil
+	}
+	p.mu.Lock()
+	alive := p.alive
+	p.mu.Unlock()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })()
+	grant, err := p.queue.Acquire(ctx, fairqueue.Class{User: QueueUser(ctx), Small: n < usualUnit}, int64(n))
+	switch {
+	case alive.Err() != nil:
+		grant.Release()
+		return nil, context.Cause(alive)
+	case err != nil:
+		return nil, ozerr.Ended(ctx, "waiting for a busy datanode")
+	}
+	return grant, nil
+}
+
+// begin starts the clock of a call, and reports whether the disk may have to spin up first.
+func (p *peer) begin(k *call) (spinUp bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	if len(p.running) == 0 {
+		p.spinUp, p.heard = now.Sub(p.heard) > spinDownAfter, now
+	}
+	k.begun, k.heard = now, now
+	p.running[k] = struct{}{}
+	return p.spinUp
+}
+
+// answered records that the datanode has completed a call, or has said that it is working on the call.
+func (p *peer) answered(k *call) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	took := now.Sub(k.begun)
+	p.heard, k.heard, p.spinUp = now, now, false
+	p.latency = max(min(took, 2*p.latency+targetLatency), p.latency-p.latency/16)
+	if took > targetLatency {
+		for other := range p.running {
+			if other.begun.Add(targetLatency).After(k.begun) { // other may have been waiting behind k
+				other.heard = now
+			}
+		}
+		p.resize(-k.bytes / 2)
+	} else if k.bytes > SmallBody && p.queue.Stats().Waiting > 0 {
+		p.resize(k.bytes / 2)
+	}
+}
+
+// resize changes the window. p.mu is held.
+func (p *peer) resize(by int) {
+	p.window = min(max(p.window+int64(by), minWindow), maxWindow)
+	p.queue.Resize(p.window)
+}
+
+// end stops the clock of a call. If the datanode was silent, the calls in the queue fail with the same error.
+func (p *peer) end(k *call, silence error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.running, k)
+	if silence != nil {
+		p.silenced(silence)
+		p.alive, p.silenced = context.WithCancelCause(context.Background())
+	}
+}
+
+// lastHeard returns when the datanode last made progress on behalf of a call, and the latency of recent calls. For
+// a call that waits in the queue, every answer is progress.
+func (p *peer) lastHeard(k *call) (time.Time, time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case !k.begun.IsZero():
+		return k.heard, p.latency
+	case len(p.running) == 0:
+		return time.Now(), p.latency
+	}
+	return p.heard, p.latency
+}

@@ -1,0 +1,189 @@
+// Package fairqueue shares something scarce among users: bytes of memory, or the bytes that may be in flight to a disk
+// or a peer. Work that finds no room waits, and users take turns. docs/overload.md lists the queues of a store.
+package fairqueue
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Patience is how long new work waits while nothing of its class is served, before Admit refuses the work.
+const Patience = 2 * time.Minute
+
+// ErrBusy is the error for work that is refused before it has begun.
+var ErrBusy = errors.New("too many requests of the same user are waiting")
+
+// Class is the work that waits in one line, in order of arrival.
+type Class struct {
+	// User is "" for all anonymous callers, and Background for the work of the store itself.
+	User string
+	// Small separates a user's small requests from the same user's large transfers.
+	Small bool
+}
+
+// Background is the user for repairs, backups and replication. No real user can have this name.
+const Background = "\x00background"
+
+// Queue hands out units of a capacity. It is safe for concurrent use. The zero value serves one caller at a time.
+//
+// Invariants:
+//   - Among the classes that wait, the class that holds the least is served next. Equal classes take turns.
+//   - A class leaves room for others: it takes at most three quarters of what the other classes have left.
+//   - The last sixteenth of the capacity is for small requests.
+//   - Every request fits eventually, because none counts as more than a third of the capacity.
+type Queue struct {
+	mu       sync.Mutex
+	capacity int64
+	used     int64
+	lines    map[Class]*line // of the classes that hold something or wait
+	turns    []*line         // those with waiters, in the order of their next turn
+
+	waiting   int
+	refused   uint64
+	saturated time.Duration // see Stats; without the time after since
+	since     time.Time     // when waiting last rose above zero
+}
+
+// line is the state of one class.
+type line struct {
+	Class
+	held    int64
+	waiters []*waiter
+	served  time.Time // when a waiter last got its grant
+}
+
+type waiter struct {
+	n       int64
+	granted chan *Grant // capacity 1
+}
+
+// New returns a queue with this capacity, which is usually a number of bytes.
+func New(capacity int64) *Queue { return &Queue{capacity: capacity} }
+
+// Resize changes the capacity. Existing grants stay valid.
+func (q *Queue) Resize(capacity int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.capacity = capacity
+	q.serve()
+}
+
+// Acquire waits for n units, for work that has begun. The only error is that of ctx.
+func (q *Queue) Acquire(ctx context.Context, class Class, n int64) (*Grant, error) {
+	grant, l, w := q.join(class, n)
+	if grant != nil {
+		return grant, nil
+	}
+	select {
+	case grant := <-w.granted:
+		return grant, nil
+	case <-ctx.Done():
+		q.leave(l, w)
+		return nil, ctx.Err()
+	}
+}
+
+// Admit is like Acquire, for work that has not begun. It returns ErrBusy if the line has not moved for Patience.
+func (q *Queue) Admit(ctx context.Context, class Class, n int64) (*Grant, error) {
+	grant, l, w := q.join(class, n)
+	if grant != nil {
+		return grant, nil
+	}
+	for left := Patience; left > 0; left = q.patienceLeft(l) {
+		select {
+		case grant := <-w.granted:
+			return grant, nil
+		case <-ctx.Done():
+			q.leave(l, w)
+			return nil, ctx.Err()
+		case <-time.After(left):
+		}
+	}
+	q.leave(l, w)
+	return nil, q.refuse()
+}
+
+// Borrow returns n spare units, for work that only makes a transfer faster, such as reading ahead. It never waits.
+// It returns nil if anybody waits, or if more than half of the capacity would be in use.
+func (q *Queue) Borrow(n int64) *Grant {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting > 0 || q.used+n > q.capacity/2 {
+		return nil
+	}
+	q.used += n
+	return &Grant{queue: q, n: n}
+}
+
+// join returns a grant if nobody waits and there is room. Otherwise it returns a place in the line of the class.
+func (q *Queue) join(class Class, n int64) (*Grant, *line, *waiter) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	l := q.lines[class]
+	if l == nil {
+		if q.lines == nil {
+			q.lines = map[Class]*line{}
+		}
+		l = &line{Class: class}
+		q.lines[class] = l
+	}
+	if q.waiting == 0 && q.withinShare(l, n) && q.fits(l, n) {
+		return q.grant(l, n), nil, nil
+	}
+	w := &waiter{n: n, granted: make(chan *Grant, 1)}
+	if l.waiters = append(l.waiters, w); len(l.waiters) == 1 {
+		q.turns = append(q.turns, l)
+	}
+	if q.waiting++; q.waiting == 1 {
+		q.since = time.Now()
+	}
+	q.serve()
+	return nil, l, w
+}
+
+// leave takes a waiter out of its line. If the waiter has just been served, its grant is released.
+func (q *Queue) leave(l *line, w *waiter) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if i := slices.Index(l.waiters, w); i >= 0 {
+		q.remove(l, i)
+		q.release(l, 0)
+		return
+	}
+	q.release(l, (<-w.granted).n)
+}
+
+func (q *Queue) patienceLeft(l *line) time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return time.Until(l.served.Add(Patience))
+}
+
+func (q *Queue) refuse() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.refused++
+	return ErrBusy
+}
+
+// Stats describes the load of a queue.
+type Stats struct {
+	Capacity, Used int64
+	Waiting        int           // requests, now
+	Refused        uint64        // requests, since the start
+	Saturated      time.Duration // for how long at least one request was waiting, since the start
+}
+
+// Stats returns the present load.
+func (q *Queue) Stats() Stats {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	s := Stats{Capacity: q.capacity, Used: q.used, Waiting: q.waiting, Refused: q.refused, Saturated: q.saturated}
+	if q.waiting > 0 {
+		s.Saturated += time.Since(q.since)
+	}
+	return s
+}

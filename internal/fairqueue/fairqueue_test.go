@@ -1,0 +1,108 @@
+package fairqueue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// flood lets many requests of a class ask for n units each, and keep them. It returns how many units they got.
+func flood(t *testing.T, q *Queue, class Class, n int64) int64 {
+	before := q.Stats().Used
+	for range 200 {
+		go func() { _, _ = q.Acquire(t.Context(), class, n) }()
+	}
+	synctest.Wait()
+	return q.Stats().Used - before
+}
+
+func TestFloodsLeaveRoomForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New(1600)
+		first, second := flood(t, q, Class{User: "a"}, 10), flood(t, q, Class{User: "b"}, 10)
+		if first != 1200 || second != 300 {
+			t.Errorf("two floods got %d and %d of 1600, want 1200 and 300", first, second)
+		}
+		flood(t, q, Class{User: "c"}, 10)
+		if small := flood(t, q, Class{User: "a", Small: true}, 1); small != 75 {
+			t.Errorf("small requests got %d, want 75", small)
+		}
+	})
+}
+
+func TestOnlyNewWorkInAStandingLineIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var q Queue
+		var moving sync.WaitGroup
+		for range 10 {
+			moving.Go(func() {
+				grant, err := q.Admit(t.Context(), Class{}, 1)
+				if err != nil {
+					t.Errorf("in a line that moves: %v", err)
+				}
+				time.Sleep(Patience - time.Second)
+				grant.Release()
+			})
+		}
+		moving.Wait()
+
+		held, _ := q.Acquire(t.Context(), Class{}, 1)
+		time.AfterFunc(time.Hour, held.Release)
+		if _, err := q.Admit(t.Context(), Class{}, 1); !errors.Is(err, ErrBusy) || q.Stats().Refused != 1 {
+			t.Errorf("new work got %v with %+v, want one ErrBusy", err, q.Stats())
+		}
+		if _, err := q.Acquire(t.Context(), Class{}, 1); err != nil {
+			t.Errorf("work that has begun: %v", err)
+		}
+	})
+}
+
+func TestOversizedRequestFitsBesideBorrowedUnits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New(1600)
+		if q.Borrow(800) == nil || q.Borrow(1) != nil {
+			t.Error("want exactly half of the capacity to be spare")
+		}
+		if _, err := q.Admit(t.Context(), Class{}, 1<<40); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestRandomUseStaysWithinTheCapacityAndLeaksNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const capacity = 300
+		q := New(capacity)
+		var inUse atomic.Int64
+		var users sync.WaitGroup
+		for i := range 40 {
+			users.Go(func() {
+				for range 50 {
+					n, class := 1+rand.Int64N(capacity/3), Class{User: fmt.Sprint(i % 5), Small: i%2 == 0}
+					ctx, cancel := context.WithTimeout(t.Context(), rand.N[time.Duration](20))
+					if grant, err := q.Admit(ctx, class, n); err == nil {
+						if now := inUse.Add(n); now > capacity {
+							t.Errorf("%d of %d units are in use", now, capacity)
+						}
+						time.Sleep(rand.N[time.Duration](5))
+						inUse.Add(-n)
+						grant.Shrink(n / 2)
+						grant.Release()
+						grant.Release()
+					}
+					cancel()
+				}
+			})
+		}
+		users.Wait()
+		if s := q.Stats(); s.Used != 0 || s.Waiting != 0 || len(q.lines)+len(q.turns) != 0 {
+			t.Errorf("want an empty queue, got %+v with %d lines", s, len(q.lines))
+		}
+	})
+}

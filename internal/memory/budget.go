@@ -1,0 +1,34 @@
+// Package memory finds out how much memory a server may use, and divides that budget. Every buffer, cache and queue
+// that can grow with the load takes its size from here. docs/overload.md explains the design.
+package memory
+
+import (
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+)
+
+// Setting is the name of the setting that overrides the budget.
+const Setting = "mini.memory"
+
+// Budget is how many bytes of memory a server may use.
+type Budget int64
+
+// Ample is the budget of a server without a configuration, or on a machine whose memory is unknown.
+const Ample Budget = 2 << 30
+
+// FromConf returns the configured budget. The default is three quarters of the cgroup's limit, or half of the
+// machine's memory if there is no such limit. The rest is left for the program's code, sockets and the page cache.
+func FromConf(c *conf.Config) Budget {
+	if n := c.Size(Setting); n > 0 {
+		return Budget(n)
+	}
+	machine, err := memlimit.FromSystem()
+	if err != nil {
+		return Ample
+	}
+	if limit, err := memlimit.FromCgroup(); err == nil && limit < machine {
+		return Budget(limit / 4 * 3)
+	}
+	return Budget(machine / 2)
+}

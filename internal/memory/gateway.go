@@ -1,0 +1,17 @@
+// This file divides the budget of a gateway. Each part has an upper limit, above which more memory would only
+// lengthen the queues in front of the disks.
+
+package memory
+
+// Uploads returns the bytes in which uploads collect their chunks and stripes.
+func (b Budget) Uploads() int64 { return min(int64(b)/8*3, 4<<30) }
+
+// InTransit returns the bytes for content on its way to or from datanodes: parity, and the pieces of downloads.
+func (b Budget) InTransit() int64 { return min(int64(b)/4, 512<<20) }
+
+// Requests returns the bytes for documents, listings and small objects.
+func (b Budget) Requests() int64 { return min(int64(b)/8, 512<<20) }
+
+// Connections returns how many S3 connections may be open. An idle connection needs about 24 KiB, so they take the
+// last quarter of the budget.
+func (b Budget) Connections() int { return int(b / 4 / (24 << 10)) }

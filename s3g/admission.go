@@ -1,0 +1,55 @@
+// This file says how much memory each kind of request waits for.
+
+package s3g
+
+import (
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
+)
+
+const (
+	// listingMemory is what a page of 1,000 entries takes: om's response, its decoded form, and the document.
+	listingMemory = 2 << 20
+	// documentFactor is the memory for each byte of a request's document: the bytes, the parsed form, and the response.
+	documentFactor = 8
+)
+
+// admit waits for the memory of a request whose caller is known. A request with a body gives that memory back while the
+// client sends the first bytes, and then waits for the memory of the whole body.
+func (g *gateway) admit(r *request.Request) error {
+	ctx, w := r.Context(), r.Writer
+	if r.Incoming != nil {
+		n := bodyMemory(r)
+		r.Incoming.SetMemory(w.ReleaseMemory, func() error {
+			if n == 0 {
+				return nil
+			}
+			return g.admission.Admit(ctx, w, n+responseMemory(r.Op))
+		})
+	}
+	return g.admission.Admit(ctx, w, responseMemory(r.Op))
+}
+
+// bodyMemory returns the memory for the body of r. It is 0 for a large upload, whose memory package client manages.
+func bodyMemory(r *request.Request) int64 {
+	isUpload := r.Op == "PutObject" || r.Op == "UploadPart" || r.Op == "PostObject"
+	switch {
+	case isUpload && (r.ContentLength < 0 || r.ContentLength > client.SmallBody):
+		return 0
+	case isUpload:
+		return r.ContentLength
+	case r.ContentLength < 0:
+		return documentFactor * request.MaxXML
+	}
+	return documentFactor * min(r.ContentLength, 1<<30)
+}
+
+// responseMemory returns the memory that an operation needs for a large response.
+func responseMemory(op string) int64 {
+	switch op {
+	case "ListObjects", "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads", "ListParts", "ListBuckets",
+		"DownloadArchive":
+		return listingMemory
+	}
+	return 0
+}

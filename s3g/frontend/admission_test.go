@@ -1,0 +1,43 @@
+package frontend
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+)
+
+func TestARequestThatWaitsInVainGetsSlowDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, first, second := NewAdmission(Config{Memory: 1}), new(Writer), new(Writer)
+		if err := a.Admit(t.Context(), first, 0); err != nil {
+			t.Fatal(err)
+		}
+		if err := a.Admit(t.Context(), second, 0); !errors.Is(err, s3err.SlowDown) {
+			t.Errorf("got %v, want SlowDown", err)
+		}
+		first.ReleaseMemory()
+		if err := a.Admit(t.Context(), second, 0); err != nil {
+			t.Errorf("after the memory came back: %v", err)
+		}
+	})
+}
+
+func TestAnonymousRequestsLeaveConnectionsForUsers(t *testing.T) {
+	a := NewAdmission(Config{Memory: 1 << 30, MaxConnections: 8})
+	var leave func()
+	for range 6 {
+		var err error
+		if leave, err = a.EnterAnonymous(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := a.EnterAnonymous(); !errors.Is(err, s3err.SlowDown) {
+		t.Errorf("got %v, want SlowDown", err)
+	}
+	leave()
+	if _, err := a.EnterAnonymous(); err != nil {
+		t.Errorf("after a request has ended: %v", err)
+	}
+}
