@@ -156,7 +156,6 @@ var rebuildSeconds = flag.Int("rebuild.seconds", 1, "for which TestHardDiskIsReb
 // A rebuild copies two containers from one hard disk to another, four blocks of each at a time, as a datanode does.
 func TestHardDiskIsRebuilt(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const containers, blocks = 2, 4
 		mibs := 8 * (*rebuildSeconds + 2)

@@ -17,7 +17,6 @@ import (
 )
 
 func TestResumeNoticesASlowRound(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	var call atomic.Pointer[func(*http.Request)]
 	change := func(cfg *backup.Config) { cfg.Transport = onRequest{cfg.Transport, &call} }
@@ -47,7 +46,6 @@ func TestResumeNoticesASlowRound(t *testing.T) {
 }
 
 func TestIdleStoreNoticesMissingBackupFiles(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	for name, folder := range map[string]string{"everything": "", "a pack": "packs/", "the base": "points/"} {
 		t.Run(name, func(t *testing.T) {

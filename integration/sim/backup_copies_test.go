@@ -142,7 +142,6 @@ func (o onRequest) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestBucketIsPutBack removes the newest files from the bucket, as its return to a snapshot does.
 func TestBucketIsPutBack(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	for _, when := range []string{"between rounds", "during a round", "before the first point of a new start"} {
 		t.Run(when, func(t *testing.T) {
 			var call atomic.Pointer[func(*http.Request)]
@@ -215,7 +214,6 @@ func TestPackIsLostBeforeItsPoint(t *testing.T) {
 
 // TestJunkAmongThePoints adds files that only have the names of points, and then damages true ones.
 func TestJunkAmongThePoints(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	withBackup(t, true, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
@@ -249,7 +247,7 @@ func TestJunkAmongThePoints(t *testing.T) {
 			t.Fatalf("%+v, %v", verdict, err)
 		}
 		for _, p := range verdict.Intact {
-			v.direct = damaging{v.transport(), p.Name()}
+			v.set(func() { v.direct = damaging{v.transport(), p.Name()} })
 			at, _ := v.points()
 			if verdict, err := backup.Verify(v.ctx(), at, points, func(int) {}); err != nil || !slices.Contains(verdict.Broken, p) {
 				t.Errorf("with damage in %s: %+v, %v", p.Name(), verdict, err)
@@ -300,7 +298,6 @@ func TestStoreThatListsNoVersions(t *testing.T) {
 }
 
 func TestCloneThatSharesTheBackupIsReported(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = time.Hour }, func(c *cluster, v *vault) {
 		c.kill("s3g1")
@@ -364,14 +361,13 @@ func TestHeadersOfFilesAreIgnored(t *testing.T) {
 		want := objects{"a": c.store("a", 100)}
 		c.awaitBackup(2 * time.Minute)
 		c.close()
-		v.direct = expired{v.direct}
+		v.set(func() { v.direct = expired{v.direct} })
 		c.wantContents(v.tryPoint(v.points()), want)
 	})
 }
 
 // The store still runs with the old password, and must not take the new key files for damaged ones.
 func TestPasswordIsChanged(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	for _, locks := range []bool{false, true} {
 		t.Run(fmt.Sprint("locks=", locks), func(t *testing.T) {

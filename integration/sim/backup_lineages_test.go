@@ -38,7 +38,6 @@ func TestResumeWaitsForTheOriginal(t *testing.T) {
 
 // A rehearsal ends with a resume while the original runs.
 func TestPointsAfterARehearsalCanBeRestored(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		time.Sleep(3 * time.Minute) // for the first check
@@ -64,7 +63,6 @@ func TestPointsAfterARehearsalCanBeRestored(t *testing.T) {
 
 // The original is idle during the resume, and makes a point before its copy does.
 func TestLateWriteOfAnIdleOriginalIsNotHidden(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	withBackup(t, false, nil, func(original *cluster, v *vault) {
 		time.Sleep(5 * time.Minute)

@@ -48,7 +48,6 @@ func (c *cluster) awaitFetched() (names []string) {
 
 // The datanodes that have just fetched a container are lost for good, while the backup cannot be reached.
 func TestDatanodeIsLostDuringARestore(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	for _, scheme := range []string{"none", "rs-2-2-1024k"} {
 		t.Run(scheme, func(t *testing.T) {

@@ -143,7 +143,6 @@ func TestEveryPointRestores(t *testing.T) {
 // TestRestoreFits restores a store with 4+2 that is 70 % full onto equal disks, at 1 MB/s and with interruptions.
 func TestRestoreFits(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		const capacity = 24 << 20
@@ -195,7 +194,6 @@ func TestRestoreFits(t *testing.T) {
 // idle store only looks for its files.
 func TestFirstBackupIsKilled(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	const size, pack, rate, kills = 256 << 10, 260 << 10, 20e3, 4
 	withBackup(t, false, func(cfg *backup.Config) { cfg.PackSize = pack }, func(c *cluster, v *vault) {
 		c.kill("s3g1")
@@ -212,8 +210,8 @@ func TestFirstBackupIsKilled(t *testing.T) {
 		v.set(func() { v.rate = 0 })
 		c.start("s3g1")
 		c.awaitBackup(2 * time.Minute)
-		if most := int64(len(want)*size + kills*(60*rate+4*pack)); v.uploaded > most {
-			t.Errorf("%d bytes were sent, want at most %d", v.uploaded, most)
+		if most := int64(len(want)*size + kills*(60*rate+4*pack)); v.sent() > most {
+			t.Errorf("%d bytes were sent, want at most %d", v.sent(), most)
 		}
 		time.Sleep(3 * time.Minute)
 		v.takeRequests()
@@ -232,7 +230,6 @@ func TestFirstBackupIsKilled(t *testing.T) {
 // an object that was deleted at the beginning, although its pack was mostly in use.
 func TestPruning(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	const keep = 6 * time.Minute
 	for _, locks := range []bool{false, true} {
 		t.Run(fmt.Sprint("locks=", locks), func(t *testing.T) {
@@ -264,7 +261,7 @@ func TestPruning(t *testing.T) {
 				oldest := 0
 				if locks {
 					v.attack()
-					v.direct = refusingJunk{v.direct}
+					v.set(func() { v.direct = refusingJunk{v.direct} })
 					at, all := v.points()
 					newest, _, err := backup.Newest(v.ctx(), at, all)
 					v.must(at.LockKey(v.ctx(), time.Now().Add(time.Hour)))
@@ -321,7 +318,6 @@ func TestKeysOfEachPointAreTried(t *testing.T) {
 // TestPurgeLeavesTheBackup purges a small object, whose pack would otherwise stay for twice the time of the points.
 func TestPurgeLeavesTheBackup(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	const keep = 24 * time.Minute // a quarter of it takes the place of the day
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = keep }, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
@@ -397,7 +393,6 @@ func (v *vault) attack() {
 // TestDamageIsNoticedAndHealed damages or removes each kind of file.
 func TestDamageIsNoticedAndHealed(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = 12 * time.Minute }, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		for _, folder := range []string{"packs/", "points/"} {
@@ -428,7 +423,6 @@ func TestDamageIsNoticedAndHealed(t *testing.T) {
 
 // TestRestoredStoreIsPaused restores the state from before a lifecycle rule has deleted an object.
 func TestRestoredStoreIsPaused(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	var events atomic.Int64
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -482,7 +476,7 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 			t.Errorf("a trial restore has sent %v: %v, %v", requests, state, err)
 		}
 
-		uploaded := v.uploaded
+		uploaded := v.sent()
 		c.must(c.admin.ResumeAfterRestore(c.ctx()))
 		c.awaitRestore(5 * time.Minute)
 		time.Sleep(time.Minute)
@@ -490,8 +484,8 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 		if delete(want, "old"); events.Load() == 0 {
 			t.Error("the event was not sent afterwards")
 		}
-		if c.wantContents(c.contents(), want); v.uploaded-uploaded > 1<<20 {
-			t.Errorf("the restored store has sent %d bytes, although the backup has its blocks", v.uploaded-uploaded)
+		if c.wantContents(c.contents(), want); v.sent()-uploaded > 1<<20 {
+			t.Errorf("the restored store has sent %d bytes, although the backup has its blocks", v.sent()-uploaded)
 		}
 
 		original.store("only in the original", 100)
@@ -508,7 +502,6 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 // TestTwoWriters lets a gateway finish its round long after another one has taken over, pruned and gone on.
 func TestTwoWriters(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.Keep = 8 * time.Minute }, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		c.awaitBackup(2 * time.Minute)
@@ -543,7 +536,6 @@ func TestTwoWriters(t *testing.T) {
 // place, and that no point without it counts as complete.
 func TestLostBlock(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.awaitBackup(2 * time.Minute)
 		_, before := v.points()
@@ -556,10 +548,10 @@ func TestLostBlock(t *testing.T) {
 		want := objects{"new": c.store("new", 2<<20)}
 		c.awaitProblem(5*time.Minute, "could not be read")
 		time.Sleep(3 * time.Minute)
-		uploaded := v.uploaded
+		uploaded := v.sent()
 		time.Sleep(3 * time.Minute)
-		if _, points := v.points(); len(points) != len(before) || uploaded < 2<<20 || v.uploaded != uploaded {
-			t.Errorf("%d points, then %d; %d bytes were sent, then %d", len(before), len(points), uploaded, v.uploaded)
+		if _, points := v.points(); len(points) != len(before) || uploaded < 2<<20 || v.sent() != uploaded {
+			t.Errorf("%d points, then %d; %d bytes were sent, then %d", len(before), len(points), uploaded, v.sent())
 		}
 		c.awaitProblem(8*time.Minute, "has everything except 1 pieces")
 		at, points := v.points()
@@ -579,7 +571,6 @@ func TestLostBlock(t *testing.T) {
 // TestAttackerWithThePassword replaces all files with ones that decrypt.
 func TestAttackerWithThePassword(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, true, nil, func(c *cluster, v *vault) {
 		want := objects{"a": c.store("a", 2<<20)}
 		c.awaitBackup(2 * time.Minute)
@@ -604,7 +595,6 @@ func TestAttackerWithThePassword(t *testing.T) {
 // TestRestoreOfLostContainerEnds restores a point whose only pack is damaged.
 func TestRestoreOfLostContainerEnds(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		c.store("a", 100)
 		c.awaitBackup(2 * time.Minute)
@@ -628,7 +618,6 @@ func TestRestoreOfLostContainerEnds(t *testing.T) {
 // TestGoodCopyOfAPackIsRead puts a damaged pack back after the restore has ended without it.
 func TestGoodCopyOfAPackIsRead(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	for _, x := range []struct {
 		disks, packs int
 		restart, get bool
@@ -681,7 +670,6 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 // the restore has found damage. The daily check reads too few packs to find it.
 func TestResumeWithADamagedPack(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, func(cfg *backup.Config) { cfg.PackSize = 1 << 10 }, func(c *cluster, v *vault) {
 		for i := range 100 {
 			c.store(fmt.Sprint(i), 1<<10)
@@ -743,7 +731,6 @@ func (c *cluster) readLost(all objects) {
 // TestLossIsKnownAfterARestart asks what "ozone backup wait" asks, at once after each restart.
 func TestLossIsKnownAfterARestart(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		for _, key := range []string{"a", "b"} {
 			c.store(key, 700<<10)
@@ -779,7 +766,6 @@ func TestLossIsKnownAfterARestart(t *testing.T) {
 // TestRestoreWithADamagedPart checks that a loss is known even if it concerns no finished object.
 func TestRestoreWithADamagedPart(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, func(*backup.Config) {}, func(c *cluster, v *vault) {
 		ref := client.KeyRef{BucketRef: bucket, Key: "large"}
 		var open client.UploadRef
@@ -826,7 +812,6 @@ func TestRestoreWithADamagedPart(t *testing.T) {
 // TestFullPlaceIsPruned starts a gateway while nothing can be written to the backup.
 func TestFullPlaceIsPruned(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
 		for range 3 {
 			c.store("a", 1<<20)
@@ -866,7 +851,6 @@ func TestFullPlaceIsPruned(t *testing.T) {
 // TestDisksTakeTurns swaps the disk with the backup under a running store, also while that is idle.
 func TestDisksTakeTurns(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	withBackup(t, false, nil, func(c *cluster, _ *vault) {
 		usb, away := c.root+"/usb", c.root+"/away"
 		for _, dir := range []string{usb, away} {

@@ -73,7 +73,6 @@ func (c *cluster) wantContent(key client.KeyRef, body []byte) {
 
 // Uploads at several speeds have unfinished blocks while all datanodes are restarted.
 func TestPlannedRestartsFailNoUpload(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	for name, steps := range map[string][][]string{
 		"datanodes": {{"dn1"}, {"dn2"}, {"dn3"}, {"dn4"}, {"dn5"}, {"dn6"}},
@@ -143,7 +142,6 @@ func TestRestartedDatanodesGetBlocksAtOnce(t *testing.T) {
 
 // Kubernetes replaces all machines by empty ones, each as soon as the datanodes of the last one are ready.
 func TestMachinesAreReplacedNoFasterThanRebuilt(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	simnet.Run(t, func(t *testing.T) {
 		c, body := newClusterOfThreeMachines(t), noise(1<<20)

@@ -168,7 +168,6 @@ func (c *cluster) wantSuperseded(names ...string) {
 
 // A restored om serves nobody until an operator lets it adopt the datanodes. The adoption survives a power cut.
 func TestRestoreNeedsAdoption(t *testing.T) {
-	testenv.WithoutRace(t)
 	scenario(t, func(c *cluster) {
 		file := c.backUp()
 		c.put("after the backup")
@@ -213,7 +212,6 @@ func TestDatanodeMissesTheAdoption(t *testing.T) {
 // A backup is tested elsewhere, where the operator adopts no datanodes and deletes an object. Later that directory is
 // started in the real cluster while everything else is off, so that no server can know better.
 func TestCopyFromADrillNeverWins(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	scenario(t, func(c *cluster) {
 		file := c.backUp()
@@ -312,7 +310,6 @@ func TestEmptyOMBesideARestoredStore(t *testing.T) {
 
 // One datanode has survived the disaster. If it were adopted, it would delete what was written after the backup.
 func TestRestoredStoreAdoptsNoDatanode(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	scenario(t, func(c *cluster) {
 		c.restoreWholeStore()
@@ -480,7 +477,6 @@ func TestEmptyOMBesideACopy(t *testing.T) {
 // The datanodes continue one base minute by minute, also when the om that they have asked is off. After the loss of
 // all oms, nothing older than a minute is missing.
 func TestBackupsAreAMinuteOld(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	scenario(t, func(c *cluster) {
 		keys := []string{"early"}

@@ -57,7 +57,6 @@ var outage = flag.Duration("sim.outage", 5*time.Minute, "for how long the target
 // TestTargetIsGoneForLong writes a thousand objects while the gateway of the target is off.
 func TestTargetIsGoneForLong(t *testing.T) {
 	testenv.Slow(t)
-	testenv.WithoutRace(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		e := &episode{cluster: newSite(t, 1, 1<<30)}

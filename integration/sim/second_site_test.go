@@ -124,6 +124,12 @@ func (v *vault) set(change func()) {
 	change()
 }
 
+// sent returns the bytes that were uploaded so far.
+func (v *vault) sent() (n int64) {
+	v.set(func() { n = v.uploaded })
+	return n
+}
+
 // RoundTrip is the link, with a delay of 50 ms.
 func (v *vault) RoundTrip(r *http.Request) (*http.Response, error) {
 	var fails, loses bool
@@ -137,7 +143,9 @@ func (v *vault) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !strings.HasSuffix(r.URL.Path, "/heartbeat") { // each one replaces the one before
 		v.set(func() { v.uploaded += max(r.ContentLength, 0) })
 	}
-	resp, err := v.direct.RoundTrip(r)
+	var direct http.RoundTripper
+	v.set(func() { direct = v.direct })
+	resp, err := direct.RoundTrip(r)
 	if err == nil && (loses || !v.carry(r.Context(), resp.ContentLength)) {
 		return nil, errors.Join(errors.New("the response was lost"), resp.Body.Close())
 	}

@@ -244,7 +244,6 @@ func (s *smallStore) surviveAttack(action string, objects int) {
 
 // A third of a bucket is deleted in small series. That is an attack if the objects are old, and may be a cache otherwise.
 func TestSlowAttackIsReported(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	withSmallStore(t, func(s *smallStore) {
 		const objects = 120
@@ -303,7 +302,6 @@ func TestFirstImportIsOverwritten(t *testing.T) {
 
 // A cache writes many times the size of the disk, as fast as it can. No write fails, and another bucket loses nothing.
 func TestCacheNeverNoticesTheHistory(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	for _, c := range []struct{ percent, disks int }{{16, 50}, {50, 4}, {80, 4}} {
 		t.Run(fmt.Sprint(c.percent), func(t *testing.T) {
@@ -334,7 +332,6 @@ func (s *smallStore) runCache(entries, writes int) {
 
 // One PUT of half of the disk displaces young history, and not much more of it than it needs.
 func TestLargePutDisplacesYoungHistory(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	for _, bucket := range []string{"data", "other"} {
 		t.Run(bucket, func(t *testing.T) {
@@ -411,7 +408,6 @@ func TestPurgeErases(t *testing.T) {
 
 // Parity shards cannot be searched for the text, so the test also counts the bytes that are not zero.
 func TestPurgeErasesShards(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {

@@ -54,7 +54,6 @@ func readConcurrently(t *testing.T, c *Client, readers int, want []byte) {
 }
 
 func TestHedgedReadsDoNotOverloadCongestedLinks(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	const readers = 24
 	data := testBytes(8*mib, 1)

@@ -146,7 +146,6 @@ func (w *stripeWorld) fail(faults map[int]fault) {
 
 // TestStripesAroundEveryBoundary reads whole objects and ranges with one shard lost and another damaged.
 func TestStripesAroundEveryBoundary(t *testing.T) {
-	testenv.WithoutRace(t)
 	all, rng := testBytes(7*mib, 1), rand.New(rand.NewPCG(1, 1))
 	inStripeWorld(t, 5, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		for _, boundary := range []int{ompb.SmallBlock, usualUnit, 3 * usualUnit, mib, 3 * mib, 6 * mib} {
@@ -197,7 +196,6 @@ func TestAnyTwoShardsMayBeLost(t *testing.T) {
 
 // In this test, each call takes a second. So the durations count the calls that do not overlap.
 func TestLongTransfersNeedFewRoundTrips(t *testing.T) {
-	testenv.WithoutRace(t)
 	data := testBytes(24*mib-1, 3)
 	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		c.cfg.HedgeAfter = 9 * time.Second
@@ -219,7 +217,6 @@ func TestLongTransfersNeedFewRoundTrips(t *testing.T) {
 
 // A wide stripe that was collected for one container becomes many narrow stripes in the next container.
 func TestCollectedBytesMoveToANarrowScheme(t *testing.T) {
-	testenv.WithoutRace(t)
 	data := testBytes(10*mib, 3)
 	inStripeWorld(t, 12, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		down := map[int]fault{}

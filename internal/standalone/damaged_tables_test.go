@@ -141,7 +141,6 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 
 // The only om has nothing but this backup to recover from.
 func TestCheckReplacesADamagedMetadataBackup(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()

@@ -215,7 +215,6 @@ func TestTablesLeaveAFullDisk(t *testing.T) {
 }
 
 func TestAFullStoreLosesItsTables(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	m := newMachine(t, 4, func(o *Options) {
 		for i, dir := range o.DataDirs {
@@ -277,7 +276,6 @@ func TestJournalOlderThanTheTables(t *testing.T) {
 }
 
 func TestTwoDisks(t *testing.T) {
-	testenv.WithoutRace(t)
 	testenv.Slow(t)
 	m := newMachine(t, 2, nil)
 	m.await("disk1:ok disk2:ok")

@@ -12,8 +12,8 @@ func Cases(n int) int {
 	return n
 }
 
-// WithoutRace skips a test under the race detector, because it needs much processor time, and
-// other tests run the same goroutines. CI runs the packages that call it both ways.
+// WithoutRace skips a test under the race detector. It is for tests that only compute, or that repeat the requests of
+// another test; time alone is no reason. CI runs the packages that call it both ways.
 func WithoutRace(t testing.TB) {
 	t.Helper()
 	if Race {
