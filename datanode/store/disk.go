@@ -66,6 +66,7 @@ type disk struct {
 	opsMu        sync.Mutex
 	ops          map[uint64]time.Time // running operations by number, with their start
 	opSeq        uint64
+	load         load
 	lastProgress time.Time     // end of the last operation that waited for the disk
 	tasks        int           // running goroutines of start
 	idle         chan struct{} // closed when there are none; nil: no caller waits

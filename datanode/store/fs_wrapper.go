@@ -25,12 +25,15 @@ func (d *disk) startOp() (end func()) {
 	defer d.opsMu.Unlock()
 	d.opSeq++
 	n, start := d.opSeq, time.Now()
+	d.load.advance(start, len(d.ops) > 0)
 	d.ops[n] = start
 	return func() {
 		d.opsMu.Lock()
 		defer d.opsMu.Unlock()
 		delete(d.ops, n)
-		if now := time.Now(); now.Sub(start) >= deviceTime {
+		now := time.Now()
+		d.load.advance(now, true)
+		if now.Sub(start) >= deviceTime {
 			d.lastProgress = now
 		}
 	}
@@ -118,6 +121,7 @@ type monitoredFile struct {
 func (f monitoredFile) ReadAt(p []byte, off int64) (int, error) {
 	defer f.d.startOp()()
 	n, err := f.File.ReadAt(p, off)
+	f.d.noteTransfer(n)
 	return n, f.d.noteReadError(err)
 }
 
@@ -137,6 +141,7 @@ func (f monitoredFile) ReadCached(p []byte, off int64) (int, error) {
 func (f monitoredFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.d.startOp()()
 	n, err := f.File.WriteAt(p, off)
+	f.d.noteTransfer(n)
 	return n, f.d.noteWriteError(err)
 }
 
