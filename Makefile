@@ -234,7 +234,10 @@ rivals: build ## speed beside MinIO and SeaweedFS, if installed: make rivals MIN
 	@for job in '' -get -large '-large -get'; do bin/compare $$job bin/ozone $(MINIO) $(WEED) || exit 1; done
 	@test -z "$(MINIO)" || for job in '' -get '-callers 1' '-callers 1 -get' -large '-large -get' -parts; do \
 	  echo 'With four folders:'; bin/compare -folders 4 $$job bin/ozone $(MINIO) || exit 1; done
-	@test "$$(id -u)" = 0 || echo 'The comparison of four servers needs root, and is skipped.'
+	@test -z "$(MINIO)" || for folders in 1 4; do for callers in 4 16; do \
+	  echo "Folders: $$folders"; bin/compare -large -folders $$folders -callers $$callers bin/ozone $(MINIO) || exit 1; done; done
+	@test "$$(id -u)" = 0 || echo 'The comparisons under limits and on four servers need root, and are skipped.'
+	@test "$$(id -u)" != 0 || go run ./integration/bench/overload bin/ozone $(MINIO)
 	@test -z "$(MINIO)" || test "$$(id -u)" != 0 || for delay in 0ms 1ms; do \
 	  echo "With four servers and a delay of $$delay:"; \
 	  bin/compare -four-servers -delay $$delay bin $(MINIO) || exit 1; done

@@ -7,12 +7,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-const (
-	// listingMemory is what a page of 1,000 entries takes: om's response, its decoded form, and the document.
-	listingMemory = 2 << 20
-	// documentFactor is the memory for each byte of a request's document: the bytes, the parsed form, and the response.
-	documentFactor = 8
-)
+// listingMemory is what a page of 1,000 entries takes: om's response, its decoded form, and the document.
+const listingMemory = 2 << 20
+
+// documentMemory returns what a request's document of n bytes takes: the bytes, the parsed form, and the response.
+// A short document can ask for a response that is many times as long, but not for more than a listing.
+func documentMemory(n int64) int64 { return min(100*n, 16*n+listingMemory) }
 
 // admit waits for the memory of a request whose caller is known. A request with a body gives that memory back while the
 // client sends the first bytes, and then waits for the memory of the whole body.
@@ -39,9 +39,9 @@ func bodyMemory(r *request.Request) int64 {
 	case isUpload:
 		return r.ContentLength
 	case r.ContentLength < 0:
-		return documentFactor * request.MaxXML
+		return documentMemory(request.MaxXML)
 	}
-	return documentFactor * min(r.ContentLength, 1<<30)
+	return documentMemory(min(r.ContentLength, 1<<30))
 }
 
 // responseMemory returns the memory that an operation needs for a large response.

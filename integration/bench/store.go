@@ -22,9 +22,11 @@ const AccessKey, SecretKey, region = "benchmark", "benchmark-secret", "us-east-1
 // StartStore runs the S3 server of a binary, whose name selects the kind of server: weed (SeaweedFS),
 // or otherwise MinIO or a build of ozone, which get the same command line and check signatures. It
 // has a new directory and default settings. With one folder it keeps one copy of the data.
-// SeaweedFS cannot have more.
-func StartStore(ctx context.Context, binary string, folders int) (*Server, error) {
-	start := startServer
+// SeaweedFS cannot have more. prefix is a command that runs MinIO or ozone, such as "nice".
+func StartStore(ctx context.Context, binary string, folders int, prefix ...string) (*Server, error) {
+	start := func(ctx context.Context, binary, dir string) (*Server, error) {
+		return startServer(ctx, binary, dir, prefix...)
+	}
 	if filepath.Base(binary) == "weed" {
 		if folders > 1 {
 			return nil, errors.New("SeaweedFS is measured with one folder only")
@@ -52,7 +54,7 @@ func StartStoreOn(ctx context.Context, binary, folders string) (*Server, error) 
 }
 
 // startServer runs `minio server` or `ozone server`.
-func startServer(ctx context.Context, binary, dir string) (*Server, error) {
+func startServer(ctx context.Context, binary, dir string, prefix ...string) (*Server, error) {
 	api, err := FreeAddress()
 	if err != nil {
 		return nil, err
@@ -61,7 +63,8 @@ func startServer(ctx context.Context, binary, dir string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	args := append(ServerEnv(), binary, "server", "--address", api, "--console-address", console, dir)
+	args := append(ServerEnv(), prefix...)
+	args = append(args, binary, "server", "--address", api, "--console-address", console, dir)
 	return startAt(ctx, api, "env", args...)
 }
 

@@ -15,3 +15,6 @@ func (b Budget) Requests() int64 { return min(int64(b)/8, 512<<20) }
 // Connections returns how many S3 connections may be open. An idle connection needs about 24 KiB, so they take the
 // last quarter of the budget.
 func (b Budget) Connections() int { return int(b / 4 / (24 << 10)) }
+
+// Unsent returns how many bytes of a response may wait in the kernel's buffer of one connection.
+func (b Budget) Unsent() int { return int(min(max(b/4096, 32<<10), 4<<20)) }

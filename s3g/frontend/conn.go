@@ -21,6 +21,7 @@ const minRate = 1 << 10
 // listener returns connections that disconnect slow clients.
 type listener struct {
 	*net.TCPListener
+	unsent  int // see limitUnsent; 0: the kernel's default
 	stall   time.Duration
 	plain   bool // HTTP/1 without TLS: responses of net/http itself become S3 XML
 	linger  *linger
@@ -32,21 +33,19 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	limitUnsent(c)
+	limitUnsent(c, l.unsent)
 	out := &conn{TCPConn: c, stall: l.stall, plain: l.plain, linger: l.linger, buffers: &l.buffers}
 	out.expectRequest()
 	return out, nil
 }
 
-// maxUnsent is how many bytes of a response may wait in the kernel, besides those that are on their way. By default,
-// the kernel keeps up to 4 MiB for a slow client, and counts them against the memory limit of the container.
-const maxUnsent = 64 << 10
-
-// limitUnsent applies maxUnsent. It ignores errors, because the connection also works without that limit.
-func limitUnsent(c *net.TCPConn) {
+// limitUnsent limits the bytes of a response that wait in the kernel, besides those that are on their way. By default,
+// the kernel keeps up to 4 MiB for a slow client, and counts them against the memory limit of the container. Errors are
+// ignored, because the connection also works without that limit.
+func limitUnsent(c *net.TCPConn, n int) {
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, n)
 		})
 	}
 }

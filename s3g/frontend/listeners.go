@@ -144,7 +144,8 @@ func (s *Server) listen(h *http.Server, addr string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("s3g: %w", err)
 	}
-	l = &listener{TCPListener: l.(*net.TCPListener), stall: s.cfg.StallTimeout, plain: h == s.plain, linger: s.linger}
+	l = &listener{unsent: s.cfg.Memory.Unsent(),
+		TCPListener: l.(*net.TCPListener), stall: s.cfg.StallTimeout, plain: h == s.plain, linger: s.linger}
 	if h == s.tls {
 		l = tlsListener{l, h, new(sync.Pool)}
 	}

@@ -1,6 +1,6 @@
 // Command compare measures S3 servers side by side. The servers take turns, so that what else
 // the machine does affects all of them alike. For each it prints the median of the operations
-// per second and of the processor time of an operation, and how both relate to the first server.
+// per second and of the processor time of an operation, how both relate to the first server, and the peak memory.
 //
 //	compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone bin/minio bin/weed …
 //	compare -cluster old/bin bin
@@ -145,7 +145,10 @@ func run(ctx context.Context, paths []string, start func(context.Context, string
 }
 
 // result has the values of all rounds.
-type result struct{ rate, user, system, total []float64 }
+type result struct {
+	rate, user, system, total []float64
+	peak                      int64 // MiB of memory
+}
 
 // relativeTo returns the median ratio to the values of the same round.
 func relativeTo(first, v []float64) float64 {
@@ -159,12 +162,13 @@ func relativeTo(first, v []float64) float64 {
 func report(j job, stores []*store, results []result) error {
 	fmt.Println(j)
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "server\top/s\tMB/s\tuser µs\tsystem µs\top/s ×\tCPU ×")
+	fmt.Fprintln(w, "server\top/s\tMB/s\tuser µs\tsystem µs\top/s ×\tCPU ×\tpeak MiB")
 	for k, s := range stores {
 		r := results[k]
 		rate := bench.Median(r.rate)
-		fmt.Fprintf(w, "%s\t%.1f\t%.0f\t%.1f\t%.1f\t%.2f\t%.2f\n", s.path, rate, rate*float64(j.size)/1e6, bench.Median(r.user), bench.Median(r.system),
-			relativeTo(results[0].rate, r.rate), relativeTo(results[0].total, r.total))
+		fmt.Fprintf(w, "%s\t%.1f\t%.0f\t%.1f\t%.1f\t%.2f\t%.2f\t%d\n", s.path, rate, rate*float64(j.size)/1e6,
+			bench.Median(r.user), bench.Median(r.system),
+			relativeTo(results[0].rate, r.rate), relativeTo(results[0].total, r.total), r.peak)
 	}
 	if j.size == bench.Large && !j.get {
 		fmt.Fprintf(w, "MD5, one core\t\t%.0f\n", bench.MD5(make([]byte, bench.Large)))

@@ -140,8 +140,9 @@ func (s *store) measure(ctx context.Context, length time.Duration, j job, r *res
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	peak, began := bench.WatchMemory(func() []int { return s.pids }), time.Now()
 	rate, err := load.Rate(ctx, length, do)
+	r.peak = max(r.peak, peak())
 	if err != nil {
 		return err
 	}
