@@ -18,10 +18,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
 func main() {
+	publicroots.Trust()
 	os.Exit(daemon.Program{
 		Name:    "datanode",
 		About:   "keeps blocks in containers on the disks of one machine",

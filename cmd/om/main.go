@@ -4,7 +4,11 @@ package main
 import (
 	"os"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
 	"github.com/mini-ozone/mini-ozone/om"
 )
 
-func main() { os.Exit(om.Program().Main()) }
+func main() {
+	publicroots.Trust()
+	os.Exit(om.Program().Main())
+}

@@ -84,7 +84,7 @@ func TestEveryProgramHasPublicAuthorities(t *testing.T) {
 		t.Fatalf("go list names no programs: %v", err)
 	}
 	for line := range strings.Lines(string(out)) {
-		if program, imports, _ := strings.Cut(line, " "); !strings.Contains(imports, "x509roots/fallback") {
+		if program, imports, _ := strings.Cut(line, " "); !strings.Contains(imports, "security/publicroots") {
 			t.Errorf("%s lacks the certificates of the public authorities", program)
 		}
 	}

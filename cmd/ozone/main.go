@@ -13,12 +13,14 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/cli/minio/image"
 	"github.com/mini-ozone/mini-ozone/internal/cli/root"
+	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
 )
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "server" {
 		runtime.LockOSThread() // stay on the first thread, for daemon.RestartWithQuietMonitor
 	}
+	publicroots.Trust()
 	code, ok := image.Run(filepath.Base(os.Args[0]), os.Args[1:])
 	if !ok {
 		code = root.Main(os.Args[1:])

@@ -16,11 +16,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
 	"github.com/mini-ozone/mini-ozone/internal/system/fdpass"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 func main() {
+	publicroots.Trust()
 	os.Exit(daemon.Program{
 		Name:    "s3g",
 		About:   "the S3 gateway",

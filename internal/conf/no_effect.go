@@ -25,10 +25,19 @@ func (c *Config) missingFeature(k Key) string {
 	switch {
 	case strings.HasPrefix(k.Doc, "Secure mode:") && !c.Bool("ozone.security.enabled"):
 		return "ozone.security.enabled is false"
-	case k.Name == "ozone.s3g.https-address" && c.String("mini.s3g.tls.cert.file") == "":
-		return "mini.s3g.tls.cert.file is not set"
 	case k.Name == "mini.s3g.console.address" && !c.Bool("mini.s3g.console.enabled"):
 		return "mini.s3g.console.enabled is false"
+	case k.Name == "mini.s3g.proxies.headers" && len(c.Strings("mini.s3g.proxies.trusted")) == 0:
+		return "mini.s3g.proxies.trusted is not set"
+	}
+	for prefix, needed := range map[string]string{
+		"ozone.s3g.https-address": "mini.s3g.tls.cert.file",
+		"mini.s3g.kms.vault.":     "mini.s3g.kms.vault.address",
+		"mini.s3g.audit.webhook.": "mini.s3g.audit.webhook.url",
+	} {
+		if strings.HasPrefix(k.Name, prefix) && k.Name != needed && c.String(needed) == "" {
+			return needed + " is not set"
+		}
 	}
 	return ""
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/rs/zerolog"
 	"go.opentelemetry.io/otel/trace"
-	_ "golang.org/x/crypto/x509roots/fallback" // for every program, because the image has no certificates
 	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"

@@ -42,9 +42,15 @@ func (c *Cluster) setDefaults() error {
 		return err
 	}
 	om, err := net.ResolveTCPAddr("tcp", cmp.Or(settings.String(omAddressKey), "127.0.0.1:0"))
-	if err != nil {
-		return fmt.Errorf("%s: %s: %w", settings.Source(omAddressKey), omAddressKey, err)
+	var probe net.Listener
+	if err == nil {
+		probe, err = net.ListenTCP("tcp", &net.TCPAddr{IP: om.IP, Zone: om.Zone})
 	}
+	if err != nil {
+		return fmt.Errorf("%s: %s must be an address of this machine, or not be set: %w",
+			settings.Source(omAddressKey), omAddressKey, err)
+	}
+	_ = probe.Close() // nothing was written
 	c.host, _, _ = net.SplitHostPort(om.String())
 	mostCopies := 1
 	if c.several() || c.opts.Datanodes >= 3 {

@@ -212,7 +212,7 @@ func printStarted(w io.Writer, c *standalone.Cluster, settings *conf.Config) {
 }
 
 func printWarnings(w io.Writer, env *environment, c *conf.Config) {
-	if !c.IsSet(secretKeySetting) {
+	if !c.IsSet(secretKeySetting) && c.Bool("ozone.security.enabled") {
 		fmt.Fprintf(w, "WARNING: the administrator has the default credentials %s:%s; "+
 			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD\n", c.String(accessKeySetting), defaultCredential)
 	}

@@ -248,6 +248,8 @@ func TestPrecedence(t *testing.T) {
 		{":1", setting, "", "http=:1 https= warnings=0"},
 		{"", certificate, "", "http= https=:9000 warnings=0"},
 		{":1", certificate + setting, "", "http=:2 https=:1 warnings=0"},
+		{"", certificate + "ozone.s3g.http-address=[::1]:2", "", "http=[::1]:2 https=[::1]:9000 warnings=0"},
+		{"", "mini.s3g.kms.vault.key=k mini.s3g.proxies.headers=Forwarded", "", "http=:9000 https= warnings=2"},
 		{"", "ozone.s3g.https-address=:4", "", "http=:9000 https=:4 warnings=1"},
 		{"", "ozone.security.enabled=false mini.s3g.audit.file=log", "", "http=:9000 https= warnings=1"},
 	} {
@@ -257,6 +259,28 @@ func TestPrecedence(t *testing.T) {
 			c.String("ozone.s3g.https-address"), len(env.overridden)+len(c.WithoutEffect(nil)))
 		if err != nil || got != test.want {
 			t.Errorf("%+v: got %s, %v", test, got, err)
+		}
+	}
+}
+
+func TestOpenModeAllowsNoForeignPages(t *testing.T) {
+	for secure, want := range map[string]string{"true": "*", "false": ""} {
+		got := testConfig(t, "ozone.security.enabled="+secure).Strings("mini.s3g.cors.origins")
+		if strings.Join(got, ",") != want {
+			t.Errorf("secure mode %s: the origins are %q", secure, got)
+		}
+	}
+}
+
+func TestUnusableAddressNamesItsKey(t *testing.T) {
+	for key, value := range map[string]string{"ozone.om.address": "192.0.2.1", "ozone.s3g.http-address": ":9000"} {
+		c, s := testConfig(t, "mini.s3g.tls.cert.file=public.crt"), &cli.Session{}
+		if err := c.Set(key, value, "test"); err != nil {
+			t.Fatal(err)
+		}
+		_, err := start(t.Context(), s, c, options{}, []string{t.TempDir()})
+		if !strings.Contains(fmt.Sprint(err), key) {
+			t.Errorf("%s: %v", key, err)
 		}
 	}
 }

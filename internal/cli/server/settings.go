@@ -3,7 +3,9 @@ package server
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"path/filepath"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -17,15 +19,18 @@ const (
 
 // setDefaults adds the defaults in which "ozone server" differs from the other ways to start. Most are MinIO's.
 func setDefaults(c *conf.Config) error {
-	return c.SetDefaults(map[string]string{
+	err := c.SetDefaults(map[string]string{
 		"ozone.security.enabled":             "true",
 		accessKeySetting:                     defaultCredential,
 		secretKeySetting:                     defaultCredential,
 		cli.OMAddressKey:                     "127.0.0.1:9862",
 		"mini.log.level":                     "warn",
-		"mini.s3g.cors.origins":              "*",
 		"ozone.s3g.bucket.recreate.conflict": "true",
 	})
+	if err != nil || !c.Bool("ozone.security.enabled") { // a store in open mode must refuse foreign web pages
+		return err
+	}
+	return c.SetDefaults(map[string]string{"mini.s3g.cors.origins": "*"})
 }
 
 // configure sets the keys that the flags and MinIO's variables stand for.
@@ -63,8 +68,12 @@ func (o options) configureTLS(c *conf.Config, home string) error {
 func (o options) configureAddresses(c *conf.Config, env *environment) error {
 	const console = "mini.s3g.console.address"
 	s3, other := "ozone.s3g.http-address", "ozone.s3g.https-address"
+	host := ""
 	if c.String("mini.s3g.tls.cert.file") != "" {
 		s3, other = other, s3
+		if c.IsSet(other) { // a certificate must not open more interfaces than the user has named
+			host, _, _ = net.SplitHostPort(c.String(other))
+		}
 	}
 	address := func(variable, portVariable string) string {
 		if port := env.get(portVariable); port != "" {
@@ -72,14 +81,18 @@ func (o options) configureAddresses(c *conf.Config, env *environment) error {
 		}
 		return env.get(variable)
 	}
-	return cmp.Or(
-		c.SetDefaults(map[string]string{s3: ":9000", other: ""}),
+	err := cmp.Or(
+		c.SetDefaults(map[string]string{s3: net.JoinHostPort(host, "9000"), other: ""}),
 		env.apply(c, "MinIO's variable", map[string]string{
 			s3:      address("MINIO_ADDRESS", "MINIO_API_PORT_NUMBER"),
 			console: address("MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"),
 		}),
 		applyFlags(c, map[string]string{s3: o.address, console: o.consoleAddress}),
 	)
+	if both := c.String(s3); err == nil && both == c.String(other) && !strings.HasSuffix(both, ":0") {
+		return cli.Usagef("%s and %s are both %q: remove one setting, or name another port", s3, other, both)
+	}
+	return err
 }
 
 // applyFlags sets the keys whose values are not empty.
