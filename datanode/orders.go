@@ -72,7 +72,7 @@ func (o *orders) add(list []*dnpb.Order, from *link) {
 func (o *orders) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { o.work(ctx, o.small, orderTimeout) })
-	for range o.s.cfg.Copies {
+	for range min(o.s.cfg.Copies, o.s.cfg.Memory.Repairs()) {
 		wg.Go(func() { o.work(ctx, o.copies, copyTimeout) })
 	}
 	wg.Wait()

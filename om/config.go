@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/events"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
@@ -115,6 +116,8 @@ func (c *Config) Validate() error {
 	switch {
 	case c.Dir == "":
 		return errors.New("om: a metadata directory must be set (ozone.om.db.dirs or ozone.metadata.dirs)")
+	case c.Raft.MemTableSize > 0 && c.Raft.MemTableSize < 1<<20:
+		return errors.New("om: mini.om.table.memtable.size must be 0, or at least 1MB")
 	case c.Placement.DeadAfter < c.Placement.StaleAfter:
 		return fmt.Errorf("om: ozone.scm.dead.node.interval (%v) must not be below ozone.scm.stale.node.interval (%v)",
 			c.Placement.DeadAfter, c.Placement.StaleAfter)
@@ -132,6 +135,7 @@ func (c *Config) Validate() error {
 func FromConf(k *conf.Config) (Config, error) {
 	c := DefaultConfig()
 	k.Fill(&c)
+	c.Raft.Memory = memory.FromConf(k)
 	c.ChosenMode = k.AcceptsOpenMode()
 	c.Conf = k.WriteXML
 	if base := k.String("ozone.metadata.dirs"); c.Dir == "" && base != "" {

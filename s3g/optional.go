@@ -46,7 +46,9 @@ func newOptional(g *gateway) optional {
 		websites:   website.New(g.objects),
 		accessLogs: accesslog.NewService(g.store, g.access, g.encryption),
 
-		replication:    &replication.Service{Store: g.history.Store, Encryption: g.encryption, Log: g.log},
+		replication: &replication.Service{
+			Store: g.history.Store, Encryption: g.encryption, Memory: g.cfg.Memory, Log: g.log,
+		},
 		replicationAPI: replication.Operations{Store: g.store, Access: g.access},
 	}
 }

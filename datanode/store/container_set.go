@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -27,6 +28,8 @@ type Options struct {
 	MinFree uint64
 	// RunMemory is how many bytes may wait in memory, so that concurrent blocks are stored in long runs.
 	RunMemory int64
+	// ResponseMemory is how many bytes of responses may wait for slow readers or for a disk.
+	ResponseMemory int64
 	// Idle is how long an uncommitted block is kept after its last write.
 	Idle time.Duration
 	// ClosingIdle is the same for a container that is closing, because unfinished blocks
@@ -59,10 +62,11 @@ func DefaultOptions() Options {
 	return Options{
 		MinFree: 1 << 30, Idle: 10 * time.Minute, ClosingIdle: 30 * time.Second, Quarantine: 7 * 24 * time.Hour,
 		Now: time.Now, Check: conf.WithDefaults(Check{}), Log: zerolog.Nop(),
-		OnSync:     func(time.Duration, int) {},
-		OnChange:   func() {},
-		OnCheck:    func(string, time.Duration, error) {},
-		OnBadBlock: func(*commonpb.BlockID, error) {},
+		ResponseMemory: memory.Ample.Responses(),
+		OnSync:         func(time.Duration, int) {},
+		OnChange:       func() {},
+		OnCheck:        func(string, time.Duration, error) {},
+		OnBadBlock:     func(*commonpb.BlockID, error) {},
 	}
 }
 

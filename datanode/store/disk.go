@@ -76,7 +76,7 @@ type disk struct {
 func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail func(error)) *disk {
 	opened := &disk{
 		Disk: d, raw: d.FS, minFree: opt.MinFree, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
-		buffers: newBuffers(disks), importing: make(chan struct{}, importSteps),
+		buffers: newBuffers(opt.ResponseMemory / int64(disks)), importing: make(chan struct{}, importSteps),
 		prefetching: make(chan struct{}, prefetches),
 		hung:        make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
 	}

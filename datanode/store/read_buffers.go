@@ -10,26 +10,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// maxResponses bounds the memory of responses that wait for slow readers or for a disk. Each
-// disk has its own share of at least minResponses, so that one that hangs does not use up
-// the memory of the others.
-const (
-	maxResponses = 128 << 20
-	minResponses = 32 << 20
-)
-
 // bufferSizes suit small blocks, a checksum unit, common chunks widened to units, and the
 // largest payload.
 var bufferSizes = [...]int{16 << 10, 256 << 10, 1280 << 10, 4352 << 10, maxRead}
 
-// buffers is the response memory of one disk.
+// buffers is the response memory of one disk. A disk that hangs does not use up the memory of the others.
 type buffers struct {
 	free  *semaphore.Weighted // bytes
 	pools [len(bufferSizes)]sync.Pool
 }
 
-func newBuffers(disks int) *buffers {
-	return &buffers{free: semaphore.NewWeighted(int64(max(minResponses, maxResponses/disks)))}
+func newBuffers(size int64) *buffers {
+	return &buffers{free: semaphore.NewWeighted(max(size, maxRead))}
 }
 
 // buffer is used by the caller of the read, and by the disk if that fills it. It is free when

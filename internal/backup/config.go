@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/backup/place"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 )
@@ -26,8 +27,9 @@ type Config struct {
 	// Address is where the blocks of the backup are served during a restore.
 	Address string `conf:"mini.backup.address"`
 
-	AdminKey    []byte   // nil in open mode
-	OMAddresses []string // to find this machine's address, if Address names none
+	Memory      memory.Budget // of the gateway; 0 is ample
+	AdminKey    []byte        // nil in open mode
+	OMAddresses []string      // to find this machine's address, if Address names none
 
 	// For tests; the zero values stand for the defaults.
 	Network   rpc.Network
@@ -38,8 +40,17 @@ type Config struct {
 // FromConf reads the settings.
 func FromConf(c *conf.Config) (cfg Config) {
 	c.Fill(&cfg)
+	cfg.Memory = memory.FromConf(c)
 	cfg.From, cfg.KeepIsDefault = cmp.Or(cfg.From, cfg.To), !c.IsSet("mini.backup.keep")
 	return cfg
+}
+
+// buffers returns the bytes for packs, or for the cache of a restore.
+func (c Config) buffers() int64 { return cmp.Or(c.Memory, memory.Ample).Backup() }
+
+// largestPack returns the size in bytes at which a pack ends.
+func (c Config) largestPack() uint64 {
+	return cmp.Or(c.PackSize, min(packSize, uint64(c.buffers()/packers)))
 }
 
 // Place returns the options for the backup at an address.

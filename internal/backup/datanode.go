@@ -19,11 +19,9 @@ import (
 )
 
 const (
-	// cachedSegments limits the memory of a restore. Each datanode with a shard of a container reads all of it, and
-	// the cache makes that one download.
-	cachedSegments = 192
-	// aheadSegments is how many segments after a read are fetched too: enough for 100 MB/s with 100 ms of delay.
-	aheadSegments = 16
+	// aheadShare is the part of the cache that is fetched after a read. With ample memory that is enough for 100 MB/s
+	// with 100 ms of delay.
+	aheadShare = 12
 	// maxRead is the largest payload, as in a datanode.
 	maxRead = 8 << 20
 	// damagedFor is how long a segment counts as damaged before it is fetched again.
@@ -35,6 +33,7 @@ type datanode struct {
 	ctx     context.Context // of the downloads
 	at      *place.Place
 	catalog *Catalog
+	ahead   int                   // how many segments after a read are fetched too
 	failure atomic.Pointer[error] // of the last download, unless the file was only damaged
 
 	mu        sync.Mutex // guards the start of downloads
@@ -55,9 +54,12 @@ type segment struct {
 	err    error
 }
 
-func newDatanode(ctx context.Context, at *place.Place, catalog *Catalog) *datanode {
-	cache, _ := lru.New[segmentID, *segment](cachedSegments) // fails only for a size of 0
-	return &datanode{ctx: ctx, at: at, catalog: catalog, cache: cache}
+// newDatanode returns a datanode with a cache of cacheSize bytes. Each datanode with a shard of a container reads all
+// of the container, and the cache makes that one download.
+func newDatanode(ctx context.Context, at *place.Place, catalog *Catalog, cacheSize int64) *datanode {
+	segments := int(cacheSize / place.Segment)
+	cache, _ := lru.New[segmentID, *segment](segments) // fails only for a size of 0
+	return &datanode{ctx: ctx, at: at, catalog: catalog, cache: cache, ahead: segments / aheadShare}
 }
 
 // wait blocks until the datanode's context is done and all downloads have finished.
@@ -140,7 +142,7 @@ func (d *datanode) isScanned(at located, offset uint64) bool {
 
 // readAhead begins to fetch the segments of the container that follow an offset in the pack of a piece.
 func (d *datanode) readAhead(at located, offset uint64) {
-	left, last := aheadSegments, segmentID{}
+	left, last := d.ahead, segmentID{}
 	for i, r := range d.catalog.runs[at.container][at.run:] {
 		if i > 0 {
 			offset = r.Offset

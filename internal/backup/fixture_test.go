@@ -288,7 +288,7 @@ func restoreBlock(d *datanode, id uint64) error {
 }
 
 func (f *fixture) serveNewest() *datanode {
-	return newDatanode(f.t.Context(), f.at, NewCatalog(f.newest().Packs()))
+	return newDatanode(f.t.Context(), f.at, NewCatalog(f.newest().Packs()), f.cfg.buffers())
 }
 
 func (f *fixture) wantBlocks(blocks ...uint64) {

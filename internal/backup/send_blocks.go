@@ -181,7 +181,7 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 			size += p.stored()
 		}
 		if size > room {
-			room = min(2*size, packSize)
+			room = max(size, min(2*size, s.packSize))
 			buffer = place.Buffer(int(room))
 		}
 		pack, lock := s.fill(ctx, plan, buffer[:size]), s.lockUntil()

@@ -129,7 +129,7 @@ func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*d
 	if err != nil {
 		return nil, err
 	}
-	return newDatanode(ctx, at, NewCatalog(point.Packs())), nil
+	return newDatanode(ctx, at, NewCatalog(point.Packs()), s.cfg.buffers()), nil
 }
 
 // servePoint serves a restore point until om no longer needs it. It calls opened once the attempt to

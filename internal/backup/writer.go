@@ -106,7 +106,7 @@ func OpenForWriting(ctx context.Context, where place.Options, create bool) (*pla
 
 // NewWriter returns a Writer that reuses the packs that the backup already has.
 func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
-	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cmp.Or(cfg.PackSize, packSize)}
+	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cfg.largestPack()}
 	w.catalog = NewCatalog(nil)
 	w.cleared, w.examined, w.knownSince = map[*backuppb.Pack]bool{}, map[string]bool{}, time.Now()
 	if err := w.refuseOwnBucket(ctx); err != nil {

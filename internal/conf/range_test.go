@@ -39,7 +39,7 @@ func TestEveryKeyRefusesNonsense(t *testing.T) {
 func TestZeroAndTinyValues(t *testing.T) {
 	for _, define := range []string{
 		"ozone.scm.block.size=1", "ozone.scm.container.size=0", "hdds.heartbeat.interval=0s", "mini.s3g.stall.timeout=1ms",
-		"hdds.datanode.periodic.disk.check.interval.minutes=0", "mini.om.table.memtable.size=1KB", "ozone.server.default.replication=2",
+		"hdds.datanode.periodic.disk.check.interval.minutes=0", "mini.om.table.memtable.size=2GB", "ozone.server.default.replication=2",
 	} {
 		if _, err := Load(Options{Defines: []string{define}}); err == nil {
 			t.Errorf("%s is accepted", define)

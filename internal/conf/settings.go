@@ -54,7 +54,7 @@ var keys = []Key{
 			"After a failed check or read, the next check follows within seconds."},
 	{Name: "hdds.datanode.replication.streams.limit", Kind: KindInt, Default: "10", Min: "1", Max: "1000",
 		Unstable: true,
-		Doc:      "How many containers a datanode repairs or copies at the same time."},
+		Doc:      "How many containers a datanode repairs or copies at the same time, if mini.memory allows."},
 	{Name: "hdds.datanode.use.datanode.hostname", Kind: KindBool, Default: "false",
 		Doc: "If hdds.datanode.hostname is empty, " +
 			"others reach this datanode by the name of its host instead of its IP address."},
@@ -117,9 +117,6 @@ var keys = []Key{
 	{Name: "mini.datanode.rack", Kind: KindString, Default: "",
 		Doc: "The rack or zone of this datanode, such as /rack1. Copies are in at least two racks, " +
 			"and on different machines, if possible. If it is empty, net.topology.table.file.name counts."},
-	{Name: "mini.datanode.write.buffer", Kind: KindSize, Default: "256MB", Min: "0",
-		Doc: "Most memory, for all disks together, in which concurrent uploads wait until each has 8 MiB, " +
-			"so that hard disks read them with few seeks. SSDs do not need it; 0 turns it off."},
 	{Name: "mini.log.level", Kind: KindString, Default: "info",
 		OneOf: []string{"trace", "debug", "info", "warn", "error"},
 		Doc:   "Lowest level of the messages that are logged: trace, debug, info, warn or error."},
@@ -178,8 +175,8 @@ var keys = []Key{
 			"it is started."},
 	{Name: "mini.om.replication.settle", Kind: KindDuration, Default: "10s", Min: "0s", Unstable: true,
 		Doc: "How long a replica must look wrong in the reports before it is repaired, because reports can be late."},
-	{Name: "mini.om.table.memtable.size", Kind: KindSize, Default: "32MB", Min: "1MB", Max: "1GB", Unstable: true,
-		Doc: "Size of a memtable of the metadata database. The metadata server has up to three of them in memory."},
+	{Name: "mini.om.table.memtable.size", Kind: KindSize, Default: "0", Min: "0", Max: "1GB", Unstable: true,
+		Doc: "Only for tests: the size of a memtable of the metadata database. 0 derives it from mini.memory."},
 	{Name: "mini.om.undo.window", Kind: KindDuration, Default: "24h", Min: "0s", Max: "366d",
 		Doc: "How long deleted and overwritten objects can be brought back, " +
 			"in buckets without a window of their own; 0s turns it off. Their space is freed after this time, " +

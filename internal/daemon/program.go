@@ -18,6 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/version"
 )
 
@@ -41,6 +43,8 @@ type Program struct {
 	HTTPKey string
 	// HTTPKeyOf returns that key if it depends on the configuration; nil: HTTPKey.
 	HTTPKeyOf func(*conf.Config) (string, error)
+	// MemoryShare returns this process's part of a budget that it shares with its parent; nil: the budget is its own.
+	MemoryShare func(memory.Budget) memory.Budget
 	// Open starts the server and returns when it listens. The server may become ready later; see
 	// /readyz. ctx ends when the process gets a signal to stop. traces is nil without a
 	// collector.
@@ -108,9 +112,20 @@ func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) 
 	v := version.Get()
 	log.Info().Str("version", v.Version).Str("revision", v.Revision).Str("go", v.Go).
 		Int("pid", os.Getpid()).Msg("starting")
+	defer ticks.Go(ctx, func(ctx context.Context) { p.limitMemory(ctx, c, log) })()
 	return Serve(ctx, p.Name, c, log, func(ctx context.Context, traces trace.TracerProvider) (Service, error) {
 		return p.Open(ctx, c, traces, log)
 	})
+}
+
+// limitMemory keeps the process within its budget until ctx ends.
+func (p Program) limitMemory(ctx context.Context, c *conf.Config, log zerolog.Logger) {
+	budget := memory.FromConf(c)
+	process := &memory.Process{Budget: budget, Share: budget, Least: memory.LeastForServer}
+	if p.MemoryShare != nil {
+		process.Share, process.Least = p.MemoryShare(budget), 0 // the parent checks the budget at the start
+	}
+	process.Limit(ctx, func(line string) { log.Error().Msg(line) })
 }
 
 // options are the flags of the command line.

@@ -32,3 +32,8 @@ func FromConf(c *conf.Config) Budget {
 	}
 	return Budget(machine / 2)
 }
+
+// part returns the budget divided by divisor, within two limits in bytes.
+func (b Budget) part(divisor, least, most int64) int64 {
+	return min(max(int64(b)/divisor, least), most)
+}

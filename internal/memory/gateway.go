@@ -18,3 +18,14 @@ func (b Budget) Connections() int { return int(b / 4 / (24 << 10)) }
 
 // Unsent returns how many bytes of a response may wait in the kernel's buffer of one connection.
 func (b Budget) Unsent() int { return int(min(max(b/4096, 32<<10), 4<<20)) }
+
+// Optional work has no part of its own. It relies on the parts above being seldom all full at once.
+
+// AccessLogs returns the bytes for lines of access logs that have not been stored yet.
+func (b Budget) AccessLogs() int64 { return b.part(16, 6<<20, 64<<20) }
+
+// Backup returns the bytes for the packs that a backup is sending, or for the cache of a restore.
+func (b Budget) Backup() int64 { return b.part(4, 24<<20, 192<<20) }
+
+// Replications returns how many keys are sent to one target of replication at once. Their content is part of InTransit.
+func (b Budget) Replications() int { return int(b.part(4<<20, 16, 128)) }

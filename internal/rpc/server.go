@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -67,7 +68,7 @@ type handler func(ctx context.Context, message, in []byte) (proto.Message, Paylo
 // NewServer returns a server without methods and with default limits.
 func NewServer(log zerolog.Logger) *Server {
 	s := &Server{
-		MaxCalls: 4096, MaxConns: openfiles.Connections(2048, openfiles.RPC), MaxBytes: 128 << 20,
+		MaxCalls: 4096, MaxConns: openfiles.Connections(2048, openfiles.RPC), MaxBytes: memory.Ample.Payloads(),
 		PayloadWait: 3 * time.Second, Grace: 2 * time.Second, Idle: 30 * time.Second,
 		log: log, methods: map[string]handler{},
 		listeners: map[net.Listener]struct{}{}, conns: map[*serverConn]struct{}{},

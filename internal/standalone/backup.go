@@ -16,6 +16,7 @@ func (c *Cluster) startBackup(settings *conf.Config, gateway s3g.Config) (*backu
 		return nil, err
 	}
 	cfg.AdminKey, cfg.OMAddresses = gateway.AdminKey, []string{c.OMAddress()}
+	cfg.Memory = gateway.Memory
 	store := backup.Store{Client: c.client, OMs: backup.Sources([]client.Submitter{c.om}), EncryptionKeys: keys}
 	store.Keyring = gateway.ClusterKeys
 	s, err := backup.Start(cfg, store, c.log("backup"))

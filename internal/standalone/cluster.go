@@ -39,6 +39,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
@@ -49,6 +50,7 @@ import (
 type Cluster struct {
 	opts   Options
 	host   string // the IP address on which om listens
+	memory *memory.Process
 	parts  daemon.Closers
 	om     metadata
 	nodes  *nodes
@@ -83,6 +85,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := cmp.Or(om.CheckBuild(c.Secure()), c.setDefaults()); err != nil { // before any disk is touched
 		return err
 	}
+	c.divideMemory()
 	start := c.startInFolder
 	if c.several() {
 		start = c.startOnDisks
@@ -112,6 +115,7 @@ func (c *Cluster) several() bool { return len(c.opts.DataDirs) > 1 }
 // openClient makes the gateway's client.
 func (c *Cluster) openClient() {
 	cfg := s3g.ClientFromConf(c.opts.Conf)
+	cfg.Memory = c.memory.Budget.Gateway()
 	cfg.LocalOM, cfg.OwnsOM = !c.several(), true
 	if c.several() {
 		cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other

@@ -36,7 +36,8 @@ func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, rea
 	}
 	cfg.Dirs = []string{own["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
 	cfg.Address, cfg.ReadOnly = c.freePort(), readOnly
-	cfg.Leader, cfg.Nodes, cfg.RunMemory = c.om, c.nodes, cfg.RunMemory/int64(len(c.Folders()))
+	cfg.Leader, cfg.Nodes = c.om, c.nodes
+	cfg.Memory = c.memory.Budget.Datanode(max(len(c.Folders()), c.opts.Datanodes))
 	d, err := datanode.OpenOn(files, cfg, []datanode.OM{c.om.heartbeats}, c.log(name))
 	if err == nil {
 		c.nodes.byID.Store(d.ID(), namedNode{d, name})

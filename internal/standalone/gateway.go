@@ -38,6 +38,7 @@ func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error
 	if !c.several() {
 		c.noteSSEKey()
 	}
+	cfg.Memory = c.memory.Budget.Gateway()
 	backups, err := c.startBackup(settings, cfg)
 	if err != nil {
 		return err

@@ -37,6 +37,7 @@ func (c *Cluster) startOM() error {
 	if err != nil {
 		return err
 	}
+	cfg.Raft.Memory = c.memory.Budget.OM()
 	cfg.Fatal, cfg.WallClock = c.omFailed, c.opts.WallClock
 	cfg.Backups = filepath.Join(c.opts.DataDir, datanodeName(1), "om-backup")
 	if cfg.SSEKeyFile, err = c.encryptionKeys(c.opts.DataDir); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -179,12 +180,14 @@ func RunOM(environ []string, out, errout io.Writer) int {
 		stop()
 	}()
 	program, dir := om.Program(), ""
+	program.MemoryShare = memory.Budget.OM
 	program.Open = func(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 		log zerolog.Logger) (daemon.Service, error) {
 		cfg, err := om.FromConf(c)
 		if err != nil {
 			return nil, err
 		}
+		cfg.Raft.Memory = memory.FromConf(c).OM()
 		cfg.Traces, dir = traces, cfg.Dir
 		// The level of the program hides warnings about the settings, which the server has already given.
 		// The warnings of om itself, such as those about damaged replicas, must reach the server's log.

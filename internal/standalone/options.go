@@ -38,6 +38,8 @@ type Options struct {
 	Ephemeral bool
 	// Datanodes is the number of datanodes, 1 to 20; 0 is 1.
 	Datanodes int
+	// OwnsProcess says that nothing else runs in this process, so that the store may set Go's memory limit.
+	OwnsProcess bool
 	// Announce lists folders for the announcement to the command line, see discovery.Announce; nil: none.
 	Announce []string
 	// Prepare is called once the store is usable and before S3 clients can connect.

@@ -108,7 +108,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n.proposer = &proposer{
 		workers: workers, apply: n.raft.Apply, last: n.fsm.lastTime.Load, level: &n.fsm.level, now: cfg.Clock,
-		queue: make(chan *proposal, cfg.MaxQueued), maxBytes: cfg.MaxQueuedBytes, stop: make(chan struct{}),
+		queue: make(chan *proposal, cfg.MaxQueued), maxBytes: cfg.Memory.Proposals(), stop: make(chan struct{}),
 		release: cfg.Release,
 	}
 	n.proposer.start()

@@ -16,7 +16,7 @@ const MaxValue = 1<<20 - 64
 type Options struct {
 	Log zerolog.Logger
 	// MemTableSize in bytes; 0 is 16 MiB. The database needs memory for three memtables and for the
-	// buffers of compactions (about 60 MiB).
+	// buffers of compactions, which our patch of badger keeps small if the memtables have less than 32 MiB.
 	MemTableSize int64
 	// VerifyLaterAbove is the size of the tables in bytes above which Open verifies only their indexes, see
 	// DB.Unverified. 0: it verifies everything.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,7 +57,7 @@ func (db *DB) verifyLogs(index uint64) error {
 	}
 	var reached uint64
 	for _, e := range entries {
-		limit := map[string]int64{".vlog": logHeaderSize, ".mem": 2 * db.b.Opts().MemTableSize}[filepath.Ext(e.Name())]
+		limit := map[string]int64{".vlog": logHeaderSize, ".mem": math.MaxInt64}[filepath.Ext(e.Name())]
 		if limit == 0 {
 			continue
 		}

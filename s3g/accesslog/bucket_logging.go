@@ -40,8 +40,8 @@ func NewService(store storage.Store, who *access.Control, keys *encryption.Servi
 
 // Enable makes the service collect lines, which Run delivers. The parameters are those of New. It must be called
 // before the first request.
-func (s *Service) Enable(interval time.Duration, lost func(lines float64), log zerolog.Logger) {
-	s.Log = New(s.findTarget, interval, lost, log)
+func (s *Service) Enable(interval time.Duration, memory int64, lost func(lines float64), log zerolog.Logger) {
+	s.Log = New(s.findTarget, interval, memory, lost, log)
 }
 
 const maxLogPrefix = 512 // leaves room for the rest of a key

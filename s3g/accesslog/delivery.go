@@ -25,9 +25,8 @@ import (
 type Finder func(ctx context.Context, bucket string) (*Target, error)
 
 const (
-	maxObject  = 4 << 20  // bytes; with this many, lines are stored before the interval ends
-	maxMemory  = 64 << 20 // bytes of all lines in memory
-	maxBatches = 10_000   // buckets with requests since the last delivery
+	maxObject  = 4 << 20 // bytes; with this many, lines are stored before the interval ends
+	maxBatches = 10_000  // buckets with requests since the last delivery
 	maxAge     = time.Hour
 	maxQuiet   = 10_000
 	quietTime  = time.Minute // how long a bucket is cached as having no log
@@ -41,6 +40,7 @@ const (
 type Log struct {
 	find     Finder
 	interval time.Duration // for which lines are collected for an object
+	memory   int64         // bytes that all lines may take
 	lost     func(lines float64)
 	log      zerolog.Logger
 	quiet    *lru.Cache[string, time.Time] // buckets without a log, with the time when the entry expires
@@ -64,14 +64,14 @@ type batch struct {
 }
 
 // New returns a log without lines. Lines are collected for the interval, and Run delivers them.
-// lost is called with the number of lines that could not be stored.
-func New(find Finder, interval time.Duration, lost func(lines float64), log zerolog.Logger) *Log {
+// They may take memory bytes. lost is called with the number of lines that could not be stored.
+func New(find Finder, interval time.Duration, memory int64, lost func(lines float64), log zerolog.Logger) *Log {
 	quiet, err := lru.New[string, time.Time](maxQuiet)
 	if err != nil {
 		panic(err) // the size is not positive
 	}
 	return &Log{
-		find: find, interval: interval, lost: lost, log: log,
+		find: find, interval: interval, memory: memory, lost: lost, log: log,
 		quiet: quiet, wake: make(chan struct{}, 1), batches: map[batchID]*batch{},
 	}
 }
@@ -98,7 +98,7 @@ func (l *Log) Add(r *Record) {
 	defer l.mu.Unlock()
 	id := batchID{r.Bucket, r.Time.UTC().Truncate(24 * time.Hour)}
 	b := l.batches[id]
-	if l.size > maxMemory || (b == nil && len(l.batches) >= maxBatches) {
+	if int64(l.size) > l.memory || (b == nil && len(l.batches) >= maxBatches) {
 		l.lost(1)
 		return
 	}

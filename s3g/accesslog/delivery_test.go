@@ -97,8 +97,10 @@ func (s *shelf) find(_ context.Context, bucket string) (*Target, error) {
 	}}, nil
 }
 
+const maxMemory = 64 << 20
+
 func newLog(s *shelf, interval time.Duration) *Log {
-	return New(s.find, interval, func(n float64) { s.lost += n }, zerolog.Nop())
+	return New(s.find, interval, maxMemory, func(n float64) { s.lost += n }, zerolog.Nop())
 }
 
 // Lines that cannot be stored are kept and stored later, with those that came since. Buckets without a
@@ -173,7 +175,7 @@ func TestStopStoresNoLineTwice(t *testing.T) {
 			return ctx.Err()
 		}
 		find := func(context.Context, string) (*Target, error) { return &Target{Put: put}, nil }
-		l := New(find, time.Minute, func(float64) {}, zerolog.Nop())
+		l := New(find, time.Minute, maxMemory, func(float64) {}, zerolog.Nop())
 		l.Add(testRecord("b"))
 		l.Run(running)
 		if l.Flush(t.Context()); stored != 1 {

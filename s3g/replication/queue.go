@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxRequests = 128  // keys that are sent to one target at the same time
+	maxRequests = 128  // connections to one target
 	maxHeld     = 5000 // changes in memory, after which no more are fetched
 	page        = 1000 // changes in one request to om
 
@@ -62,7 +62,7 @@ var errTargetChanged = errors.New("the target has changed")
 
 // run works until ctx ends, or the target changes.
 func (q *queue) run(ctx context.Context) error {
-	q.lease, q.slots, q.byKey = ctx, make(chan struct{}, maxRequests), map[string]*keyChanges{}
+	q.lease, q.slots, q.byKey = ctx, make(chan struct{}, q.Memory.Replications()), map[string]*keyChanges{}
 	defer q.disconnect()
 	defer q.workers.Wait()
 	ctx, cancel := context.WithCancel(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -24,6 +25,7 @@ const findTargetsEvery = 2 * time.Second
 type Service struct {
 	Store      storage.Store
 	Encryption *encryption.Service
+	Memory     memory.Budget     // of the gateway
 	Transport  http.RoundTripper // nil: the network
 	Log        zerolog.Logger
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
@@ -303,7 +304,8 @@ func TestLateCopyRevivesNothing(t *testing.T) {
 	defer running.Wait()
 	defer stop()
 	running.Go(func() {
-		(&replication.Service{Store: g, Encryption: encryption.New(encryption.MasterKeys{}, g, nil), Transport: g}).Run(ctx)
+		(&replication.Service{Store: g, Encryption: encryption.New(encryption.MasterKeys{}, g, nil), Transport: g,
+			Memory: memory.Ample}).Run(ctx)
 	})
 	<-g.frozen
 	g.expired.Store(true)

@@ -94,7 +94,7 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 	}
 	return daemon.Serve(ctx, "ozone", c, o.logger(c, s.Err),
 		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
-			o.Traces = traces
+			o.Traces, o.OwnsProcess = traces, true
 			cluster, err := start(ctx, s, c, o, args)
 			if err != nil {
 				return nil, err

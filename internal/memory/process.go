@@ -1,0 +1,124 @@
+// This file keeps Go's heap within the budget, and notices when the budget is too small.
+
+package memory
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync/atomic"
+	"time"
+)
+
+// The smallest budgets that hold the buffers of a server that runs alone, and those of a whole store.
+const (
+	LeastForServer Budget = 64 << 20
+	LeastForStore  Budget = 176 << 20
+)
+
+// shortageAfter is how long a process must exceed its share before the budget counts as too small.
+const shortageAfter = 30 * time.Second
+
+// Process is the memory of the running process. Only a program's own code may have one, because Go's limit applies to
+// everything in the process.
+type Process struct {
+	Budget Budget // as the operator knows it
+	Share  Budget // the part of Budget for this process
+	Least  Budget // a smaller Budget is reported at the start
+
+	needed atomic.Int64 // the budget that would be enough; 0 while Budget is
+	since  time.Time    // from when the process has exceeded Share; zero if it does not
+	lowest int64        // the lowest demand since then
+}
+
+// Limit maintains Go's memory limit until ctx ends. If the memory in use approaches the share, the limit rises with
+// it, because Go would otherwise collect garbage without a pause. GOMEMLIMIT in the environment takes precedence.
+// report receives the Shortage whenever the needed size has grown.
+func (p *Process) Limit(ctx context.Context, report func(line string)) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for reported := int64(0); ctx.Err() == nil; {
+		collected, demand := nextCollection(), currentDemand()
+		if os.Getenv("GOMEMLIMIT") == "" {
+			debug.SetMemoryLimit(max(int64(p.Share), demand))
+		}
+		if p.observe(time.Now(), demand); p.needed.Load() > reported {
+			reported = p.needed.Load()
+			report(p.Shortage())
+		}
+		select {
+		case <-collected:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Shortage says in one line that the budget is too small, and what is needed. It returns "" if the budget is enough,
+// or if p is nil.
+func (p *Process) Shortage() string {
+	if p == nil {
+		return ""
+	}
+	needed := p.needed.Load() >> 20
+	if needed == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the memory budget of %d MiB is too small: give the container %d MiB, or set %s to %dMB",
+		p.Budget>>20, needed/3*4, Setting, needed)
+}
+
+// observe updates the needed budget. A peak of the demand does not count, only its lowest value in shortageAfter.
+func (p *Process) observe(now time.Time, demand int64) {
+	switch {
+	case demand <= int64(p.Share):
+		p.since = time.Time{}
+		p.need(0)
+	case p.since.IsZero():
+		p.since, p.lowest = now, demand
+		p.need(0)
+	case now.Sub(p.since) < shortageAfter:
+		p.lowest = min(p.lowest, demand)
+	default:
+		const roomForBuffers = 1.5
+		p.need(Budget(roomForBuffers * float64(min(p.lowest, demand)) * float64(p.Budget) / float64(p.Share)))
+		p.since, p.lowest = now, demand
+	}
+}
+
+// need records the needed budget, rounded up to that of a container with a multiple of 128 MiB.
+func (p *Process) need(b Budget) {
+	const step = 96 << 20
+	if b = max(b, p.Least); b <= p.Budget {
+		b = 0
+	}
+	p.needed.Store(int64((b + step - 1) / step * step))
+}
+
+// currentDemand returns the lowest limit in bytes at which Go still has room to allocate between two collections.
+func currentDemand() int64 {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/memory/classes/heap/stacks:bytes"},
+		{Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/metadata/mspan/inuse:bytes"},
+		{Name: "/memory/classes/metadata/other:bytes"},
+		{Name: "/memory/classes/other:bytes"},
+		{Name: "/memory/classes/profiling/buckets:bytes"},
+	}
+	metrics.Read(samples)
+	var used int64
+	for _, s := range samples {
+		used += int64(s.Value.Uint64())
+	}
+	return used + max(used/6, 10<<20)
+}
+
+// nextCollection returns a channel that is closed after the next garbage collection. Unlike a timer, it does not wake
+// an idle server.
+func nextCollection() <-chan struct{} {
+	collected := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
+	return collected
+}
