@@ -8,6 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/safety"
+	"github.com/mini-ozone/mini-ozone/om/status"
 	"github.com/mini-ozone/mini-ozone/om/usage"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -26,6 +27,7 @@ func (s *Server) registerGauges() {
 	g.redundancy()
 	g.encoding()
 	g.checks()
+	g.limits()
 	g.add("late_jobs", "Backups and replications that have fallen behind (leader).", nil,
 		func() float64 { return float64(leases.Late(s.jobStatus())) })
 }
@@ -163,6 +165,21 @@ func (g gauges) encoding() {
 		nil, func() float64 { return float64(g.encodingReport().GetWithoutSpare()) })
 	g.add("exposed_containers", "Encoded containers that depend on one of several machines or racks (leader).", nil,
 		func() float64 { return float64(g.encodingReport().GetExposed()) })
+}
+
+// limits adds what limits the speed of the store.
+func (g gauges) limits() {
+	for _, resource := range status.Resources() {
+		g.ofLeader("limited", "1 while this resource limits the speed of the store (leader).",
+			prometheus.Labels{"by": resource}, func(t *leaderState) int {
+				for _, note := range status.Limits(g.view.Nodes(), t.gateways.Heard()) {
+					if note.Kind == "limited-by-"+resource {
+						return 1
+					}
+				}
+				return 0
+			})
+	}
 }
 
 // checks adds the metrics of the checks of the store.

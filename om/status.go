@@ -94,6 +94,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	response := status.Assess(f)
 	room := s.roomFor(t, nil)
 	response.RoomBytes, response.RoomWhenEmptyBytes = room.Free, room.Capacity
+	response.Notes = status.Limits(f.Datanodes, t.gateways.Heard())
 	response.History = s.growth.Samples(shownSamples)
 	copies, bytes := t.repair.Running()
 	response.Copies, response.CopyBytes = uint32(copies), bytes

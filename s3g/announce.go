@@ -22,11 +22,12 @@ type Announcer struct {
 	Self  client.Announcement // Run adds what concerns the keys
 
 	encryption *encryption.Service // knows the problems of the keys; may be nil
+	waits      func() client.Waits // may be nil
 }
 
 func (s *Server) announcer() Announcer {
 	self := client.Announcement{Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: bootid.Read()}
-	return Announcer{s.store, s.cfg.MasterKeys, self, s.gateway.encryption}
+	return Announcer{s.store, s.cfg.MasterKeys, self, s.gateway.encryption, s.waits}
 }
 
 // Run announces the gateway regularly until ctx ends.
@@ -54,6 +55,9 @@ func (a Announcer) send(ctx context.Context, announcement client.Announcement) c
 	if a.encryption != nil {
 		announcement.FailingKeys = a.encryption.MissingKeys()
 		announcement.KeyFileChanged = a.encryption.FileLacksKeys()
+	}
+	if a.waits != nil {
+		announcement.Waits = a.waits()
 	}
 	trial, _ := a.Store.AnnounceGateway(ctx, announcement)
 	return trial

@@ -62,6 +62,8 @@ type Config struct {
 	Traces trace.TracerProvider  // nil: requests are not traced
 	// Metrics are those of the other servers in this process, which the S3 port shows too.
 	Metrics prometheus.Gatherers
+	// Process is the memory of a process that the gateway shares with all datanodes; nil in a cluster.
+	Process *memory.Process
 	// ReadOnly reports whether the store refuses all changes now, for a health check. It must not block. Optional.
 	ReadOnly func() bool
 }

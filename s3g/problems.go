@@ -68,7 +68,7 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 		}
 		all = append(all, p)
 	}
-	all = append(all, s.encryptionProblems()...)
+	all = slices.Concat(all, s.encryptionProblems(), s.loadProblems(now))
 	for _, address := range [...]string{s.HTTPAddr(), s.HTTPSAddr()} {
 		host, _, err := net.SplitHostPort(address)
 		if ip := net.ParseIP(host); s.cfg.Secure || s.cfg.ChosenMode || err != nil || (ip != nil && ip.IsLoopback()) {

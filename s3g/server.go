@@ -46,6 +46,9 @@ type Server struct {
 	reported bool             // om lists problems of this gateway; only watch uses it
 	watcher  sync.WaitGroup
 
+	saturation saturation
+	refusals   refusals // only watch uses it
+
 	stopAnnouncing func() // nil until the gateway has started
 }
 

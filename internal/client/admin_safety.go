@@ -105,9 +105,17 @@ type Announcement struct {
 	FailingKeys     []string // see ompb.AnnounceGateway
 	KeyFileChanged  bool     // likewise
 	Keys            []string // the fingerprints of its keys of server-side encryption
+	Waits           Waits
 
 	TrialID     string   // of the KeyTrial that the gateway answers, if any
 	TrialErrors []string // one for each key of that trial; "": the gateway has unwrapped the key
+}
+
+// Waits says for what the requests of a gateway have been waiting in the last seconds.
+type Waits struct {
+	Memory    bool
+	Datanodes []string // ids
+	Local     bool     // the datanodes run in the gateway's process
 }
 
 // KeyTrial asks a gateway whether it can unwrap some data keys.
@@ -120,6 +128,7 @@ type KeyTrial struct {
 func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial, error) {
 	op := &ompb.AnnounceGateway{Name: a.Name, Machine: a.Machine, BootId: a.BootID, FeatureLevel: ompb.FeatureLevel,
 		Ip: a.IP, HasVault: a.HasVault, FailingKeys: a.FailingKeys, KeyFileChanged: a.KeyFileChanged,
+		WaitsForMemory: a.Waits.Memory, WaitsForDatanodes: a.Waits.Datanodes, HasLocalDatanodes: a.Waits.Local,
 		EncryptionKeys: a.Keys, Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
 	resp, err := c.submit(ctx, ompb.New(op))
 	trial := KeyTrial{ID: resp.GetKeyTrial().GetId()}

@@ -11,6 +11,7 @@ import (
 type ClusterStatus struct {
 	Safety   Safety
 	Problems []Problem // the worst first; empty if everything is fine
+	Notes    []Note
 
 	Objects, ObjectBytes                uint64 // all versions, without replicas
 	PastBytes                           uint64 // what undo windows and snapshots keep, without replicas
@@ -60,6 +61,12 @@ func (c *Client) ChangeDisks(ctx context.Context, add, remove string, force bool
 type SpaceSample struct {
 	Time      time.Time
 	UsedBytes uint64
+}
+
+// Note is information that needs no action, such as what limits the speed of the store.
+type Note struct {
+	Kind string `json:"kind"` // such as "limited-by-disk"; unlike the text, it is the same in every release
+	Text string `json:"text"`
 }
 
 // Problem is something that needs the operator's attention.
@@ -122,6 +129,9 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 	for _, d := range s.GetDisks() {
 		out.Disks = append(out.Disks, StoreDisk{ID: d.Id, Path: d.Path, State: d.State, Reason: d.Reason,
 			CapacityBytes: d.CapacityBytes, UsedBytes: d.UsedBytes, FreeBytes: d.FreeBytes, Journal: d.Journal})
+	}
+	for _, n := range s.GetNotes() {
+		out.Notes = append(out.Notes, Note{n.Kind, n.Text})
 	}
 	for _, j := range s.GetJobs() {
 		out.Jobs = append(out.Jobs, jobStatusFrom(j))

@@ -30,6 +30,7 @@ func (s *diskStore) status(ctx context.Context, req *ompb.Request) (*ompb.Respon
 		}
 		st = resp.GetStatus()
 	}
+	st.Notes = append(st.Notes, s.om.restarts.notes()...)
 	now := s.set.Status()
 	for _, d := range now.Disks {
 		st.Disks = append(st.Disks, describeDisk(d, nodes))

@@ -43,8 +43,9 @@ func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error
 	if err != nil {
 		return err
 	}
-	cfg.Traces, cfg.Metrics = c.opts.Traces, c.metrics()
+	cfg.Traces, cfg.Metrics, cfg.Process = c.opts.Traces, c.metrics(), c.memory
 	if c.disks != nil {
+		cfg.Metrics = append(cfg.Metrics, named("om", c.disks.om.restarts.metrics()))
 		cfg.ReadOnly = func() bool { _, stuck := c.disks.set.Limits(); return stuck != nil }
 	}
 	if c.s3g, err = s3g.Open(cfg, c.client, c.log("s3g")); err == nil {

@@ -44,6 +44,7 @@ type omProcess struct {
 	answered atomic.Int64     // when om last answered a read, as the time since began
 	changed  atomic.Bool      // om has made a change since watchDisk last looked
 	began    time.Time
+	restarts omRestarts
 
 	mu             sync.Mutex
 	address, pages string // "" while no om is ready
@@ -107,6 +108,7 @@ func (p *omProcess) keepRunning(ctx context.Context, started chan<- error) {
 		case final:
 			return
 		}
+		p.restarts.add(err)
 		pause = min(time.Second<<min(failures, 10)/8, longestPause)
 		p.log.Error().Err(err).Str("folder", place.dir).Dur("again_in", pause).Msg("the metadata server has failed")
 	}

@@ -180,6 +180,9 @@ func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 	}
 	m.must(syscall.Kill(pid, syscall.SIGKILL))
 	m.put()
+	if notes := m.disks.om.restarts.notes(); len(notes) != 1 || !strings.Contains(notes[0].Text, "signal: killed") {
+		t.Errorf("the notes of the status are %v", notes)
+	}
 	lost := filepath.Dir(m.tables())
 	m.unplug(lost)
 	testenv.Eventually(t, "om has moved", func() bool {

@@ -63,10 +63,15 @@ func (g *Gateways) OlderThan(level uint32) string {
 
 // Running returns the last announcement of each running gateway. A leader that has only just begun listening first
 // waits for the announcements.
-func (g *Gateways) Running(ctx context.Context, listening time.Time) (running []*ompb.AnnounceGateway) {
+func (g *Gateways) Running(ctx context.Context, listening time.Time) []*ompb.AnnounceGateway {
 	if !ticks.Sleep(ctx, announcementWait-time.Since(listening)) {
 		return nil
 	}
+	return g.Heard()
+}
+
+// Heard is like Running, but does not wait.
+func (g *Gateways) Heard() (running []*ompb.AnnounceGateway) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(g.byID)) {

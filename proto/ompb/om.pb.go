@@ -186,7 +186,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116, 0}
 }
 
 type ChangeGroup_Action int32
@@ -241,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122, 0}
 }
 
 type GetSecret_Action int32
@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158, 0}
 }
 
 type Request struct {
@@ -12519,6 +12519,7 @@ type ClusterStatus struct {
 	Disks              []*StoreDisk           `protobuf:"bytes,450,rep,name=disks,proto3" json:"disks,omitempty"`                                                          // only in a store on several disks of one machine
 	RoomBytes          uint64                 `protobuf:"varint,451,opt,name=room_bytes,json=roomBytes,proto3" json:"room_bytes,omitempty"`                                // the size of the large objects that still fit
 	RoomWhenEmptyBytes uint64                 `protobuf:"varint,452,opt,name=room_when_empty_bytes,json=roomWhenEmptyBytes,proto3" json:"room_when_empty_bytes,omitempty"` // the same if the disks were empty
+	Notes              []*Note                `protobuf:"bytes,453,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -12707,6 +12708,66 @@ func (x *ClusterStatus) GetRoomWhenEmptyBytes() uint64 {
 	return 0
 }
 
+func (x *ClusterStatus) GetNotes() []*Note {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// Note is information in the status that needs no action.
+type Note struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // such as "limited-by-disk"; unlike the text, it is the same in every release
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Note) Reset() {
+	*x = Note{}
+	mi := &file_ompb_om_proto_msgTypes[112]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Note) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Note) ProtoMessage() {}
+
+func (x *Note) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[112]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Note.ProtoReflect.Descriptor instead.
+func (*Note) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+}
+
+func (x *Note) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Note) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 // StoreDisk is a disk of a store on several disks of one machine, or a folder that could become one.
 type StoreDisk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -12724,7 +12785,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12736,7 +12797,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12749,7 +12810,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -12820,7 +12881,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12832,7 +12893,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12845,7 +12906,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -12879,7 +12940,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12891,7 +12952,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12904,7 +12965,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -12936,7 +12997,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12948,7 +13009,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12961,7 +13022,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -13026,7 +13087,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13038,7 +13099,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13051,7 +13112,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -13079,7 +13140,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13091,7 +13152,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13104,7 +13165,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GetGroup) GetScrub() bool {
@@ -13149,7 +13210,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13161,7 +13222,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13174,7 +13235,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -13365,7 +13426,7 @@ type RowSum struct {
 
 func (x *RowSum) Reset() {
 	*x = RowSum{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13377,7 +13438,7 @@ func (x *RowSum) String() string {
 func (*RowSum) ProtoMessage() {}
 
 func (x *RowSum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13390,7 +13451,7 @@ func (x *RowSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowSum.ProtoReflect.Descriptor instead.
 func (*RowSum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *RowSum) GetIndex() uint64 {
@@ -13437,7 +13498,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13449,7 +13510,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13462,7 +13523,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -13513,7 +13574,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13525,7 +13586,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13538,7 +13599,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -13577,7 +13638,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13589,7 +13650,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13602,7 +13663,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 type RoleList struct {
@@ -13618,7 +13679,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13630,7 +13691,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13643,7 +13704,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -13695,7 +13756,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13707,7 +13768,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13720,7 +13781,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Role) GetId() string {
@@ -13792,7 +13853,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13804,7 +13865,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13817,7 +13878,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *GetBackup) GetId() string {
@@ -13902,7 +13963,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13914,7 +13975,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13927,7 +13988,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *BackupPart) GetId() string {
@@ -13972,7 +14033,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13984,7 +14045,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13997,7 +14058,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -14017,7 +14078,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14029,7 +14090,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14042,7 +14103,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -14063,7 +14124,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14075,7 +14136,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14088,7 +14149,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -14123,7 +14184,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14135,7 +14196,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14148,7 +14209,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -14182,7 +14243,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14194,7 +14255,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14207,7 +14268,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -14235,7 +14296,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14247,7 +14308,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14260,7 +14321,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -14283,7 +14344,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14295,7 +14356,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14308,7 +14369,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -14356,7 +14417,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14368,7 +14429,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14381,7 +14442,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -14407,7 +14468,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14419,7 +14480,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14432,7 +14493,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -14455,7 +14516,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14467,7 +14528,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14480,7 +14541,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -14518,7 +14579,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14530,7 +14591,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14543,7 +14604,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -14586,7 +14647,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14598,7 +14659,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14611,7 +14672,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -14645,7 +14706,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14657,7 +14718,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14670,7 +14731,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -14690,7 +14751,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14702,7 +14763,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14715,7 +14776,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -14735,7 +14796,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14747,7 +14808,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14760,7 +14821,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -14781,7 +14842,7 @@ type SetMissingBlocks struct {
 
 func (x *SetMissingBlocks) Reset() {
 	*x = SetMissingBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14793,7 +14854,7 @@ func (x *SetMissingBlocks) String() string {
 func (*SetMissingBlocks) ProtoMessage() {}
 
 func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14806,7 +14867,7 @@ func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMissingBlocks.ProtoReflect.Descriptor instead.
 func (*SetMissingBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SetMissingBlocks) GetContainer() uint64 {
@@ -14835,7 +14896,7 @@ type SetBadBlocks struct {
 
 func (x *SetBadBlocks) Reset() {
 	*x = SetBadBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14847,7 +14908,7 @@ func (x *SetBadBlocks) String() string {
 func (*SetBadBlocks) ProtoMessage() {}
 
 func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14860,7 +14921,7 @@ func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBadBlocks.ProtoReflect.Descriptor instead.
 func (*SetBadBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SetBadBlocks) GetContainer() uint64 {
@@ -14894,7 +14955,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14906,7 +14967,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14919,7 +14980,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -14941,7 +15002,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14953,7 +15014,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14966,7 +15027,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -15011,7 +15072,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15023,7 +15084,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15036,7 +15097,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -15083,7 +15144,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15095,7 +15156,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15108,7 +15169,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -15127,7 +15188,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15139,7 +15200,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15152,7 +15213,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -15172,7 +15233,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15184,7 +15245,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15197,7 +15258,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -15224,7 +15285,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15236,7 +15297,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15249,7 +15310,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -15278,7 +15339,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15290,7 +15351,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15303,7 +15364,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *UserInfo) GetName() string {
@@ -15392,7 +15453,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15404,7 +15465,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15417,7 +15478,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SetUser) GetName() string {
@@ -15478,7 +15539,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15490,7 +15551,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15503,7 +15564,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -15525,7 +15586,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15537,7 +15598,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15550,7 +15611,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *FindUser) GetName() string {
@@ -15585,7 +15646,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15597,7 +15658,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15610,7 +15671,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -15644,7 +15705,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15656,7 +15717,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15669,7 +15730,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -15699,7 +15760,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15711,7 +15772,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15724,7 +15785,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *GetSecret) GetName() string {
@@ -15777,7 +15838,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15789,7 +15850,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15802,7 +15863,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -15846,7 +15907,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15858,7 +15919,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15871,7 +15932,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *AccessKey) GetId() string {
@@ -15921,7 +15982,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15933,7 +15994,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15946,7 +16007,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -15975,7 +16036,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15987,7 +16048,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16000,7 +16061,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -16033,7 +16094,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16045,7 +16106,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16058,7 +16119,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -16115,7 +16176,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16127,7 +16188,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16140,7 +16201,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -16174,7 +16235,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16186,7 +16247,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16199,7 +16260,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -16245,7 +16306,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16257,7 +16318,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16270,7 +16331,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -16421,7 +16482,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16433,7 +16494,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16446,7 +16507,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -16503,7 +16564,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16515,7 +16576,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16528,7 +16589,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -16554,7 +16615,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16566,7 +16627,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16579,7 +16640,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -16607,7 +16668,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16619,7 +16680,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16632,7 +16693,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -16717,7 +16778,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16729,7 +16790,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16742,7 +16803,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -16844,7 +16905,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16856,7 +16917,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16869,7 +16930,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -16919,7 +16980,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16931,7 +16992,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16944,7 +17005,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -16987,7 +17048,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16999,7 +17060,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17012,7 +17073,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Accident) GetUser() string {
@@ -17115,7 +17176,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17127,7 +17188,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17140,7 +17201,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -17254,7 +17315,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17266,7 +17327,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17279,7 +17340,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -17377,7 +17438,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17389,7 +17450,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17402,7 +17463,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -17435,7 +17496,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17447,7 +17508,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17460,7 +17521,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -17539,7 +17600,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17551,7 +17612,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17564,7 +17625,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -17660,7 +17721,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17672,7 +17733,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17685,7 +17746,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -17731,7 +17792,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17743,7 +17804,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17756,7 +17817,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -17798,7 +17859,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17810,7 +17871,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17823,7 +17884,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -17885,7 +17946,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17897,7 +17958,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17910,7 +17971,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -17985,7 +18046,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17997,7 +18058,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18010,7 +18071,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -18062,7 +18123,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18074,7 +18135,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18087,7 +18148,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -18121,7 +18182,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18133,7 +18194,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18146,7 +18207,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -18198,7 +18259,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18210,7 +18271,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18223,7 +18284,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -18267,7 +18328,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18279,7 +18340,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18292,7 +18353,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -18336,7 +18397,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18348,7 +18409,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18361,7 +18422,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -18406,7 +18467,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18418,7 +18479,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18431,7 +18492,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -18471,7 +18532,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18483,7 +18544,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18496,7 +18557,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -18524,7 +18585,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18536,7 +18597,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18549,7 +18610,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -18635,7 +18696,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18647,7 +18708,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18660,7 +18721,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -18694,7 +18755,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18706,7 +18767,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18719,7 +18780,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -18781,7 +18842,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18793,7 +18854,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18806,7 +18867,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -18834,7 +18895,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18846,7 +18907,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18859,7 +18920,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -18895,7 +18956,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18907,7 +18968,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18920,7 +18981,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -18976,7 +19037,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18988,7 +19049,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19001,7 +19062,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -19031,7 +19092,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19043,7 +19104,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19056,7 +19117,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -19105,7 +19166,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19117,7 +19178,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19130,7 +19191,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -19159,7 +19220,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19171,7 +19232,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19184,7 +19245,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -19254,7 +19315,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19266,7 +19327,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19279,7 +19340,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -19310,7 +19371,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19322,7 +19383,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19335,7 +19396,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *Author) GetUser() string {
@@ -19389,7 +19450,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19401,7 +19462,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19414,7 +19475,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -19500,7 +19561,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19512,7 +19573,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19525,7 +19586,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -19566,7 +19627,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19578,7 +19639,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19591,7 +19652,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -19658,7 +19719,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19670,7 +19731,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19683,7 +19744,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -19748,7 +19809,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19760,7 +19821,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19773,7 +19834,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207}
+	return file_ompb_om_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -19821,7 +19882,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19833,7 +19894,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19846,7 +19907,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{208}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -19909,7 +19970,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19921,7 +19982,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19934,7 +19995,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -19970,7 +20031,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19982,7 +20043,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19995,7 +20056,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -20023,7 +20084,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20035,7 +20096,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20048,7 +20109,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{211}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -20079,7 +20140,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20091,7 +20152,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20104,7 +20165,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -20173,7 +20234,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20185,7 +20246,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20198,7 +20259,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213}
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -20412,7 +20473,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20424,7 +20485,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20437,7 +20498,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *Removal) GetKey() string {
@@ -20540,7 +20601,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20552,7 +20613,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20565,7 +20626,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -20627,7 +20688,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20639,7 +20700,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20682,7 +20743,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20694,7 +20755,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20707,7 +20768,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -20755,7 +20816,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20767,7 +20828,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20780,7 +20841,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -20810,7 +20871,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20822,7 +20883,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20835,7 +20896,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -20886,7 +20947,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20898,7 +20959,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20911,7 +20972,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -22165,7 +22226,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tGetStatus\x126\n" +
 	"\broom_for\x18\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigR\aroomFor\x12\x1d\n" +
 	"\n" +
-	"test_disks\x18\x02 \x01(\bR\ttestDisks\"\xb1\x06\n" +
+	"test_disks\x18\x02 \x01(\bR\ttestDisks\"\xd8\x06\n" +
 	"\rClusterStatus\x12)\n" +
 	"\x06safety\x18\x84\a \x01(\v2\x10.ozone.om.SafetyR\x06safety\x12-\n" +
 	"\bproblems\x18\x01 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12\x18\n" +
@@ -22194,7 +22255,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05disks\x18\xc2\x03 \x03(\v2\x13.ozone.om.StoreDiskR\x05disks\x12\x1e\n" +
 	"\n" +
 	"room_bytes\x18\xc3\x03 \x01(\x04R\troomBytes\x122\n" +
-	"\x15room_when_empty_bytes\x18\xc4\x03 \x01(\x04R\x12roomWhenEmptyBytes\"\xdc\x01\n" +
+	"\x15room_when_empty_bytes\x18\xc4\x03 \x01(\x04R\x12roomWhenEmptyBytes\x12%\n" +
+	"\x05notes\x18\xc5\x03 \x03(\v2\x0e.ozone.om.NoteR\x05notes\".\n" +
+	"\x04Note\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xdc\x01\n" +
 	"\tStoreDisk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -22948,7 +23013,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 237)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 238)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -23067,162 +23132,163 @@ var file_ompb_om_proto_goTypes = []any{
 	(*NodeList)(nil),                  // 114: ozone.om.NodeList
 	(*GetStatus)(nil),                 // 115: ozone.om.GetStatus
 	(*ClusterStatus)(nil),             // 116: ozone.om.ClusterStatus
-	(*StoreDisk)(nil),                 // 117: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 118: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 119: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 120: ozone.om.Problem
-	(*ReportProblems)(nil),            // 121: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 122: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 123: ozone.om.GroupInfo
-	(*RowSum)(nil),                    // 124: ozone.om.RowSum
-	(*JoinGroup)(nil),                 // 125: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 126: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 127: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 128: ozone.om.RoleList
-	(*Role)(nil),                      // 129: ozone.om.Role
-	(*GetBackup)(nil),                 // 130: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 131: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 132: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 133: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 134: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 135: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 136: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 137: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 138: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 139: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 140: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 141: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 142: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 143: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 144: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 145: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 146: ozone.om.ForgetContainers
-	(*SetMissingBlocks)(nil),          // 147: ozone.om.SetMissingBlocks
-	(*SetBadBlocks)(nil),              // 148: ozone.om.SetBadBlocks
-	(*SetTokenKeys)(nil),              // 149: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 150: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 151: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 152: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 153: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 154: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 155: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 156: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 157: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 158: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 159: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 160: ozone.om.ListUsers
-	(*UserList)(nil),                  // 161: ozone.om.UserList
-	(*GetSecret)(nil),                 // 162: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 163: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 164: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 165: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 166: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 167: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 168: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 169: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 170: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 171: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 172: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 173: ozone.om.ForgetEvents
-	(*At)(nil),                        // 174: ozone.om.At
-	(*HistoryInfo)(nil),               // 175: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 176: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 177: ozone.om.AccidentList
-	(*Accident)(nil),                  // 178: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 179: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 180: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 181: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 182: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 183: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 184: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 185: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 186: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 187: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 188: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 189: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 190: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 191: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 192: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 193: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 194: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 195: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 196: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 197: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 198: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 199: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 200: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 201: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 202: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 203: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 204: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 205: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 206: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 207: ozone.om.Author
-	(*Setting)(nil),                   // 208: ozone.om.Setting
-	(*SettingChange)(nil),             // 209: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 210: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 211: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 212: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 213: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 214: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 215: ozone.om.ReplaceLocks
-	(*CopyFork)(nil),                  // 216: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 217: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 218: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 219: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 220: ozone.om.BeforeAppend
-	nil,                               // 221: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 222: ozone.om.ChangeTargets.Rules
-	nil,                               // 223: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 224: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 225: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 226: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 227: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 228: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 229: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 230: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 231: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 232: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 233: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 234: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 235: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 236: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 237: ozone.om.EncodingReport.BySchemeEntry
-	(*SettingsUndo_Step)(nil),         // 238: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 239: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 240: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 241: ozone.om.ReplaceLocks.Version
-	(*ListUnsent)(nil),                // 242: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 243: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 244: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 245: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 246: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 247: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 248: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 249: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 250: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 251: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 252: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 253: ozone.common.Error
-	(*BackupState)(nil),               // 254: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 255: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 256: ozone.om.KeyTrial
-	(*JobLease)(nil),                  // 257: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 258: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 259: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 260: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 261: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 262: ozone.common.Block
-	(*commonpb.Node)(nil),             // 263: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 264: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 265: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 266: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 267: ozone.om.Safety
-	(*JobStatus)(nil),                 // 268: ozone.om.JobStatus
-	(*Finding)(nil),                   // 269: ozone.om.Finding
-	(*Place)(nil),                     // 270: ozone.om.Place
-	(*ReplicationRule)(nil),           // 271: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 272: google.protobuf.FieldOptions
+	(*Note)(nil),                      // 117: ozone.om.Note
+	(*StoreDisk)(nil),                 // 118: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 119: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 120: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 121: ozone.om.Problem
+	(*ReportProblems)(nil),            // 122: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 123: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 124: ozone.om.GroupInfo
+	(*RowSum)(nil),                    // 125: ozone.om.RowSum
+	(*JoinGroup)(nil),                 // 126: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 127: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 128: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 129: ozone.om.RoleList
+	(*Role)(nil),                      // 130: ozone.om.Role
+	(*GetBackup)(nil),                 // 131: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 132: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 133: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 134: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 135: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 136: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 137: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 138: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 139: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 140: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 141: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 142: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 143: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 144: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 145: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 146: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 147: ozone.om.ForgetContainers
+	(*SetMissingBlocks)(nil),          // 148: ozone.om.SetMissingBlocks
+	(*SetBadBlocks)(nil),              // 149: ozone.om.SetBadBlocks
+	(*SetTokenKeys)(nil),              // 150: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 151: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 152: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 153: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 154: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 155: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 156: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 157: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 158: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 159: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 160: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 161: ozone.om.ListUsers
+	(*UserList)(nil),                  // 162: ozone.om.UserList
+	(*GetSecret)(nil),                 // 163: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 164: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 165: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 166: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 167: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 168: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 169: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 170: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 171: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 172: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 173: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 174: ozone.om.ForgetEvents
+	(*At)(nil),                        // 175: ozone.om.At
+	(*HistoryInfo)(nil),               // 176: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 177: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 178: ozone.om.AccidentList
+	(*Accident)(nil),                  // 179: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 180: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 181: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 182: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 183: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 184: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 185: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 186: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 187: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 188: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 189: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 190: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 191: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 192: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 193: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 194: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 195: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 196: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 197: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 198: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 199: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 200: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 201: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 202: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 203: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 204: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 205: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 206: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 207: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 208: ozone.om.Author
+	(*Setting)(nil),                   // 209: ozone.om.Setting
+	(*SettingChange)(nil),             // 210: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 211: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 212: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 213: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 214: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 215: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 216: ozone.om.ReplaceLocks
+	(*CopyFork)(nil),                  // 217: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 218: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 219: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 220: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 221: ozone.om.BeforeAppend
+	nil,                               // 222: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 223: ozone.om.ChangeTargets.Rules
+	nil,                               // 224: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 225: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 226: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 227: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 228: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 229: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 230: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 231: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 232: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 233: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 234: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 235: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 236: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 237: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 238: ozone.om.EncodingReport.BySchemeEntry
+	(*SettingsUndo_Step)(nil),         // 239: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 240: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 241: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 242: ozone.om.ReplaceLocks.Version
+	(*ListUnsent)(nil),                // 243: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 244: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 245: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 246: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 247: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 248: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 249: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 250: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 251: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 252: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 253: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 254: ozone.common.Error
+	(*BackupState)(nil),               // 255: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 256: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 257: ozone.om.KeyTrial
+	(*JobLease)(nil),                  // 258: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 259: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 260: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 261: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 262: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 263: ozone.common.Block
+	(*commonpb.Node)(nil),             // 264: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 265: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 266: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 267: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 268: ozone.om.Safety
+	(*JobStatus)(nil),                 // 269: ozone.om.JobStatus
+	(*Finding)(nil),                   // 270: ozone.om.Finding
+	(*Place)(nil),                     // 271: ozone.om.Place
+	(*ReplicationRule)(nil),           // 272: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 273: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -23237,8 +23303,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	242, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	243, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	243, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	244, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
@@ -23264,83 +23330,83 @@ var file_ompb_om_proto_depIdxs = []int32{
 	89,  // 36: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
 	113, // 37: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
 	109, // 38: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	127, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	128, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
 	94,  // 40: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
 	92,  // 41: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
 	97,  // 42: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
 	108, // 43: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
 	93,  // 44: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
 	103, // 45: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	122, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	125, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	126, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	157, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	158, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	159, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	160, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	162, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	166, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	165, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	135, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	137, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	138, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	139, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	140, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	123, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	126, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	127, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	158, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	159, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	160, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	161, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	163, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	167, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	166, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	136, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	138, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	139, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	140, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	141, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
 	59,  // 61: ozone.om.Request.forget_layouts:type_name -> ozone.om.ForgetLayouts
-	152, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	153, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	154, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	171, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	173, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	141, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	143, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	144, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	145, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	146, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	142, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	149, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	153, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	154, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	155, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	172, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	174, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	142, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	144, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	145, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	146, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	147, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	143, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	150, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
 	23,  // 74: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
 	22,  // 75: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	133, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	134, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	121, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	244, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	245, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	246, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	118, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	132, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	155, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	130, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	247, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	248, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	147, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	148, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	249, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	250, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	251, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	252, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	179, // 94: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	176, // 95: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	184, // 96: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	186, // 97: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	188, // 98: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	189, // 99: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	190, // 100: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	191, // 101: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	192, // 102: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	193, // 103: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	194, // 104: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	198, // 105: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	201, // 106: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	210, // 107: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	213, // 108: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	215, // 109: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	204, // 110: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	205, // 111: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	206, // 112: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	216, // 113: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	122, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	245, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	246, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	247, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	119, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	133, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	156, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	131, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	248, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	249, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	148, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
+	149, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
+	250, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	251, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	252, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	253, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	180, // 94: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	177, // 95: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	185, // 96: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	187, // 97: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	189, // 98: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	190, // 99: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	191, // 100: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	192, // 101: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	193, // 102: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	194, // 103: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	195, // 104: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	199, // 105: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	202, // 106: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	211, // 107: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	214, // 108: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	216, // 109: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	205, // 110: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	206, // 111: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	207, // 112: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	217, // 113: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
 	0,   // 114: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	253, // 115: ozone.om.Response.error:type_name -> ozone.common.Error
+	254, // 115: ozone.om.Response.error:type_name -> ozone.common.Error
 	12,  // 116: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
 	13,  // 117: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
 	19,  // 118: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
@@ -23357,39 +23423,39 @@ var file_ompb_om_proto_depIdxs = []int32{
 	85,  // 129: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
 	114, // 130: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
 	110, // 131: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	128, // 132: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	156, // 133: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	161, // 134: ozone.om.Response.users:type_name -> ozone.om.UserList
-	136, // 135: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	129, // 132: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	157, // 133: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	162, // 134: ozone.om.Response.users:type_name -> ozone.om.UserList
+	137, // 135: ozone.om.Response.ids:type_name -> ozone.om.IDRange
 	90,  // 136: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
 	95,  // 137: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
 	55,  // 138: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
 	57,  // 139: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
 	100, // 140: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	123, // 141: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	131, // 142: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	254, // 143: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	172, // 144: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	124, // 141: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	132, // 142: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	255, // 143: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	173, // 144: ozone.om.Response.events:type_name -> ozone.om.EventPage
 	104, // 145: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	167, // 146: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	168, // 146: ozone.om.Response.iam:type_name -> ozone.om.IAMState
 	20,  // 147: ozone.om.Response.usage:type_name -> ozone.om.Usage
 	116, // 148: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	255, // 149: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	256, // 150: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	257, // 151: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	258, // 152: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	259, // 153: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	134, // 154: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	180, // 155: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	177, // 156: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	185, // 157: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	187, // 158: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	196, // 159: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	195, // 160: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	199, // 161: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	211, // 162: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	214, // 163: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	260, // 164: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	256, // 149: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	257, // 150: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	258, // 151: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	259, // 152: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	260, // 153: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	135, // 154: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	181, // 155: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	178, // 156: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	186, // 157: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	188, // 158: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	197, // 159: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	196, // 160: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	200, // 161: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	212, // 162: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	215, // 163: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	261, // 164: ozone.om.Response.check:type_name -> ozone.om.CheckReport
 	20,  // 165: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
 	12,  // 166: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
 	27,  // 167: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
@@ -23400,10 +23466,10 @@ var file_ompb_om_proto_depIdxs = []int32{
 	25,  // 172: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
 	27,  // 173: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
 	26,  // 174: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	221, // 175: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	222, // 175: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
 	20,  // 176: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	175, // 177: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	203, // 178: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	176, // 177: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	204, // 178: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
 	14,  // 179: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
 	21,  // 180: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
 	21,  // 181: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
@@ -23415,52 +23481,52 @@ var file_ompb_om_proto_depIdxs = []int32{
 	26,  // 187: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
 	33,  // 188: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
 	30,  // 189: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	197, // 190: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	198, // 190: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
 	14,  // 191: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	261, // 192: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	222, // 193: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	262, // 192: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	223, // 193: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
 	14,  // 194: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	223, // 195: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	224, // 195: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
 	14,  // 196: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
 	36,  // 197: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	224, // 198: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	225, // 198: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
 	38,  // 199: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
 	19,  // 200: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	225, // 201: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	226, // 202: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	227, // 203: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	226, // 201: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	227, // 202: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	228, // 203: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
 	41,  // 204: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	220, // 205: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	221, // 205: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
 	40,  // 206: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
 	41,  // 207: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	262, // 208: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	263, // 208: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
 	42,  // 209: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
 	27,  // 210: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
 	45,  // 211: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
 	46,  // 212: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
 	44,  // 213: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
 	52,  // 214: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	212, // 215: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	213, // 215: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
 	14,  // 216: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
 	40,  // 217: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
 	41,  // 218: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	262, // 219: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	263, // 219: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
 	47,  // 220: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
 	27,  // 221: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
 	45,  // 222: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
 	46,  // 223: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
 	14,  // 224: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	174, // 225: ozone.om.GetKey.at:type_name -> ozone.om.At
+	175, // 225: ozone.om.GetKey.at:type_name -> ozone.om.At
 	43,  // 226: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
 	19,  // 227: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	228, // 228: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	263, // 229: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	264, // 230: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	265, // 231: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	229, // 228: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	264, // 229: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	265, // 230: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	266, // 231: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
 	52,  // 232: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
 	54,  // 233: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	262, // 234: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	229, // 235: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	263, // 234: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	230, // 235: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
 	54,  // 236: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
 	52,  // 237: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
 	46,  // 238: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
@@ -23468,7 +23534,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	52,  // 240: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
 	52,  // 241: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
 	14,  // 242: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 243: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	175, // 243: ozone.om.ListKeys.at:type_name -> ozone.om.At
 	43,  // 244: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
 	14,  // 245: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
 	43,  // 246: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
@@ -23476,7 +23542,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	65,  // 248: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
 	47,  // 249: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
 	67,  // 250: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	253, // 251: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	254, // 251: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
 	14,  // 252: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
 	47,  // 253: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 254: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
@@ -23486,12 +23552,12 @@ var file_ompb_om_proto_depIdxs = []int32{
 	45,  // 258: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
 	46,  // 259: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
 	41,  // 260: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	174, // 261: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	175, // 261: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
 	14,  // 262: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
 	47,  // 263: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
 	47,  // 264: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 265: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	230, // 266: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	231, // 266: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
 	14,  // 267: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
 	27,  // 268: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
 	14,  // 269: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
@@ -23507,13 +23573,13 @@ var file_ompb_om_proto_depIdxs = []int32{
 	27,  // 279: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
 	45,  // 280: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
 	46,  // 281: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	207, // 282: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	208, // 282: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
 	14,  // 283: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 284: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
 	41,  // 285: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	262, // 286: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	263, // 286: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
 	41,  // 287: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	262, // 288: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	263, // 288: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
 	14,  // 289: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
 	77,  // 290: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
 	74,  // 291: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
@@ -23525,28 +23591,28 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 297: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 298: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
 	74,  // 299: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	231, // 300: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	232, // 300: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
 	86,  // 301: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	265, // 302: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	263, // 303: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	264, // 304: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	265, // 305: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	265, // 306: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	266, // 302: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	264, // 303: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	265, // 304: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	266, // 305: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	266, // 306: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
 	52,  // 307: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	262, // 308: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	266, // 309: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	263, // 308: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	267, // 309: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
 	91,  // 310: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	264, // 311: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	266, // 312: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	265, // 311: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	267, // 312: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
 	90,  // 313: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
 	96,  // 314: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	263, // 315: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	264, // 315: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
 	98,  // 316: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	232, // 317: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	233, // 317: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
 	107, // 318: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	233, // 319: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	234, // 320: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	235, // 321: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	234, // 319: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	235, // 320: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	236, // 321: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
 	107, // 322: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
 	99,  // 323: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
 	101, // 324: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
@@ -23554,123 +23620,124 @@ var file_ompb_om_proto_depIdxs = []int32{
 	102, // 326: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
 	102, // 327: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
 	102, // 328: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	236, // 329: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	237, // 330: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	237, // 329: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	238, // 330: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
 	105, // 331: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	265, // 332: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	266, // 332: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
 	1,   // 333: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
 	107, // 334: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
 	90,  // 335: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	263, // 336: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	264, // 336: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
 	112, // 337: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
 	111, // 338: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
 	30,  // 339: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	267, // 340: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	120, // 341: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	119, // 342: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	268, // 340: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	121, // 341: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	120, // 342: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
 	101, // 343: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	268, // 344: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	117, // 345: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	2,   // 346: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	120, // 347: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	129, // 348: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	124, // 349: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	269, // 350: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	270, // 351: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	3,   // 352: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	129, // 353: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	264, // 354: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	266, // 355: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	263, // 356: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	264, // 357: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	150, // 358: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	265, // 359: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	151, // 360: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	156, // 361: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 362: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	164, // 363: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	163, // 364: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	163, // 365: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	169, // 366: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 367: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 368: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	170, // 369: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	197, // 370: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 371: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	177, // 372: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	178, // 373: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 374: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	174, // 375: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	174, // 376: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	182, // 377: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	181, // 378: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	181, // 379: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	181, // 380: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	181, // 381: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	181, // 382: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	183, // 383: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 384: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	253, // 385: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	183, // 386: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 387: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	183, // 388: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	253, // 389: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 390: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 391: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	174, // 392: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 393: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 394: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 395: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 396: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	196, // 397: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 398: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	174, // 399: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	174, // 400: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	200, // 401: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 402: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 403: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 404: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	174, // 405: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 406: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	202, // 407: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	202, // 408: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 409: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 410: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	222, // 411: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	258, // 412: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	207, // 413: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	208, // 414: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 415: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	174, // 416: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	174, // 417: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	238, // 418: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	239, // 419: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	207, // 420: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 421: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 422: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	240, // 423: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 424: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	241, // 425: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 426: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	197, // 427: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 428: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	271, // 429: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 430: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 431: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	106, // 432: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	102, // 433: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	253, // 434: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	207, // 435: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	212, // 436: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	212, // 437: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	272, // 438: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	272, // 439: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 440: ozone.om.operation:type_name -> ozone.om.Operation
-	441, // [441:441] is the sub-list for method output_type
-	441, // [441:441] is the sub-list for method input_type
-	440, // [440:441] is the sub-list for extension type_name
-	438, // [438:440] is the sub-list for extension extendee
-	0,   // [0:438] is the sub-list for field type_name
+	269, // 344: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	118, // 345: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	117, // 346: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	2,   // 347: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	121, // 348: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	130, // 349: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	125, // 350: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	270, // 351: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	271, // 352: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	3,   // 353: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	130, // 354: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	265, // 355: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	267, // 356: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	264, // 357: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	265, // 358: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	151, // 359: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	266, // 360: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	152, // 361: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	157, // 362: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 363: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	165, // 364: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	164, // 365: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	164, // 366: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	170, // 367: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 368: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 369: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	171, // 370: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	198, // 371: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 372: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	178, // 373: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	179, // 374: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 375: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	175, // 376: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	175, // 377: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	183, // 378: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	182, // 379: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	182, // 380: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	182, // 381: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	182, // 382: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	182, // 383: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	184, // 384: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 385: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	254, // 386: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	184, // 387: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 388: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	184, // 389: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	254, // 390: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 391: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 392: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	175, // 393: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 394: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 395: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 396: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 397: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	197, // 398: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 399: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	175, // 400: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	175, // 401: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	201, // 402: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 403: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 404: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 405: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	175, // 406: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 407: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	203, // 408: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	203, // 409: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 410: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 411: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	223, // 412: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	259, // 413: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	208, // 414: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	209, // 415: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 416: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	175, // 417: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	175, // 418: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	239, // 419: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	240, // 420: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	208, // 421: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 422: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 423: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	241, // 424: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 425: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	242, // 426: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 427: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	198, // 428: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 429: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	272, // 430: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 431: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 432: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	106, // 433: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	102, // 434: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	254, // 435: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	208, // 436: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	213, // 437: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	213, // 438: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	273, // 439: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	273, // 440: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 441: ozone.om.operation:type_name -> ozone.om.Operation
+	442, // [442:442] is the sub-list for method output_type
+	442, // [442:442] is the sub-list for method input_type
+	441, // [441:442] is the sub-list for extension type_name
+	439, // [439:441] is the sub-list for extension extendee
+	0,   // [0:439] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -23890,27 +23957,27 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[75].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[94].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[152].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[169].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[153].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[170].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[203].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[204].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[207].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[213].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[208].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[214].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   237,
+			NumMessages:   238,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

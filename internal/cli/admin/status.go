@@ -90,6 +90,9 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 	for _, j := range s.Jobs {
 		fmt.Fprintf(&b, "%-10s %s\n", j.Title, j.Summary)
 	}
+	for _, n := range s.Notes {
+		fmt.Fprintf(&b, "Note       %s\n", n.Text)
+	}
 	_, err := io.WriteString(out, b.String())
 	return err
 }
@@ -127,6 +130,7 @@ type statusJSON struct {
 	Safety        client.Safety `json:"safety"`
 	Healthy       bool          `json:"healthy"`
 	Problems      []problemJSON `json:"problems"`
+	Notes         []client.Note `json:"notes,omitempty"`
 	Objects       uint64        `json:"objects"`
 	ObjectBytes   uint64        `json:"objectBytes"`
 	HistoryBytes  uint64        `json:"historyBytes,omitempty"`
@@ -169,6 +173,7 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		Safety:        s.Safety,
 		Healthy:       len(s.Problems) == 0,
 		Problems:      []problemJSON{},
+		Notes:         s.Notes,
 		Objects:       s.Objects,
 		ObjectBytes:   s.ObjectBytes,
 		HistoryBytes:  s.PastBytes,

@@ -27,21 +27,22 @@ export async function overviewPage(app, _, signal) {
   return [h('h1', { class: 'hidden' }, 'Overview'), content];
 }
 
-function summary({ Safety: safety, Problems: problems, Copies: copies, CopyBytes: bytes, CheckPassed: checked }) {
+function summary({ Safety: safety, Problems: problems, Notes: notes, Copies: copies, CopyBytes: bytes, CheckPassed: checked }) {
   const passed = new Date(checked);
   const check = h('p', { class: 'dim' }, passed.getFullYear() > 1970 ? `The store last passed a check on ${passed.toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })}.`
     : 'No check of the store has passed yet.');
   const repairs = copies > 0 && h('p', { class: 'dim' }, `${count(copies, 'container')} being copied or repaired (${size(bytes)}).`);
+  const remarks = (notes ?? []).map(n => h('p', {}, h('bdi', {}, n.text)));
   const mayFail = h('p', {}, h('strong', {}, safety.summary));
   if (!problems?.length) {
     return h('section', { class: 'card verdict good' }, icon('check'), h('div', {}, h('h2', {}, 'The store is healthy'), mayFail,
-      h('p', { class: 'dim' }, 'All objects can be read and written, and all servers are running.'), repairs, check));
+      h('p', { class: 'dim' }, 'All objects can be read and written, and all servers are running.'), remarks, repairs, check));
   }
   const errors = problems.some(p => p.Error);
   return h('section', { class: `card verdict ${errors ? 'bad' : 'warn'}` }, icon('alert'), h('div', {},
     h('h2', {}, errors ? 'Something is wrong' : 'Everything works, but needs attention'), mayFail,
     problems.map(p => h('div', { class: 'finding' }, h('h3', {}, p.Title), h('p', {}, p.Meaning), h('p', {}, h('strong', {}, 'What to do: '), p.Action),
-      p.Items?.length > 0 && h('ul', {}, p.Items.map(i => h('li', {}, h('bdi', {}, i)))))), repairs, check));
+      p.Items?.length > 0 && h('ul', {}, p.Items.map(i => h('li', {}, h('bdi', {}, i)))))), remarks, repairs, check));
 }
 
 function tiles({ Status: s, Datanodes: nodes, OMs: oms }, buckets) {

@@ -1,0 +1,102 @@
+package s3g
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+	dto "github.com/prometheus/client_model/go"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+)
+
+const (
+	saturationPeriod = 5 * time.Second  // a queue is saturated if requests have waited in it for half of this time
+	refusalsShown    = 15 * time.Minute // after the last refusal
+)
+
+// saturation finds out for what the requests of a gateway have been waiting lately. The zero value is ready.
+type saturation struct {
+	mu       sync.Mutex
+	at       time.Time // of requests and queues
+	requests fairqueue.Stats
+	queues   client.Load
+	waits    client.Waits
+}
+
+// update takes the present state of the queues, and returns the result of the last complete period.
+func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues client.Load) client.Waits {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	period := now.Sub(s.at)
+	if period < saturationPeriod {
+		return s.waits
+	}
+	saturated := func(before, after fairqueue.Stats) bool { return after.Saturated-before.Saturated >= period/2 }
+	s.waits = client.Waits{Memory: saturated(s.requests, requests) || saturated(s.queues.Uploads, queues.Uploads) ||
+		saturated(s.queues.InTransit, queues.InTransit)}
+	addDatanodes := func(before, after map[string]fairqueue.Stats) {
+		for id := range after {
+			if saturated(before[id], after[id]) && !slices.Contains(s.waits.Datanodes, id) {
+				s.waits.Datanodes = append(s.waits.Datanodes, id)
+			}
+		}
+	}
+	addDatanodes(s.queues.Reads, queues.Reads)
+	addDatanodes(s.queues.Writes, queues.Writes)
+	s.at, s.requests, s.queues = now, requests, queues
+	return s.waits
+}
+
+// waits returns what the gateway announces about its load.
+func (s *Server) waits() client.Waits {
+	waits := s.saturation.update(time.Now(), s.gateway.admission.Stats(), s.store.Load())
+	waits.Local = s.cfg.Process != nil
+	return waits
+}
+
+// refusals counts the refused requests of the current overload. The zero value is ready.
+type refusals struct {
+	total, earlier int
+	last           time.Time
+}
+
+// update takes the number of refusals since the start, and returns the number since the last pause of refusalsShown.
+func (r *refusals) update(now time.Time, total int) int {
+	if now.Sub(r.last) > refusalsShown {
+		r.earlier = r.total
+	}
+	if total > r.total {
+		r.total, r.last = total, now
+	}
+	return r.total - r.earlier
+}
+
+// loadProblems reports refused requests, and a memory budget that is too small.
+func (s *Server) loadProblems(now time.Time) (all []client.Problem) {
+	var shed dto.Metric
+	_ = s.gateway.metrics.shed.Write(&shed) // never fails for a counter
+	if n := s.refusals.update(now, int(shed.GetCounter().GetValue())); n > 0 {
+		all = append(all, client.Problem{
+			Kind:    "requests-refused",
+			Title:   "Requests were refused",
+			Meaning: "They had waited too long, or there were too many connections. Most clients try again.",
+			Action: "Let clients send fewer requests at once, or add memory. " +
+				"This warning ends 15 minutes after the last refusal.",
+			Items: []string{fmt.Sprintf("%s on %s", english.Plural(n, "request", ""), s.name())},
+		})
+	}
+	if shortage := s.cfg.Process.Shortage(); shortage != "" {
+		all = append(all, client.Problem{
+			Kind:    "memory-too-small",
+			Title:   "The store needs more memory",
+			Meaning: "Its indexes and buffers do not fit, so the server may be killed for lack of memory.",
+			Action:  "Restart the server with more memory.",
+			Items:   []string{shortage},
+		})
+	}
+	return all
+}
