@@ -41,6 +41,9 @@ func (s *Server) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	return resp, nil
 }
 
+// SlowProgress returns when the disk last made progress while requests were waiting for it, or the zero time.
+func (s *Server) SlowProgress() time.Time { return s.node.SlowProgress() }
+
 func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !s.isOpen() {
 		return s.member.EarlyResponse(req)

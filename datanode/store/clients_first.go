@@ -18,8 +18,6 @@ const (
 	// importSteps is how many chunks are copied to one disk at a time. More would queue there and at their sources,
 	// and keep the disks busy long after the turn.
 	importSteps = 8
-	// prefetches is how many runs are read from one disk at a time. A client has to wait for that many.
-	prefetches = 2
 	// prefetchWait is how long a read waits for other prefetches before it does without its own.
 	prefetchWait = 2 * time.Second
 )
@@ -61,12 +59,11 @@ func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, prefetchWait)
 	defer cancel()
-	select {
-	case c.disk.prefetching <- struct{}{}:
-		defer func() { <-c.disk.prefetching }()
-	case <-ctx.Done():
+	grant, err := c.disk.awaitRead(ctx, req, runBytes)
+	if err != nil {
 		return
 	}
+	defer grant.Release()
 	if c.disk.giveWay(ctx) != nil {
 		return
 	}

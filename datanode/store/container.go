@@ -54,7 +54,6 @@ type container struct {
 	marked       int64         // bytes that the log itself says are durable
 	checkpointed int64         // bytes that the checkpoint file covers
 	flushed      int64         // bytes for which writeback has started
-	window       int64         // how many bytes may be written but not durable, see adapt
 	cached       cachedWrites  // large writes
 	allocated    int64         // bytes on the disk, when last measured
 	syncTarget   int64         // a caller waits for durable to reach this
@@ -99,7 +98,6 @@ func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container 
 		marked:       format.FileHeaderSize,
 		checkpointed: format.FileHeaderSize,
 		flushed:      format.FileHeaderSize,
-		window:       minWindow,
 		syncDone:     make(chan struct{}),
 	}
 	c.setHeader(h)

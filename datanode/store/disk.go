@@ -11,7 +11,9 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -40,6 +42,10 @@ type disk struct {
 	onFail    func(error)
 	checkSoon chan<- struct{} // receives when the disks should be checked
 
+	reads   *fairqueue.Queue // see awaitRead
+	window  atomic.Int64     // bytes, see minWindow
+	backlog diskprogress.Watch
+
 	runMemory    int64        // its share of Options.RunMemory
 	inRuns       atomic.Int64 // bytes of that in use
 	copyTurn     ticks.Mutex  // see takeTurn
@@ -52,7 +58,6 @@ type disk struct {
 	checkTurn   ticks.Mutex               // checks and probes use the same file
 	lastClient  atomic.Pointer[time.Time] // see giveWay; nil: none yet
 	importing   chan struct{}             // semaphore, see importSteps
-	prefetching chan struct{}             // semaphore, see prefetches
 	picked      time.Time                 // for a new log; guarded by Set.picking
 
 	mu      sync.Mutex
@@ -68,6 +73,7 @@ type disk struct {
 	opSeq        uint64
 	load         load
 	lastProgress time.Time     // end of the last operation that waited for the disk
+	lastFlush    time.Time     // end of the last such operation that wrote out data
 	tasks        int           // running goroutines of start
 	idle         chan struct{} // closed when there are none; nil: no caller waits
 }
@@ -77,10 +83,11 @@ func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail f
 	opened := &disk{
 		Disk: d, raw: d.FS, minFree: opt.MinFree, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
 		buffers: newBuffers(opt.ResponseMemory / int64(disks)), importing: make(chan struct{}, importSteps),
-		prefetching: make(chan struct{}, prefetches),
-		hung:        make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
+		reads: fairqueue.New(readWindow),
+		hung:  make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
 	}
 	opened.manifests, _ = lru.New[manifestKey, format.Manifest](maxManifests) // fails only without a size
+	opened.window.Store(firstWindow)
 	opened.FS = monitored{d.FS, opened}
 	return opened
 }

@@ -17,7 +17,7 @@ import (
 
 // Check defines when a disk that fails or hangs is isolated.
 type Check struct {
-	// Timeout isolates a disk on which an operation takes longer.
+	// Timeout isolates a disk that has work and makes no progress for this long.
 	Timeout time.Duration `conf:"hdds.datanode.disk.check.timeout"`
 	// A disk is isolated when more than Tolerated of its last Tests checks failed.
 	Tests     int `conf:"hdds.datanode.disk.check.io.test.count"`
@@ -55,11 +55,11 @@ func (s *Set) CheckDisks(ctx context.Context) (again bool) {
 	return failing.Load()
 }
 
-// IsolateHanging isolates disks on which an operation takes too long. It does not block;
+// IsolateHanging isolates disks that have been silent for too long. It does not block;
 // call it often.
 func (s *Set) IsolateHanging(now time.Time) {
 	for _, d := range s.disks {
-		if age := d.oldestOp(now); age > s.opt.Check.Timeout && d.responds() == nil {
+		if age := d.silence(now); age > s.opt.Check.Timeout && d.responds() == nil {
 			d.isolate(ozerr.New(ozerr.DiskFailed, "it has not answered for %v", age.Round(time.Millisecond)), true)
 		}
 	}

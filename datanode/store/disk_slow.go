@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 )
 
 // attempt runs call, which uses the disk of a container, and ends it after limit
@@ -34,4 +35,55 @@ func (s *Set) workedSince(id LogID, t time.Time) bool {
 		return c.disk.workedSince(t)
 	}
 	return slices.ContainsFunc(s.disks, func(d *disk) bool { return d.workedSince(t) })
+}
+
+// workedSince reports whether the disk has completed an operation, or a part of one, since t.
+func (d *disk) workedSince(t time.Time) bool {
+	d.opsMu.Lock()
+	last := d.lastProgress
+	d.opsMu.Unlock()
+	return last.After(t) || d.deviceProgress().After(t)
+}
+
+// deviceProgress returns when the kernel last saw the disk working through a backlog.
+func (d *disk) deviceProgress() time.Time {
+	d.mu.Lock()
+	device := d.usage.Device
+	d.mu.Unlock()
+	return d.backlog.Last(device)
+}
+
+// silence returns for how long an operation has been running while the disk has made no progress. Reads do not count
+// as progress here, because they may come from the page cache.
+func (d *disk) silence(now time.Time) time.Duration {
+	age := d.oldestOp(now)
+	if age == 0 || age > diskprogress.LongestWait {
+		return age
+	}
+	return min(age, now.Sub(d.flushed()), now.Sub(d.deviceProgress()))
+}
+
+// noteFlush records the end of an operation that has written out data.
+func (d *disk) noteFlush(began time.Time) {
+	if now := time.Now(); now.Sub(began) >= deviceTime {
+		d.opsMu.Lock()
+		defer d.opsMu.Unlock()
+		d.lastFlush = now
+	}
+}
+
+func (d *disk) flushed() time.Time {
+	d.opsMu.Lock()
+	defer d.opsMu.Unlock()
+	return d.lastFlush
+}
+
+// LastFlush returns when a disk last finished writing out data, or the zero time.
+func (s *Set) LastFlush() (last time.Time) {
+	for _, d := range s.disks {
+		if t := d.flushed(); t.After(last) {
+			last = t
+		}
+	}
+	return last
 }

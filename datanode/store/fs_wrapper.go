@@ -39,13 +39,6 @@ func (d *disk) startOp() (end func()) {
 	}
 }
 
-// workedSince reports whether the disk has completed an operation since t.
-func (d *disk) workedSince(t time.Time) bool {
-	d.opsMu.Lock()
-	defer d.opsMu.Unlock()
-	return d.lastProgress.After(t)
-}
-
 // oldestOp returns how long the oldest operation has been running.
 func (d *disk) oldestOp(now time.Time) (age time.Duration) {
 	d.opsMu.Lock()
@@ -146,6 +139,7 @@ func (f monitoredFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f monitoredFile) Sync() error {
+	defer f.d.noteFlush(time.Now())
 	defer f.d.startOp()()
 	return f.d.noteWriteError(f.File.Sync())
 }
@@ -156,6 +150,7 @@ func (f monitoredFile) Writeback(off, n int64) error {
 }
 
 func (f monitoredFile) WriteOut(off, n int64) error {
+	defer f.d.noteFlush(time.Now())
 	defer f.d.startOp()()
 	return f.d.noteWriteError(f.File.WriteOut(off, n))
 }

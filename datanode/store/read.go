@@ -89,7 +89,7 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte,
 		if buf.release(); !mayWait {
 			return Response{}, errMustWait
 		}
-		buf, m, err = c.readFromDisk(ctx, r, from, n)
+		buf, m, err = c.readFromDisk(ctx, req, r, from, n)
 	}
 	if err != nil {
 		buf.release()
@@ -118,7 +118,13 @@ type cached struct{ vfs.File }
 func (f cached) ReadAt(p []byte, off int64) (int, error) { return f.ReadCached(p, off) }
 
 // readFromDisk returns n bytes of the block from offset from on.
-func (c *container) readFromDisk(ctx context.Context, r row, from uint64, n int) (*buffer, format.Manifest, error) {
+func (c *container) readFromDisk(ctx context.Context, req *dnpb.ReadRequest, r row, from uint64,
+	n int) (*buffer, format.Manifest, error) {
+	grant, err := c.disk.awaitRead(ctx, req, n)
+	if err != nil {
+		return nil, format.Manifest{}, err
+	}
+	defer grant.Release()
 	ctx, span := tracing.Start(ctx, "disk read")
 	var m format.Manifest
 	buf, err := c.disk.fill(ctx, c.disk.buffers, n, func(data []byte) (err error) {

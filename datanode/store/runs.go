@@ -32,7 +32,7 @@ func (c *container) joinsRun(p *pending, in *incoming) bool {
 	defer c.mu.RUnlock()
 	for _, other := range c.pending {
 		if other != p && other.commit == nil {
-			return n < runBytes
+			return int64(n) < min(runBytes, c.disk.window.Load()) // a long run would block a slow disk
 		}
 	}
 	return false

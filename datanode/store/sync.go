@@ -14,28 +14,29 @@ const writebackStep = 2 << 20
 
 // syncAfter is how many bytes that are not durable start a background sync. A writeback only moves bytes into the
 // disk's cache, and the commit of a large block would have to flush all of them.
-const syncAfter = minWindow / 2
+const syncAfter = firstWindow / 2
 
 // The window is how many bytes of a log may be written but not durable; writers wait for
 // more. The window adapts to the disk so that a sync, and so the end of a large upload, takes
-// at most about a second.
+// at most about a second. All logs of a disk have the same window, because their syncs wait for each other.
 const (
-	minWindow = 8 << 20 // also the first window: it grows soon on a fast disk
-	maxWindow = 128 << 20
-	longSync  = time.Second
+	minWindow   = 1 << 20
+	firstWindow = 8 << 20 // it grows soon on a fast disk
+	maxWindow   = 128 << 20
+	longSync    = time.Second
 )
 
 // syncStep is how many bytes are written out at a time before a sync. A sync shows no
 // progress until it ends, so a long one on a slow disk would look like a disk that hangs.
 // The step is larger on fast disks, where each one costs time, but small enough for a disk
 // that becomes slow.
-func syncStep(window int64) int64 { return min(max(window/4, 4<<20), 16<<20) }
+func syncStep(window int64) int64 { return min(max(window/4, 4<<20), 8<<20) }
 
 // adapt returns the new window after a sync of n bytes that took this long.
 func adapt(window, n int64, took time.Duration) int64 {
 	switch {
 	case took > longSync:
-		return max(window/2, minWindow)
+		return max(window/int64(2*took/longSync), minWindow)
 	case took < longSync/4 && n >= window/2:
 		return min(2*window, maxWindow)
 	}
@@ -102,7 +103,7 @@ func (c *container) syncLoop() {
 			c.mu.Unlock()
 			return
 		}
-		from, step := c.durable, syncStep(c.window)
+		from, step := c.durable, syncStep(c.disk.window.Load())
 		c.mu.Unlock()
 
 		start := time.Now()
@@ -116,7 +117,7 @@ func (c *container) syncLoop() {
 		c.mu.Lock()
 		if err == nil {
 			c.durable = target
-			c.window = adapt(c.window, target-from, took)
+			c.disk.window.Store(adapt(c.disk.window.Load(), target-from, took))
 			n := c.publish()
 			c.opt.OnSync(took, n)
 		}
@@ -169,7 +170,7 @@ func (c *container) publish() (n int) {
 // so writers on a slow disk proceed in order.
 func (c *container) waitForWindow(ctx context.Context) error {
 	c.mu.RLock()
-	end, durable, window := c.end, c.durable, c.window
+	end, durable, window := c.end, c.durable, c.disk.window.Load()
 	c.mu.RUnlock()
 	if end-durable < window {
 		return nil
@@ -186,7 +187,7 @@ func (c *container) startWriteback(ctx context.Context) {
 	if due {
 		c.flushed = end
 	}
-	if end-c.durable >= syncAfter {
+	if end-c.durable >= min(syncAfter, c.disk.window.Load()/2) {
 		c.requestSync(end)
 	}
 	c.mu.Unlock()

@@ -230,7 +230,6 @@ func (c *cluster) startDatanode(name string, p *process) {
 
 func (c *cluster) startGateway(name string, p *process) {
 	leader, nodes := c.connect(p, name, c.oms, true)
-	store := client.New(leader, nodes, client.DefaultConfig())
 	keys, err := sse.ParseKeyring([]byte(clusterKey))
 	c.must(err)
 	cfg := s3g.DefaultConfig()
@@ -238,6 +237,9 @@ func (c *cluster) startGateway(name string, p *process) {
 	if c.changeGateway != nil {
 		c.changeGateway(&cfg)
 	}
+	transfers := client.DefaultConfig()
+	transfers.Memory = cfg.Memory
+	store := client.New(leader, nodes, transfers)
 	handler, err := s3g.Handler(cfg, store, c.log(name))
 	c.must(err)
 	l, err := p.network.Listen(":9878")

@@ -21,6 +21,8 @@ type disk struct {
 	hanging chan struct{}         // closed when the disk responds again; nil: it responds
 	trap    func(vfstest.Op) bool // see hangAt
 	filled  bool                  // see leaveFree
+	rate    int                   // see limit; 0: none
+	idle    time.Time             // when all transfers so far will have ended
 }
 
 // diskSize is the capacity of a disk, in bytes.
@@ -30,7 +32,7 @@ func newDisk() *disk { return &disk{files: vfstest.NewMem(diskSize)} }
 
 // fs returns the file system for a datanode.
 func (d *disk) fs() vfs.FS {
-	return vfstest.NewFault(d.files, func(op vfstest.Op) error {
+	files := vfstest.NewFault(d.files, func(op vfstest.Op) error {
 		d.mu.Lock()
 		if d.trap != nil && d.hanging == nil && d.trap(op) {
 			d.trap, d.hanging = nil, make(chan struct{})
@@ -41,10 +43,33 @@ func (d *disk) fs() vfs.FS {
 			<-hanging
 		}
 		if op.Kind == vfstest.OpSync {
-			time.Sleep(syncTime + slow)
+			time.Sleep(syncTime + slow + d.transfer(0))
+		} else if op.Kind == vfstest.OpWrite {
+			d.transfer(len(op.Data))
 		}
 		return nil
 	})
+	files.AfterRead(func(op vfstest.Op) { time.Sleep(d.transfer(len(op.Data))) })
+	return files
+}
+
+// limit sets the speed of the disk in bytes per second. Reads and syncs wait for all earlier transfers.
+func (d *disk) limit(rate int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rate = rate
+}
+
+// transfer queues n bytes, and returns the time until the disk has transferred them.
+func (d *disk) transfer(n int) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.rate == 0 {
+		return 0
+	}
+	wait := max(time.Until(d.idle), 0) + time.Duration(n)*time.Second/time.Duration(d.rate)
+	d.idle = time.Now().Add(wait)
+	return wait
 }
 
 // afterPowerLoss returns a copy that has what was synced, and a random part of the rest.
@@ -96,5 +121,5 @@ func (d *disk) resume() {
 	if d.hanging != nil {
 		close(d.hanging)
 	}
-	d.slow, d.hanging = 0, nil
+	d.slow, d.rate, d.hanging = 0, 0, nil
 }

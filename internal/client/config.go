@@ -21,6 +21,9 @@ type Config struct {
 	LeaseBatch int           // block leases fetched at once, per kind of block
 	Attempts   int           // attempts to write a chunk before the write fails
 	OMTimeout  time.Duration // for requests whose ctx has no deadline
+	// OMProgress returns when a slow disk for which om was waiting last made progress. OMTimeout counts from then. It
+	// is nil if om runs on another machine.
+	OMProgress func() time.Time
 }
 
 // DefaultConfig returns the default configuration.

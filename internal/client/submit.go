@@ -18,7 +18,7 @@ func (c *Client) submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	req.User = Caller(ctx)
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.cfg.OMTimeout)
+		ctx, cancel = c.omContext(ctx)
 		defer cancel()
 	}
 	resp, err := c.om.Submit(ctx, req)

@@ -143,7 +143,7 @@ func (p *leasePool) forget() {
 
 // fill asks om for leases and adds them to q.
 func (p *leasePool) fill(q *leaseQueue, kind blockKind, count int) {
-	ctx, cancel := context.WithTimeout(p.c.ctx, p.c.cfg.OMTimeout)
+	ctx, cancel := p.c.omContext(p.c.ctx)
 	defer cancel()
 	leases, err := p.allocate(ctx, kind, count)
 	p.mu.Lock()

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -54,11 +53,12 @@ func (c *Client) commit(ctx context.Context, blocks []*commonpb.Block, req *ompb
 		return nil, ozerr.Ended(ctx, "committing")
 	}
 	deadline, ok := ctx.Deadline()
-	if !ok {
-		deadline = time.Now().Add(c.cfg.OMTimeout)
+	ctx = context.WithoutCancel(ctx)
+	if ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
 	}
-	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
-	defer cancel()
 	resp, err := c.submitOnce(ctx, req)
 	if err != nil {
 		return nil, c.refused(blocks, err)

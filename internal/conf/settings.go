@@ -40,7 +40,7 @@ var keys = []Key{
 	{Name: "hdds.datanode.disk.check.io.test.count", Kind: KindInt, Default: "3", Min: "1", Max: "1000", Unstable: true,
 		Doc: "How many of the last checks of a disk count."},
 	{Name: "hdds.datanode.disk.check.timeout", Kind: KindDuration, Default: "1m", Min: "1s", Max: "1d", Unstable: true,
-		Doc: "If any operation on a disk takes longer, the datanode stops using the disk."},
+		Doc: "If a busy disk makes no progress for this long, the datanode stops using the disk."},
 	{Name: "hdds.datanode.failed.data.volumes.tolerated", Kind: KindInt, Default: "-1", Min: "-1", Max: "1000",
 		Doc: "How many disks of a datanode may fail before it shuts down; -1: it runs as long as one disk works."},
 	{Name: "hdds.datanode.hostname", Kind: KindString, Default: "",

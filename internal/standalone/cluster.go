@@ -117,6 +117,7 @@ func (c *Cluster) openClient() {
 	cfg := s3g.ClientFromConf(c.opts.Conf)
 	cfg.Memory = c.memory.Budget.Gateway()
 	cfg.LocalOM, cfg.OwnsOM = !c.several(), true
+	cfg.OMProgress = c.om.progress
 	if c.several() {
 		cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
 	}

@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"path/filepath"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -19,6 +20,7 @@ type metadata struct {
 	address    string // for the command line
 	pages      func() string
 	metrics    prometheus.Gatherer
+	progress   func() time.Time // see client.Config.OMProgress
 }
 
 // omSettings returns the settings of the only om, with its database in dir and its key files in keysDir.
@@ -47,7 +49,8 @@ func (c *Cluster) startOM() error {
 	if err != nil {
 		return err
 	}
-	c.om = metadata{Submitter: s, heartbeats: s, address: s.RPCAddr(), pages: s.HTTPAddr, metrics: s.Metrics()}
+	c.om = metadata{Submitter: s, heartbeats: s, address: s.RPCAddr(), pages: s.HTTPAddr, metrics: s.Metrics(),
+		progress: s.SlowProgress}
 	c.omRuns.Store(true)
 	c.watch("om", s.Failed())
 	c.parts = append(c.parts, func() error {

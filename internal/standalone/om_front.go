@@ -35,7 +35,8 @@ func (s *diskStore) startOM(ctx context.Context) error {
 		return errors.Join(err, listener.Close())
 	}
 	c.om = metadata{Submitter: s, heartbeats: s.om.client.OMs()[0], address: listener.Addr().String(),
-		pages: s.om.pagesAddress, metrics: remoteMetrics(s.om.pagesAddress, adminkey.PagesToken(key))}
+		pages: s.om.pagesAddress, metrics: remoteMetrics(s.om.pagesAddress, adminkey.PagesToken(key)),
+		progress: s.set.SlowProgress}
 	c.openClient()
 	server := rpc.NewServer(c.log("om"))
 	server.Key, server.Traces = key, c.opts.Traces

@@ -218,6 +218,7 @@ func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, n
 			break
 		}
 		r.nodes = append(r.nodes, d.ID())
+		r.disk.CountProgress(d.LastFlush)
 		running.Go(func() {
 			select {
 			case err := <-d.Failed():

@@ -174,8 +174,9 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	if r.layout.Shards() > 0 {
 		r.min = r.layout.Data + 1
 	}
-	usable := a.usable(r)
 	target := a.target(r)
+	r = a.avoidSlow(r)
+	usable := a.usable(r)
 	if len(usable) < target {
 		if usable, err = a.grow(ctx, r, target); err != nil {
 			return nil, err
@@ -211,6 +212,9 @@ func (a *allocator) target(r allocRequest) int {
 	}
 	disks := a.view.UsableDisks(a.cfg.MinFree)
 	if shards := r.layout.Shards(); shards > 0 {
+		if r.layout.Data > 1 {
+			shards = r.layout.Data // every disk gets a data shard, see rotateDataShards
+		}
 		return max(1, (disks+shards-1)/shards)
 	}
 	return max(1, disks/r.factor)

@@ -4,7 +4,6 @@ package blocks
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -98,7 +97,7 @@ func (a *allocator) pickShards(r allocRequest) ([]*commonpb.Node, error) {
 	for _, n := range fleet.Roomiest(candidates, r.layout) {
 		ids = append(ids, n.ID)
 	}
-	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] }) // only data shards are read
+	a.rotateDataShards(r, ids)
 	if nodes := a.nodes.Find(ids); len(nodes) == r.layout.Shards() {
 		return nodes, nil
 	}

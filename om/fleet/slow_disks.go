@@ -34,3 +34,16 @@ func TypicalSpeed(nodes []Status) uint64 {
 func IsSlow(d *dnpb.Disk, typical uint64) bool {
 	return !d.Failed && d.BusyPercent >= slowBusyPercent && d.Speed*slowFactor < typical
 }
+
+// SlowNodes returns the ids of the healthy datanodes on which every working disk is slow.
+func (v *View) SlowNodes() (ids []string) {
+	nodes := v.Nodes()
+	typical := TypicalSpeed(nodes)
+	keepsUp := func(d *dnpb.Disk) bool { return !d.Failed && !IsSlow(d, typical) }
+	for _, n := range nodes {
+		if n.Health == Healthy && n.HasDisk(0) && !slices.ContainsFunc(n.Disks, keepsUp) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -13,15 +14,26 @@ const stallTick = 250 * time.Millisecond
 // step down. Its transport is muted instead, and the peers elect another leader. If the write completes,
 // the node continues as a follower. Otherwise the process exits. A node without peers only logs the
 // problem.
+//
+// A disk that makes progress never ends the process. The node gives way to another leader only if one write takes
+// Config.StallLimit, because the clients would soon give up.
 func (n *Node) stallLoop() {
 	if n.cfg.StallLimit <= 0 || n.cfg.Journal != nil { // a journal watches its own disks
 		return
 	}
 	watch := stallWatch{interval: min(stallTick, n.cfg.StallSilence/4)}
+	device := diskprogress.DeviceOf(n.cfg.Dir)
+	var disk diskprogress.Watch
 	var logged bool
 	for range ticks.Every(n.ctx, watch.interval) {
-		d := watch.check(n.logs.age(), n.logs.writing.Load())
-		silent := d >= n.cfg.StallSilence && !n.alone()
+		took := watch.check(n.logs.age(), n.logs.writing.Load())
+		d := took // without progress
+		if took > 0 && took < diskprogress.LongestWait {
+			progress := disk.Last(device)
+			n.slowProgress.Store(&progress)
+			d = min(took, time.Since(progress))
+		}
+		silent := (d >= n.cfg.StallSilence || took >= n.cfg.StallLimit) && !n.alone()
 		if n.trans.muted.Swap(silent) && !silent {
 			n.log.Warn().Msg("the write of the raft log has ended; this metadata server talks to its peers again")
 		}
@@ -34,6 +46,14 @@ func (n *Node) stallLoop() {
 			return
 		}
 	}
+}
+
+// SlowProgress returns when the disk last made progress during a slow write of the log, or the zero time.
+func (n *Node) SlowProgress() time.Time {
+	if last := n.slowProgress.Load(); last != nil {
+		return *last
+	}
+	return time.Time{}
 }
 
 // stallWatch measures how long a write hangs. It adds up the intervals between checks, each

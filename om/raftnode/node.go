@@ -76,6 +76,8 @@ type Node struct {
 	wg         sync.WaitGroup
 	confirming sync.WaitGroup // confirmLoop
 	closed     atomic.Bool
+
+	slowProgress atomic.Pointer[time.Time] // see SlowProgress
 }
 
 // Open opens or creates the node in cfg.Dir and joins the group. It does not wait for a

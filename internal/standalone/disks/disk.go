@@ -12,26 +12,14 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 )
-
-// patience holds the timeouts for disk operations.
-type patience struct {
-	lag     time.Duration // how long a single copy of the journal may lag, if at least two others have succeeded
-	longLag time.Duration // how long copies may lag otherwise; also the timeout of Do on a disk that is awake
-	limit   time.Duration // the timeout of any operation; a sleeping disk needs about half of it to spin up
-	awake   time.Duration // after an operation, a disk is taken to be awake for this long
-}
-
-func defaultPatience() patience {
-	return patience{lag: 1500 * time.Millisecond, longLag: 10 * time.Second, limit: 30 * time.Second,
-		awake: 2 * time.Minute}
-}
 
 // Disk manages one folder of the store, from the time the folder is examined until its disk fails or
 // disappears. If the disk returns, a new Disk is created for the folder.
 //
 // A call to a disk may never return. The Disk therefore runs its operations in sequence, each in a separate goroutine,
-// and callers wait with a deadline (see each). Nothing waits for the goroutine of an operation that is overdue.
+// and callers wait while the disk makes progress (see each). Nothing waits for an operation that is overdue.
 type Disk struct {
 	Path string
 
@@ -44,6 +32,7 @@ type Disk struct {
 	log         *os.File // the newest log file of the journal
 	logReplaced bool     // another program has replaced that file, and checkFiles has not said so yet
 
+	backlog  diskprogress.Watch
 	watching atomic.Bool
 	full     atomic.Bool // for tests: store finds no room
 
@@ -58,6 +47,9 @@ type Disk struct {
 	pause          time.Duration // the delay between a failure and the retry
 	changed        bool
 	capacity, free uint64
+
+	witnesses    []func() time.Time // see CountProgress; guarded by mu
+	slowProgress time.Time          // see Set.SlowProgress; guarded by mu
 }
 
 var errNoAnswer = errors.New("it does not answer")
@@ -173,70 +165,6 @@ func (d *Disk) asleep(p patience) bool {
 	return time.Since(d.used) > p.awake
 }
 
-// outcome is the result of an operation on a disk.
-type outcome[T any] struct {
-	*Disk
-	value T
-	err   error
-}
-
-// each runs f on the disks at the same time, and returns one outcome for each, in any order. A disk that takes longer
-// than p.limit gets errNoAnswer. If hurry is set, the first success shortens the timeout for the other disks (see
-// forLaggards). After a timeout f may still be running, so it must not use memory that the caller changes.
-func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f func(*Disk) (T, error)) []outcome[T] {
-	answers, waiting := make(chan outcome[T], len(disks)), make(map[*Disk]bool, len(disks))
-	for _, d := range disks {
-		waiting[d] = d.asleep(p)
-		d.start(func() {
-			value, err := f(d)
-			answers <- outcome[T]{d, value, err}
-		})
-	}
-	all, good, why := make([]outcome[T], 0, len(disks)), 0, error(nil)
-	deadline := time.NewTimer(p.limit)
-	defer deadline.Stop()
-	for len(waiting) > 0 && why == nil {
-		select {
-		case a := <-answers:
-			delete(waiting, a.Disk)
-			a.mu.Lock()
-			a.used = time.Now()
-			a.mu.Unlock()
-			if all = append(all, a); a.err == nil {
-				good++
-			}
-			if hurry && good > 0 {
-				deadline.Reset(p.forLaggards(good, waiting))
-			}
-		case <-deadline.C:
-			why = errNoAnswer
-		case <-ctx.Done():
-			why = ctx.Err()
-		}
-	}
-	for d := range waiting {
-		if all = append(all, outcome[T]{Disk: d, err: why}); why == errNoAnswer {
-			d.giveUp()
-		}
-	}
-	return all
-}
-
-// forLaggards returns how long to wait for the remaining disks. good counts the successes so far, and waiting says for
-// each remaining disk whether it was asleep. Dropping a disk that is merely busy costs a copy of the journal, so the
-// short timeout applies only if a single disk lags and at least two copies remain.
-func (p patience) forLaggards(good int, waiting map[*Disk]bool) time.Duration {
-	for _, asleep := range waiting {
-		if asleep {
-			return p.limit
-		}
-	}
-	if len(waiting) == 1 && good >= 2 {
-		return p.lag
-	}
-	return p.longLag
-}
-
 // onAll runs f on the disks at the same time, and returns all errors.
 func onAll(ctx context.Context, p patience, disks []*Disk, f func(*Disk) error) (err error) {
 	for _, o := range each(ctx, p, false, disks, func(d *Disk) (struct{}, error) { return struct{}{}, f(d) }) {
@@ -290,11 +218,11 @@ func Folder(path string) *Disk { return &Disk{Path: path, examined: true} }
 // Asleep reports whether a disk has been idle for so long that Do allows it extra time to spin up.
 func (s *Set) Asleep(d *Disk) bool { return d.asleep(s.o.patience) }
 
-// Do runs f as an operation of a disk, with a timeout. After a timeout, f may still be running.
+// Do runs f as an operation of a disk, and waits until the disk is silent. In that case, f may still be running.
 func (s *Set) Do(ctx context.Context, d *Disk, f func() error) error {
 	p := s.o.patience
 	if !d.asleep(p) {
-		p.limit = p.longLag
+		p.limit = p.silence
 	}
 	return onAll(ctx, p, []*Disk{d}, func(*Disk) error { return f() })
 }

@@ -29,7 +29,7 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 		places = append(places, Folder(pattern))
 	}
 	paths := map[string]string{} // by disk id, because a disk may be visible at several paths
-	slow := time.AfterFunc(s.o.patience.lag, func() {
+	slow := time.AfterFunc(noticeable, func() {
 		s.o.Log.Warn().Msgf("the folders are empty; searching the mounts for up to %s for disks of an earlier store",
 			s.o.patience.limit)
 	})

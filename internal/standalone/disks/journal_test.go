@@ -66,10 +66,10 @@ func (s *shelf) hang(disk int) (thaw func()) {
 func TestHangingDiskStopsNothing(t *testing.T) {
 	s := newShelf(t, 4)
 	hanging := s.copies()[0]
-	s.set.o.patience.lag = time.Millisecond // it applies only when the others have answered
+	s.set.o.patience.silence = time.Second // it applies only when another disk has answered
 	thaw := s.hang(hanging)
 	s.append(1, 10)
-	s.set.o.patience.lag = time.Hour
+	s.set.o.patience.silence = time.Hour
 	s.must(s.set.addCopies(t.Context(), ""))
 	if got := s.copies(); len(got) != 3 || slices.Contains(got, hanging) {
 		t.Fatalf("disk %d hangs, and the journal is on %v", hanging, got)
@@ -83,7 +83,7 @@ func TestHangingDiskStopsNothing(t *testing.T) {
 func TestSleepingDiskIsWaitedFor(t *testing.T) {
 	s := newShelf(t, 3)
 	before := s.set.committed().Generation
-	s.set.o.patience = patience{lag: time.Nanosecond, longLag: time.Nanosecond, limit: time.Hour}
+	s.set.o.patience = patience{silence: time.Millisecond, limit: time.Hour}
 	time.AfterFunc(100*time.Millisecond, s.hang(1))
 	if s.append(1, 10); s.set.committed().Generation != before {
 		t.Error("the labels have changed")
@@ -265,7 +265,7 @@ func TestCopyMovesFromAFullDisk(t *testing.T) {
 func TestStallLeavesTwoCopies(t *testing.T) {
 	s := newShelf(t, 6)
 	before := s.copies()
-	s.set.o.patience.longLag = time.Millisecond // it applies only when one has answered
+	s.set.o.patience.silence = time.Millisecond // it applies only when one has answered
 	thaw1, thaw2 := s.hang(before[1]), s.hang(before[2])
 	s.append(1, 10)
 	s.set.o.patience = s.o.patience

@@ -13,7 +13,7 @@ import (
 func (s *Set) ReadOnly(ctx context.Context, d *Disk, patient bool) bool {
 	p := s.o.patience
 	if !patient {
-		p.limit = p.lag
+		p.limit = noticeable
 	}
 	err := onAll(ctx, p, []*Disk{Folder(d.Path)}, func(*Disk) error {
 		f, err := d.Files().OpenWrite(filepath.Join(d.Path, labelFile))

@@ -237,6 +237,6 @@ func (s *Set) Close() error {
 		d.end(errors.New("the server is stopping"), false)
 	}
 	p := s.o.patience
-	p.limit = p.longLag
+	p.limit = p.silence
 	return onAll(context.Background(), p, answering, func(*Disk) error { return nil })
 }

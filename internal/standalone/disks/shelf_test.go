@@ -37,7 +37,7 @@ func emptyShelf(t *testing.T, disks int) *shelf {
 		s.o.Paths = append(s.o.Paths, fmt.Sprintf("%s/disk%d", root, i+1))
 	}
 	s.o.Fstab = filepath.Join(root, "fstab")
-	s.o.patience = patience{lag: time.Hour, longLag: time.Hour, limit: time.Hour, awake: time.Hour}
+	s.o.patience = patience{silence: time.Hour, limit: time.Hour, awake: time.Hour}
 	s.o.Keys = func(keys map[string][]byte) error {
 		if keys[SSEKey] == nil {
 			keys[SSEKey] = []byte("the key\n")

@@ -86,7 +86,7 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 		added = append(added, &Disk{Path: path, pause: shortestPause})
 		s.place(added[len(added)-1])
 	}
-	slow := time.AfterFunc(s.o.patience.lag, func() {
+	slow := time.AfterFunc(noticeable, func() {
 		for _, d := range added {
 			if errors.Is(d.Trouble(), errNoAnswer) {
 				s.o.Log.Warn().Str("folder", d.Path).Msgf("waiting up to %s for a disk", s.o.patience.limit)

@@ -90,7 +90,18 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-func (c *conn) Write(b []byte) (int, error) {
+func (c *conn) Write(b []byte) (written int, err error) {
+	for {
+		size, wait := c.network.nextPacket(c.out.from.machine, len(b)-written)
+		time.Sleep(wait)
+		size, err = c.send(b[written : written+size])
+		if written += size; err != nil || written == len(b) {
+			return written, err
+		}
+	}
+}
+
+func (c *conn) send(b []byte) (int, error) {
 	n, p := c.network, c.out
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -2,7 +2,7 @@
 // its links, slow them down and reset their connections.
 //
 // It behaves as TCP does: the bytes of a connection arrive in order and exactly once, and a cut link holds them back
-// until it is healed. It has no limit on bandwidth, so a write never waits.
+// until it is healed. A write waits only if Narrow has limited the bandwidth.
 package simnet
 
 import (
@@ -26,6 +26,7 @@ type Network struct {
 	delay     map[link]time.Duration
 	rejected  map[link]bool
 	unplugged map[string]bool
+	uplinks   map[string]*uplink // by machine, see Narrow
 	lastPort  int
 }
 
@@ -36,7 +37,7 @@ type link struct{ from, to string }
 func New() *Network {
 	return &Network{listeners: map[string]*listener{}, pipes: map[*pipe]bool{}, cut: map[link]bool{},
 		delay: map[link]time.Duration{}, rejected: map[link]bool{},
-		unplugged: map[string]bool{}, lastPort: 30000}
+		unplugged: map[string]bool{}, uplinks: map[string]*uplink{}, lastPort: 30000}
 }
 
 // change calls f with the lock held, and wakes all readers.
@@ -87,7 +88,7 @@ func (n *Network) Reject(a, b string) {
 
 // Heal ends all faults.
 func (n *Network) Heal() {
-	n.change(func() { clear(n.cut); clear(n.delay); clear(n.rejected); clear(n.unplugged) })
+	n.change(func() { clear(n.cut); clear(n.delay); clear(n.rejected); clear(n.unplugged); clear(n.uplinks) })
 }
 
 // blocked reports whether bytes cannot pass the link. The caller holds mu.

@@ -1,0 +1,122 @@
+// This file waits for operations of disks, and decides when a disk does not answer.
+//
+// Invariant: a disk is given up only after a time without progress, however much faster the other disks are.
+
+package disks
+
+import (
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
+)
+
+// patience says for how long a disk may make no progress.
+type patience struct {
+	silence time.Duration // if the disk is awake, and the store can continue without the disk
+	limit   time.Duration // otherwise; a sleeping disk needs about half of this time to spin up
+	awake   time.Duration // after an operation, a disk is taken to be awake for this long
+}
+
+func defaultPatience() patience {
+	return patience{silence: 10 * time.Second, limit: 30 * time.Second, awake: 2 * time.Minute}
+}
+
+// noticeable is the delay after which a wait for a disk is logged, or its progress is looked at.
+const noticeable = time.Second
+
+// outcome is the result of an operation on a disk.
+type outcome[T any] struct {
+	*Disk
+	value T
+	err   error
+}
+
+// each runs f on the disks at the same time, and returns one outcome for each, in any order. A disk without progress
+// for p.limit gets errNoAnswer. If hurry is set, p.silence applies instead to the disks that are awake, once another
+// disk has succeeded. After errNoAnswer f may still be running, so it must not use memory that the caller changes.
+func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f func(*Disk) (T, error)) []outcome[T] {
+	answers, waiting := make(chan outcome[T], len(disks)), make(map[*Disk]bool, len(disks))
+	for _, d := range disks {
+		waiting[d] = d.asleep(p)
+		d.start(func() {
+			value, err := f(d)
+			answers <- outcome[T]{d, value, err}
+		})
+	}
+	all, began, succeeded := make([]outcome[T], 0, len(disks)), time.Now(), time.Time{}
+	look := time.NewTicker(min(noticeable, p.silence, p.limit))
+	defer look.Stop()
+	for len(waiting) > 0 {
+		select {
+		case a := <-answers:
+			if _, wanted := waiting[a.Disk]; !wanted {
+				continue
+			}
+			delete(waiting, a.Disk)
+			a.noteAnswer()
+			if all = append(all, a); hurry && a.err == nil && succeeded.IsZero() {
+				succeeded = time.Now()
+			}
+		case <-look.C:
+			for d, asleep := range waiting {
+				if d.silent(began, p.limit) || (!asleep && !succeeded.IsZero() && d.silent(succeeded, p.silence)) {
+					delete(waiting, d)
+					all = append(all, outcome[T]{Disk: d, err: errNoAnswer})
+					d.giveUp()
+				}
+			}
+		case <-ctx.Done():
+			for d := range waiting {
+				all = append(all, outcome[T]{Disk: d, err: ctx.Err()})
+			}
+			return all
+		}
+	}
+	return all
+}
+
+func (d *Disk) noteAnswer() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.used = time.Now()
+}
+
+// CountProgress adds a source of evidence that the disk works. last returns when another user of the disk, such as a
+// datanode, last saw progress. It must not block.
+func (d *Disk) CountProgress(last func() time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.witnesses = append(d.witnesses, last)
+}
+
+// silent reports whether the disk has made no progress for the time limit, during a wait that began at the given time.
+func (d *Disk) silent(began time.Time, limit time.Duration) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	last := later(d.used, d.backlog.Last(d.place.device))
+	for _, witness := range d.witnesses {
+		last = later(last, witness())
+	}
+	if last.After(began) {
+		d.slowProgress = last
+	}
+	return time.Since(later(began, last)) >= limit || time.Since(began) > max(limit, diskprogress.LongestWait)
+}
+
+// SlowProgress returns when a disk last made progress while the store was waiting noticeably for that disk.
+func (s *Set) SlowProgress() (last time.Time) {
+	for _, d := range s.all() {
+		d.mu.Lock()
+		last = later(last, d.slowProgress)
+		d.mu.Unlock()
+	}
+	return last
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

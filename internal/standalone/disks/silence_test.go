@@ -1,0 +1,35 @@
+package disks
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// One of three disks needs two minutes for a record of the journal.
+func TestOnlyASilentDiskLosesItsCopy(t *testing.T) {
+	for name, c := range map[string]struct {
+		works, wait time.Duration
+		want        error
+	}{
+		"hanging":            {0, 10 * time.Second, errNoAnswer},
+		"slow":               {time.Hour, 2 * time.Minute, nil},
+		"slow, then hanging": {time.Minute, 70 * time.Second, errNoAnswer},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			disks := []*Disk{{used: began}, {used: began}, {used: began}}
+			disks[0].CountProgress(func() time.Time { return began.Add(min(time.Since(began), c.works)) })
+			last := each(t.Context(), defaultPatience(), true, disks, func(d *Disk) (bool, error) {
+				if d == disks[0] {
+					time.Sleep(2 * time.Minute)
+				}
+				return true, nil
+			})[2]
+			if took := time.Since(began); last.err != c.want || took != c.wait {
+				t.Errorf("%s: got %v after %v, want %v after %v", name, last.err, took, c.want, c.wait)
+			}
+			<-disks[0].start(func() {})
+		})
+	}
+}

@@ -1,0 +1,76 @@
+// Package diskprogress tells a slow disk from a disk that hangs. A single sync can take minutes if much data is queued
+// ahead of it, but the kernel counts each request that the device completes in the meantime.
+package diskprogress
+
+import (
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// LongestWait is the time after which an operation counts as hanging even if its disk completes other operations.
+const LongestWait = 10 * time.Minute
+
+// Two samples of the counters are compared only if the time between them is in this range.
+const (
+	shortestInterval = 200 * time.Millisecond
+	longestInterval  = 5 * time.Second
+)
+
+// Watch observes one block device. The zero value is ready, and is safe for concurrent use.
+type Watch struct {
+	mu       sync.Mutex
+	previous sample
+	progress time.Time
+}
+
+// sample holds counters that Linux describes in Documentation/block/stat.rst.
+type sample struct {
+	at        time.Time
+	completed uint64 // reads and writes
+	busy      time.Duration
+}
+
+// DeviceOf returns the device number of a folder, or 0 if the folder cannot be examined.
+func DeviceOf(dir string) uint64 {
+	var stat unix.Stat_t
+	if unix.Stat(dir, &stat) != nil {
+		return 0
+	}
+	return uint64(stat.Dev) //nolint:unconvert // the type differs between systems
+}
+
+// Last returns when the device was last seen working through a backlog. Call Last about once a second while an
+// operation is waiting. Last never accesses the disk. It returns the zero time if the kernel has no counters for the
+// device, as with ZFS, Btrfs, network file systems and macOS.
+func (w *Watch) Last(device uint64) time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if now := time.Now(); now.Sub(w.previous.at) >= shortestInterval {
+		stat, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
+		if err == nil {
+			w.observe(now, string(stat))
+		}
+	}
+	return w.progress
+}
+
+// observe compares the counters with the previous sample. A device with time to spare does not explain why an operation
+// is waiting, so its work is not progress.
+func (w *Watch) observe(now time.Time, stat string) {
+	var reads, writes, inFlight, busyMs, other uint64
+	_, err := fmt.Sscan(stat, &reads, &other, &other, &other, &writes, &other, &other, &other, &inFlight, &busyMs)
+	if err != nil {
+		return
+	}
+	next := sample{at: now, completed: reads + writes, busy: time.Duration(busyMs) * time.Millisecond}
+	interval := now.Sub(w.previous.at)
+	saturated := inFlight > 0 && next.busy-w.previous.busy >= interval/4*3
+	if interval <= longestInterval && saturated && next.completed != w.previous.completed {
+		w.progress = now
+	}
+	w.previous = next
+}
