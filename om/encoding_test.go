@@ -119,9 +119,10 @@ func encodedServer(t *testing.T) (*Server, []*fakeNode, *clock, *ompb.ContainerI
 	t.Cleanup(func() { closeServer(t, s) })
 	all, ref := startNodes(t, s, 4), makeBucket(t, s)
 	submit(t, s, setScheme(ref, "", "auto"))
-	op := &ompb.AllocateBlocks{Count: 3, Replication: "THREE"}
+	op := &ompb.AllocateBlocks{Count: 100, Replication: "THREE"}
 	blocks := submit(t, s, ompb.New(op)).GetLeases().GetLeases()
 	id := blocks[0].Id.Container
+	blocks = slices.DeleteFunc(blocks, func(l *ompb.BlockLease) bool { return l.Id.Container != id })[:3]
 	for i, n := range blocks[0].Replicas {
 		node := nodeNamed(all, n.Id)
 		node.beat = proto.CloneOf(node.beat)

@@ -141,10 +141,10 @@ func (c *client) read(path string) error {
 	return nil
 }
 
-// corsWith returns a CORS configuration that allows one origin.
-func corsWith(origin string) string {
-	return "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>" + origin +
-		"</AllowedOrigin></CORSRule></CORSConfiguration>"
+// corsWith returns a CORS configuration that repeats one origin, because the length of each element is limited.
+func corsWith(origin string, times int) string {
+	return "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod>" +
+		strings.Repeat("<AllowedOrigin>"+origin+"</AllowedOrigin>", times) + "</CORSRule></CORSConfiguration>"
 }
 
 // origins returns the origin in a configuration of corsWith, however the gateway has formatted the document.

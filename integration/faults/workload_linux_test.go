@@ -128,7 +128,7 @@ func (t *trial) takeLeadership() error {
 // churn writes so much metadata that om compacts its tables, and that its journal gets a base or its log is shortened.
 func (t *trial) churn() {
 	for i := range 100 {
-		cors := corsWith(fmt.Sprintf("http://%d.%s", i, strings.Repeat("x", 63_000)))
+		cors := corsWith(fmt.Sprintf("http://%d.%s", i, strings.Repeat("x", 7_000)), 9)
 		t.insist(func() error { return t.client.write(corsPath, cors) })
 		if i%25 == 0 {
 			t.change(1)

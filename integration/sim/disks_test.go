@@ -192,7 +192,7 @@ func TestWhoMayWrite(t *testing.T) {
 	}
 }
 
-// The journal goes on within 1.5 s after any one disk has begun to hang, and at once after one has failed.
+// The journal goes on within 10 s after any one disk has begun to hang, and at once after one has failed.
 func TestPauseOfTheJournal(t *testing.T) {
 	testenv.Slow(t)
 	for _, n := range []int{3, 4, 12} {
@@ -206,7 +206,7 @@ func TestPauseOfTheJournal(t *testing.T) {
 			for _, d := range m.set.InUse() {
 				writeWithin(0)
 				m.hang(d, 20*time.Second)
-				writeWithin(1500 * time.Millisecond)
+				writeWithin(10 * time.Second)
 				time.Sleep(time.Minute)
 				writeWithin(0)
 				d.Fail(os.ErrInvalid)

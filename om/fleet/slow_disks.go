@@ -35,13 +35,24 @@ func IsSlow(d *dnpb.Disk, typical uint64) bool {
 	return !d.Failed && d.BusyPercent >= slowBusyPercent && d.Speed*slowFactor < typical
 }
 
-// SlowNodes returns the ids of the healthy datanodes on which every working disk is slow.
+// SlowDisks returns the slow disks of n, which is one of the nodes. Datanodes that share a file system differ only in
+// their work, so their disks never count as slow.
+func SlowDisks(n Status, nodes []Status, typical uint64) (slow []*dnpb.Disk) {
+	for _, d := range n.Disks {
+		if n.Health == Healthy && IsSlow(d, typical) && sharersOf(n, nodes) == 1 {
+			slow = append(slow, d)
+		}
+	}
+	return slow
+}
+
+// SlowNodes returns the ids of the datanodes on which every working disk is slow.
 func (v *View) SlowNodes() (ids []string) {
 	nodes := v.Nodes()
 	typical := TypicalSpeed(nodes)
 	keepsUp := func(d *dnpb.Disk) bool { return !d.Failed && !IsSlow(d, typical) }
 	for _, n := range nodes {
-		if n.Health == Healthy && n.HasDisk(0) && !slices.ContainsFunc(n.Disks, keepsUp) {
+		if len(SlowDisks(n, nodes, typical)) > 0 && !slices.ContainsFunc(n.Disks, keepsUp) {
 			ids = append(ids, n.ID)
 		}
 	}

@@ -100,7 +100,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards, blockedConversions,
 		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, symptom(metadataCopies), clocks, datanodeClocks, space,
-		lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, openMode,
+		slowDisks, lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, openMode,
 	} {
 		if p := check(f); p != nil {
 			s.Problems = append(s.Problems, p)

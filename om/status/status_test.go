@@ -44,6 +44,21 @@ func TestProblemsOfEncoding(t *testing.T) {
 	}
 }
 
+func TestSlowDiskIsNamed(t *testing.T) {
+	f := healthy()
+	for _, n := range f.Datanodes {
+		n.Disks[0].BusyPercent, n.Disks[0].Speed = 90, 15e6
+	}
+	if s := Assess(f); len(s.Problems) > 0 {
+		t.Errorf("equal disks: %v", s.Problems)
+	}
+	slow := f.Datanodes[0].Disks[0]
+	slow.Path, slow.Speed = "/shingled", 1e6
+	if p := Assess(f).Problems; len(p) != 1 || p[0].Count != 1 || !strings.HasPrefix(p[0].Items[0], "/shingled") {
+		t.Errorf("one slow disk: %v", p)
+	}
+}
+
 // Datanodes of one machine can share a disk, also with several directories each.
 func TestSharedDiskCountsOnce(t *testing.T) {
 	f := healthy()
