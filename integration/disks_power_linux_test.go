@@ -78,6 +78,7 @@ func TestDisksHangAndLosePower(t *testing.T) {
 		waitWhole(t, store.om)
 		write(func() {
 			check(t, store.cmd.Process.Signal(syscall.SIGSTOP)) // see powerRig.cut
+			check(t, waitStopped(store.cmd.Process.Pid))        // or the store would see its disks fail one after the other
 			for _, d := range disks {
 				check(t, d.Cut())
 			}
