@@ -104,7 +104,11 @@ func (p *peer) answered(k *call) {
 	now := time.Now()
 	took := now.Sub(k.begun)
 	p.heard, k.heard, p.spinUp = now, now, false
-	p.latency = max(min(took, 2*p.latency+targetLatency), p.latency-p.latency/16)
+	load := p.queue.Stats()
+	if k.bytes > SmallBody || load.Used == 0 { // quick small calls say nothing about the large calls beside them
+		p.latency -= p.latency / 16
+	}
+	p.latency = max(p.latency, min(took, 2*p.latency+targetLatency)) // one outlier must not turn hedging off
 	if took > targetLatency {
 		for other := range p.running {
 			if other.begun.Add(targetLatency).After(k.begun) { // other may have been waiting behind k
@@ -112,7 +116,7 @@ func (p *peer) answered(k *call) {
 			}
 		}
 		p.resize(-k.bytes / 2)
-	} else if k.bytes > SmallBody && p.queue.Stats().Waiting > 0 {
+	} else if k.bytes > SmallBody && load.Waiting > 0 {
 		p.resize(k.bytes / 2)
 	}
 }
