@@ -5,6 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/emptypb"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
@@ -43,6 +46,24 @@ func (s *Server) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 
 // SlowProgress returns when the disk last made progress while requests were waiting for it, or the zero time.
 func (s *Server) SlowProgress() time.Time { return s.node.SlowProgress() }
+
+// slowProgressAge answers "om.SlowProgress" with the time since SlowProgress. It never waits for the disk.
+func (s *Server) slowProgressAge(context.Context, *emptypb.Empty) (*durationpb.Duration, error) {
+	var last time.Time
+	if s.isOpen() {
+		last = s.SlowProgress()
+	}
+	return durationpb.New(time.Since(last)), nil
+}
+
+// SubmitToLeader implements daemon.Reporter.
+func (s *Server) SubmitToLeader(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	resp, err := s.Submit(ctx, req)
+	if errors.Is(err, ozerr.NotLeader) && s.isOpen() {
+		return s.member.AskLeader(ctx, req)
+	}
+	return resp, err
+}
 
 func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !s.isOpen() {

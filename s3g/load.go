@@ -2,6 +2,7 @@ package s3g
 
 import (
 	"fmt"
+	runtimemetrics "runtime/metrics"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 )
 
@@ -24,11 +26,13 @@ type saturation struct {
 	at       time.Time // of requests and queues
 	requests fairqueue.Stats
 	queues   client.Load
+	runnable time.Duration // see timeRunnable
 	waits    client.Waits
 }
 
 // update takes the present state of the queues, and returns the result of the last complete period.
-func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues client.Load) client.Waits {
+func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues client.Load,
+	runnable time.Duration) client.Waits {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	period := now.Sub(s.at)
@@ -47,13 +51,26 @@ func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues clie
 	}
 	addDatanodes(s.queues.Reads, queues.Reads)
 	addDatanodes(s.queues.Writes, queues.Writes)
-	s.at, s.requests, s.queues = now, requests, queues
+	s.waits.Processors = runnable-s.runnable >= period // on average, a goroutine was waiting
+	s.at, s.requests, s.queues, s.runnable = now, requests, queues, runnable
 	return s.waits
+}
+
+// timeRunnable estimates how long all goroutines together have waited for a processor since the process started.
+func timeRunnable() time.Duration {
+	const sampling = 8 // Go measures every eighth wait
+	sample := []runtimemetrics.Sample{{Name: "/sched/latencies:seconds"}}
+	runtimemetrics.Read(sample)
+	waits, seconds := sample[0].Value.Float64Histogram(), 0.0
+	for i, count := range waits.Counts {
+		seconds += float64(count) * max(waits.Buckets[i], 0)
+	}
+	return time.Duration(sampling * seconds * float64(time.Second))
 }
 
 // waits returns what the gateway announces about its load.
 func (s *Server) waits() client.Waits {
-	waits := s.saturation.update(time.Now(), s.gateway.admission.Stats(), s.store.Load())
+	waits := s.saturation.update(time.Now(), s.gateway.admission.Stats(), s.store.Load(), timeRunnable())
 	waits.Local = s.cfg.Process != nil
 	return waits
 }
@@ -90,13 +107,9 @@ func (s *Server) loadProblems(now time.Time) (all []client.Problem) {
 		})
 	}
 	if shortage := s.cfg.Process.Shortage(); shortage != "" {
-		all = append(all, client.Problem{
-			Kind:    "memory-too-small",
-			Title:   "The store needs more memory",
-			Meaning: "Its indexes and buffers do not fit, so the server may be killed for lack of memory.",
-			Action:  "Restart the server with more memory.",
-			Items:   []string{shortage},
-		})
+		p := daemon.MemoryProblem(shortage)
+		all = append(all,
+			client.Problem{Kind: p.Kind, Title: p.Title, Meaning: p.Meaning, Action: p.Action, Items: p.Items})
 	}
 	return all
 }

@@ -12,11 +12,11 @@ import (
 func TestOnlyLongAndRecentWaitsAreAnnounced(t *testing.T) {
 	var s saturation
 	now, long, short := time.Now(), fairqueue.Stats{Saturated: 8 * time.Second}, fairqueue.Stats{Saturated: time.Second}
-	s.update(now, fairqueue.Stats{}, client.Load{})
+	s.update(now, fairqueue.Stats{}, client.Load{}, 0)
 	load := client.Load{Uploads: long, Writes: map[string]fairqueue.Stats{"slow": long, "quick": short}}
-	for _, want := range []client.Waits{{Memory: true, Datanodes: []string{"slow"}}, {}} {
+	for _, want := range []client.Waits{{Memory: true, Processors: true, Datanodes: []string{"slow"}}, {}} {
 		now = now.Add(10 * time.Second)
-		if got := s.update(now, short, load); !reflect.DeepEqual(got, want) {
+		if got := s.update(now, short, load, time.Minute); !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func main() {
@@ -35,7 +36,13 @@ func main() {
 // node is a datanode with its connections and its directory lock.
 type node struct {
 	*datanode.Server
-	parts daemon.Closers
+	leader *omclient.Client
+	parts  daemon.Closers
+}
+
+// SubmitToLeader implements daemon.Reporter.
+func (n *node) SubmitToLeader(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	return n.leader.Submit(ctx, req)
 }
 
 // Close implements daemon.Service.
@@ -71,6 +78,7 @@ func (n *node) open(c *conf.Config, traces trace.TracerProvider, log zerolog.Log
 	if err != nil {
 		return err
 	}
+	n.leader = leader
 	var oms []datanode.OM
 	for _, om := range leader.OMs() {
 		oms = append(oms, om)

@@ -18,6 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
 	"github.com/mini-ozone/mini-ozone/internal/system/fdpass"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -34,7 +35,13 @@ func main() {
 // gateway is an S3 gateway with the client through which it reaches the store.
 type gateway struct {
 	*s3g.Server
-	parts daemon.Closers
+	leader *omclient.Client
+	parts  daemon.Closers
+}
+
+// SubmitToLeader implements daemon.Reporter.
+func (g *gateway) SubmitToLeader(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	return g.leader.Submit(ctx, req)
 }
 
 // Close ends the requests first, then closes the connections that they use.
@@ -58,7 +65,7 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 	}
 	nodes := dnclient.NewPool(dnclient.Options{RPC: network, FileSocket: fdpass.FromConf(c)})
 	store := client.New(om, nodes, s3g.ClientFromConf(c))
-	g := &gateway{parts: daemon.Closers{om.Close, nodes.Close, store.Close}}
+	g := &gateway{leader: om, parts: daemon.Closers{om.Close, nodes.Close, store.Close}}
 	settings, source := backup.FromConf(c), backup.Store{Client: store, OMs: backup.Sources(om.OMs())}
 	settings.AdminKey, settings.OMAddresses = cfg.AdminKey, oms
 	source.Keyring = cfg.ClusterKeys

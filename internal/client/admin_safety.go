@@ -113,9 +113,10 @@ type Announcement struct {
 
 // Waits says for what the requests of a gateway have been waiting in the last seconds.
 type Waits struct {
-	Memory    bool
-	Datanodes []string // ids
-	Local     bool     // the datanodes run in the gateway's process
+	Memory     bool
+	Processors bool
+	Datanodes  []string // ids
+	Local      bool     // the datanodes run in the gateway's process
 }
 
 // KeyTrial asks a gateway whether it can unwrap some data keys.
@@ -129,7 +130,8 @@ func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial,
 	op := &ompb.AnnounceGateway{Name: a.Name, Machine: a.Machine, BootId: a.BootID, FeatureLevel: ompb.FeatureLevel,
 		Ip: a.IP, HasVault: a.HasVault, FailingKeys: a.FailingKeys, KeyFileChanged: a.KeyFileChanged,
 		WaitsForMemory: a.Waits.Memory, WaitsForDatanodes: a.Waits.Datanodes, HasLocalDatanodes: a.Waits.Local,
-		EncryptionKeys: a.Keys, Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
+		WaitsForProcessors: a.Waits.Processors,
+		EncryptionKeys:     a.Keys, Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
 	resp, err := c.submit(ctx, ompb.New(op))
 	trial := KeyTrial{ID: resp.GetKeyTrial().GetId()}
 	for _, key := range resp.GetKeyTrial().GetKeys() {

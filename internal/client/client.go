@@ -47,6 +47,9 @@ type Client struct {
 
 // New returns a client of one cluster. cfg must be valid.
 func New(om Submitter, nodes Nodes, cfg Config) *Client {
+	if watched, ok := om.(interface{ SlowProgress() time.Time }); ok && cfg.OMProgress == nil {
+		cfg.OMProgress = watched.SlowProgress
+	}
 	c := &Client{
 		om: om, nodes: nodes, cfg: cfg, names: newSequencer(),
 		started: time.Now(), health: &health{avoidFor: cfg.AvoidFor},

@@ -22,7 +22,7 @@ type Config struct {
 	Attempts   int           // attempts to write a chunk before the write fails
 	OMTimeout  time.Duration // for requests whose ctx has no deadline
 	// OMProgress returns when a slow disk for which om was waiting last made progress. OMTimeout counts from then. It
-	// is nil if om runs on another machine.
+	// defaults to the method SlowProgress of the Submitter, if there is one.
 	OMProgress func() time.Time
 }
 

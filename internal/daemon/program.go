@@ -95,14 +95,18 @@ func (p Program) Run(ctx context.Context, args, environ []string, out, errout io
 
 // probe returns an error unless the running server is ready.
 func (p Program) probe(ctx context.Context, c *conf.Config) error {
-	key := p.HTTPKey
-	if p.HTTPKeyOf != nil {
-		var err error
-		if key, err = p.HTTPKeyOf(c); err != nil {
-			return err
-		}
+	key, err := p.httpKey(c)
+	if err != nil {
+		return err
 	}
 	return Probe(ctx, c.Dial(key))
+}
+
+func (p Program) httpKey(c *conf.Config) (string, error) {
+	if p.HTTPKeyOf != nil {
+		return p.HTTPKeyOf(c)
+	}
+	return p.HTTPKey, nil
 }
 
 func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) error {
@@ -112,20 +116,41 @@ func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) 
 	v := version.Get()
 	log.Info().Str("version", v.Version).Str("revision", v.Revision).Str("go", v.Go).
 		Int("pid", os.Getpid()).Msg("starting")
-	defer ticks.Go(ctx, func(ctx context.Context) { p.limitMemory(ctx, c, log) })()
+	process, opened := p.memory(c), make(chan Reporter, 1)
+	defer ticks.Go(ctx, func(ctx context.Context) { process.Limit(ctx, func(line string) { log.Error().Msg(line) }) })()
+	defer ticks.Go(ctx, func(ctx context.Context) {
+		select {
+		case to := <-opened:
+			reportShortage(ctx, to, p.title(c), process.Shortage)
+		case <-ctx.Done():
+		}
+	})()
 	return Serve(ctx, p.Name, c, log, func(ctx context.Context, traces trace.TracerProvider) (Service, error) {
-		return p.Open(ctx, c, traces, log)
+		service, err := p.Open(ctx, c, traces, log)
+		if to, ok := service.(Reporter); ok && err == nil {
+			opened <- to
+		}
+		return service, err
 	})
 }
 
-// limitMemory keeps the process within its budget until ctx ends.
-func (p Program) limitMemory(ctx context.Context, c *conf.Config, log zerolog.Logger) {
+// title names this server. Its HTTP address tells it from others on the same host.
+func (p Program) title(c *conf.Config) string {
+	host, _ := os.Hostname() // "" is good enough
+	if key, err := p.httpKey(c); err == nil && p.MemoryShare == nil {
+		host += " (" + c.String(key) + ")"
+	}
+	return p.Name + " on " + host
+}
+
+// memory returns the memory of this process.
+func (p Program) memory(c *conf.Config) *memory.Process {
 	budget := memory.FromConf(c)
 	process := &memory.Process{Budget: budget, Share: budget, Least: memory.LeastForServer}
 	if p.MemoryShare != nil {
 		process.Share, process.Least = p.MemoryShare(budget), 0 // the parent checks the budget at the start
 	}
-	process.Limit(ctx, func(line string) { log.Error().Msg(line) })
+	return process
 }
 
 // options are the flags of the command line.

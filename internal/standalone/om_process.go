@@ -56,7 +56,7 @@ type omProcess struct {
 func startOMProcess(ctx context.Context, c *Cluster, set *disks.Set, key []byte) (p *omProcess, err error) {
 	p = &omProcess{c: c, set: set, log: c.log("om"), began: time.Now(), conns: map[net.Conn]bool{}}
 	p.client, err = omclient.New([]string{"om"}, omclient.Options{RPC: rpc.ClientOptions{Key: key, Dial: p.dial},
-		Log: c.log("client")})
+		Progress: set.SlowProgress, Log: c.log("client")})
 	if err != nil {
 		return nil, err
 	}

@@ -283,6 +283,12 @@ func RoleName(r raftnode.Role) string {
 
 // LeaderStatus asks the leader for the status of the cluster.
 func (m *Member) LeaderStatus(ctx context.Context) (*ompb.ClusterStatus, error) {
+	resp, err := m.AskLeader(ctx, ompb.New(&ompb.GetStatus{}))
+	return resp.GetStatus(), err
+}
+
+// AskLeader sends a request to the om that leads. The error is NotLeader if there is none.
+func (m *Member) AskLeader(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	g, err := m.node.Group()
 	if err != nil {
 		return nil, err
@@ -290,6 +296,5 @@ func (m *Member) LeaderStatus(ctx context.Context) (*ompb.ClusterStatus, error) 
 	if m.peers == nil || g.Leader == "" {
 		return nil, ozerr.New(ozerr.NotLeader, "there is no leader now")
 	}
-	resp, err := m.ask(ctx, g.Leader, ompb.New(&ompb.GetStatus{}))
-	return resp.GetStatus(), err
+	return m.ask(ctx, g.Leader, req)
 }

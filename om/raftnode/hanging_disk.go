@@ -15,25 +15,27 @@ const stallTick = 250 * time.Millisecond
 // the node continues as a follower. Otherwise the process exits. A node without peers only logs the
 // problem.
 //
-// A disk that makes progress never ends the process. The node gives way to another leader only if one write takes
-// Config.StallLimit, because the clients would soon give up.
+// A disk that makes progress is only slow. The node keeps its role, and clients wait (see SlowProgress).
 func (n *Node) stallLoop() {
 	if n.cfg.StallLimit <= 0 || n.cfg.Journal != nil { // a journal watches its own disks
 		return
 	}
 	watch := stallWatch{interval: min(stallTick, n.cfg.StallSilence/4)}
-	device := diskprogress.DeviceOf(n.cfg.Dir)
-	var disk diskprogress.Watch
+	lastProgress := n.watchDisk()
 	var logged bool
 	for range ticks.Every(n.ctx, watch.interval) {
+		before := watch.elapsed
 		took := watch.check(n.logs.age(), n.logs.writing.Load())
+		if took == 0 && before >= n.cfg.StallSilence { // a slow write has ended
+			n.noteProgress(time.Now())
+		}
 		d := took // without progress
 		if took > 0 && took < diskprogress.LongestWait {
-			progress := disk.Last(device)
-			n.slowProgress.Store(&progress)
+			progress := lastProgress()
+			n.noteProgress(progress)
 			d = min(took, time.Since(progress))
 		}
-		silent := (d >= n.cfg.StallSilence || took >= n.cfg.StallLimit) && !n.alone()
+		silent := d >= n.cfg.StallSilence && !n.alone()
 		if n.trans.muted.Swap(silent) && !silent {
 			n.log.Warn().Msg("the write of the raft log has ended; this metadata server talks to its peers again")
 		}
@@ -45,6 +47,22 @@ func (n *Node) stallLoop() {
 			n.cfg.Fatal(fmt.Errorf("a write of the raft log has been hanging for %s", d))
 			return
 		}
+	}
+}
+
+// watchDisk returns a function that tells when the disk of the log last made progress.
+func (n *Node) watchDisk() func() time.Time {
+	if n.cfg.diskProgress != nil {
+		return n.cfg.diskProgress
+	}
+	device := diskprogress.DeviceOf(n.cfg.Dir)
+	var disk diskprogress.Watch
+	return func() time.Time { return disk.Last(device) }
+}
+
+func (n *Node) noteProgress(at time.Time) {
+	if at.After(n.SlowProgress()) {
+		n.slowProgress.Store(&at)
 	}
 }
 

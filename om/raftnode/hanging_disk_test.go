@@ -153,3 +153,42 @@ func TestBadDiskIsFatal(t *testing.T) {
 		}
 	})
 }
+
+// Slow disks cause no error and no election, whether the leader has one or not, and the nodes report the progress.
+func TestSlowDisksKeepTheLeader(t *testing.T) {
+	for _, slowLeader := range []bool{false, true} {
+		simnet.Run(t, func(t *testing.T) {
+			ds := &disks{byID: map[string]*badDisk{}}
+			c := newCluster(t, func(cfg *Config) {
+				ds.change(cfg)
+				cfg.diskProgress = time.Now
+				cfg.Fatal = func(err error) { t.Error(err) }
+			})
+			leader := c.propose(createVolume("one"))
+			term := leader.raft.CurrentTerm()
+			var slow []*Node
+			for _, n := range c.nodes {
+				takes := 40 * time.Second
+				if n == leader {
+					takes /= 2 // the followers write after the leader
+				}
+				if n != leader || slowLeader {
+					done := make(chan struct{})
+					time.AfterFunc(takes, func() { close(done) })
+					ds.of(n.cfg.ID).set(done, nil)
+					slow = append(slow, n)
+				}
+			}
+			began := time.Now()
+			mustPropose(t, leader, createVolume("two"))
+			if now := leader.raft.CurrentTerm(); now != term {
+				t.Errorf("the term has changed from %d to %d", term, now)
+			}
+			for _, n := range slow {
+				if last := n.SlowProgress().Sub(began); last < 19*time.Second {
+					t.Errorf("%s reports its last progress after %v", n.cfg.ID, last)
+				}
+			}
+		})
+	}
+}

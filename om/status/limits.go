@@ -15,8 +15,8 @@ const saturatedPercent = 80
 // Resources returns all that can limit a store. The kind of a note of Limits is "limited-by-" and one of these.
 func Resources() []string { return []string{"disk", "link", "processors", "memory"} }
 
-// Limits says what limits the speed of the store now. Requests that wait for a disk or a link hold memory, so memory is
-// named only if nothing else is saturated.
+// Limits says what limits the speed of the store now. Requests that wait for a disk, a link or a processor hold
+// memory, so memory is named only if nothing else is saturated.
 func Limits(datanodes []fleet.Status, gateways []*ompb.AnnounceGateway) (notes []*ompb.Note) {
 	names := map[string][]string{} // by resource
 	for _, n := range datanodes {
@@ -37,7 +37,11 @@ func Limits(datanodes []fleet.Status, gateways []*ompb.AnnounceGateway) (notes [
 		}
 	}
 	for _, g := range gateways {
-		if g.WaitsForMemory && len(g.WaitsForDatanodes) == 0 && len(names["disk"]) == 0 {
+		switch {
+		case !g.WaitsForMemory || len(g.WaitsForDatanodes) > 0 || len(names["disk"]) > 0:
+		case g.WaitsForProcessors:
+			names["processors"] = append(names["processors"], "the processors of "+g.Title())
+		default:
 			names["memory"] = append(names["memory"], "the memory of "+g.Title())
 		}
 	}

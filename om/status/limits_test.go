@@ -11,7 +11,9 @@ func TestLimitsNameTheCauseOfWaiting(t *testing.T) {
 		busy      uint32
 		datanodes []string
 		local     bool
+		starved   bool
 	}{
+		"the processors of g:1":                {busy: 30, starved: true},
 		"the memory of g:1":                    {busy: 30},
 		"the disk /d1 on dn1 (97% busy)":       {busy: 97, datanodes: []string{"1"}},
 		"the link between gateway g:1 and dn1": {busy: 30, datanodes: []string{"1"}},
@@ -20,7 +22,9 @@ func TestLimitsNameTheCauseOfWaiting(t *testing.T) {
 		nodes := healthy().Datanodes
 		nodes[0].Disks[0].BusyPercent = c.busy
 		notes := Limits(nodes, []*ompb.AnnounceGateway{
-			{Name: "g:1", WaitsForMemory: true, WaitsForDatanodes: c.datanodes, HasLocalDatanodes: c.local}, {Name: "idle:1"},
+			{Name: "g:1", WaitsForMemory: true, WaitsForDatanodes: c.datanodes, HasLocalDatanodes: c.local,
+				WaitsForProcessors: c.starved},
+			{Name: "idle:1"},
 		})
 		if len(notes) != 1 || notes[0].Text != "The speed is limited by "+want+"." {
 			t.Errorf("%v, want %q", notes, want)

@@ -335,22 +335,23 @@ func (x *StopAnswer) GetRemainingGateways() []string {
 
 // AnnounceGateway tells the leader that a gateway takes requests.
 type AnnounceGateway struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Name              string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // host name and port
-	BootId            string                 `protobuf:"bytes,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
-	FeatureLevel      uint32                 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`                   // of its release
-	Machine           string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                                                  // its setting mini.machine.name
-	EncryptionKeys    []string               `protobuf:"bytes,5,rep,name=encryption_keys,json=encryptionKeys,proto3" json:"encryption_keys,omitempty"`              // the id and the checksum of each of its keys of server-side encryption
-	HasVault          bool                   `protobuf:"varint,6,opt,name=has_vault,json=hasVault,proto3" json:"has_vault,omitempty"`                               // it is configured to use Vault
-	Answer            *KeyTrialAnswer        `protobuf:"bytes,7,opt,name=answer,proto3" json:"answer,omitempty"`                                                    // to a KeyTrial in the response to an earlier announcement
-	Ip                string                 `protobuf:"bytes,8,opt,name=ip,proto3" json:"ip,omitempty"`                                                            // on which it listens; "": on all addresses, or on 127.0.0.1
-	FailingKeys       []string               `protobuf:"bytes,9,rep,name=failing_keys,json=failingKeys,proto3" json:"failing_keys,omitempty"`                       // the ids of encryption keys that it needs and cannot use
-	KeyFileChanged    bool                   `protobuf:"varint,10,opt,name=key_file_changed,json=keyFileChanged,proto3" json:"key_file_changed,omitempty"`          // a restart would lose an encryption key
-	WaitsForMemory    bool                   `protobuf:"varint,11,opt,name=waits_for_memory,json=waitsForMemory,proto3" json:"waits_for_memory,omitempty"`          // requests have done so for most of the last seconds
-	WaitsForDatanodes []string               `protobuf:"bytes,12,rep,name=waits_for_datanodes,json=waitsForDatanodes,proto3" json:"waits_for_datanodes,omitempty"`  // likewise, by id
-	HasLocalDatanodes bool                   `protobuf:"varint,13,opt,name=has_local_datanodes,json=hasLocalDatanodes,proto3" json:"has_local_datanodes,omitempty"` // they run in its process, so there are no links to them
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Name               string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // host name and port
+	BootId             string                 `protobuf:"bytes,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	FeatureLevel       uint32                 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`                      // of its release
+	Machine            string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                                                     // its setting mini.machine.name
+	EncryptionKeys     []string               `protobuf:"bytes,5,rep,name=encryption_keys,json=encryptionKeys,proto3" json:"encryption_keys,omitempty"`                 // the id and the checksum of each of its keys of server-side encryption
+	HasVault           bool                   `protobuf:"varint,6,opt,name=has_vault,json=hasVault,proto3" json:"has_vault,omitempty"`                                  // it is configured to use Vault
+	Answer             *KeyTrialAnswer        `protobuf:"bytes,7,opt,name=answer,proto3" json:"answer,omitempty"`                                                       // to a KeyTrial in the response to an earlier announcement
+	Ip                 string                 `protobuf:"bytes,8,opt,name=ip,proto3" json:"ip,omitempty"`                                                               // on which it listens; "": on all addresses, or on 127.0.0.1
+	FailingKeys        []string               `protobuf:"bytes,9,rep,name=failing_keys,json=failingKeys,proto3" json:"failing_keys,omitempty"`                          // the ids of encryption keys that it needs and cannot use
+	KeyFileChanged     bool                   `protobuf:"varint,10,opt,name=key_file_changed,json=keyFileChanged,proto3" json:"key_file_changed,omitempty"`             // a restart would lose an encryption key
+	WaitsForMemory     bool                   `protobuf:"varint,11,opt,name=waits_for_memory,json=waitsForMemory,proto3" json:"waits_for_memory,omitempty"`             // requests have done so for most of the last seconds
+	WaitsForDatanodes  []string               `protobuf:"bytes,12,rep,name=waits_for_datanodes,json=waitsForDatanodes,proto3" json:"waits_for_datanodes,omitempty"`     // likewise, by id
+	HasLocalDatanodes  bool                   `protobuf:"varint,13,opt,name=has_local_datanodes,json=hasLocalDatanodes,proto3" json:"has_local_datanodes,omitempty"`    // they run in its process, so there are no links to them
+	WaitsForProcessors bool                   `protobuf:"varint,14,opt,name=waits_for_processors,json=waitsForProcessors,proto3" json:"waits_for_processors,omitempty"` // its goroutines were ready to run, but found no processor
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *AnnounceGateway) Reset() {
@@ -474,6 +475,13 @@ func (x *AnnounceGateway) GetHasLocalDatanodes() bool {
 	return false
 }
 
+func (x *AnnounceGateway) GetWaitsForProcessors() bool {
+	if x != nil {
+		return x.WaitsForProcessors
+	}
+	return false
+}
+
 // Place is where an om keeps its metadata.
 type Place struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -567,7 +575,7 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"neighbours\x12\x18\n" +
 	"\areasons\x18\x04 \x03(\tR\areasons\x12+\n" +
 	"\x11stopping_gateways\x18\x05 \x03(\tR\x10stoppingGateways\x12-\n" +
-	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\xdc\x03\n" +
+	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\x8e\x04\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
@@ -582,7 +590,8 @@ const file_ompb_safety_proto_rawDesc = "" +
 	" \x01(\bR\x0ekeyFileChanged\x12(\n" +
 	"\x10waits_for_memory\x18\v \x01(\bR\x0ewaitsForMemory\x12.\n" +
 	"\x13waits_for_datanodes\x18\f \x03(\tR\x11waitsForDatanodes\x12.\n" +
-	"\x13has_local_datanodes\x18\r \x01(\bR\x11hasLocalDatanodes\"Y\n" +
+	"\x13has_local_datanodes\x18\r \x01(\bR\x11hasLocalDatanodes\x120\n" +
+	"\x14waits_for_processors\x18\x0e \x01(\bR\x12waitsForProcessors\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +

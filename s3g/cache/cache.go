@@ -79,10 +79,9 @@ func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok boo
 
 // Limits of the caches for users. A revoked secret is valid for at most foundTTL.
 const (
-	foundTTL      = 30 * time.Second
-	missingTTL    = time.Second
-	maxUsers      = 10_000
-	lookupTimeout = 5 * time.Second
+	foundTTL   = 30 * time.Second
+	missingTTL = time.Second
+	maxUsers   = 10_000
 )
 
 // Users caches properties of users by name. It also remembers for a short time that a user does
@@ -114,9 +113,8 @@ func (u *Users[V]) Get(ctx context.Context, name string) (V, error) {
 	}
 	response := u.group.DoChan(name, func() (any, error) {
 		// The lookup continues if the request that started it ends, because others wait for it.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
-		defer cancel()
-		return u.refresh(ctx, name)
+		// The client of the store ends the lookup if om is silent.
+		return u.refresh(context.WithoutCancel(ctx), name)
 	})
 	select {
 	case a := <-response:

@@ -47,6 +47,7 @@ type Directory struct {
 	changed func() // called after each change of users
 
 	state      atomic.Pointer[State]
+	failure    atomic.Pointer[error] // of the last refresh for which requests had to wait
 	refreshing sync.Mutex
 	updating   fairqueue.Queue // so that only changes at other gateways can conflict
 }
@@ -60,8 +61,8 @@ func NewDirectory(store Store, now func() time.Time) *Directory {
 
 // State returns a state that is at most a few seconds old, and not older than the version atLeast.
 func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
-	s := d.state.Load()
-	age := d.now().Sub(s.read)
+	s, failure, arrived := d.state.Load(), d.failure.Load(), d.now()
+	age := arrived.Sub(s.read)
 	if age < refreshAfter && s.version >= atLeast {
 		return s, nil
 	}
@@ -72,20 +73,32 @@ func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
 		d.refreshing.Lock()
 	}
 	defer d.refreshing.Unlock()
-	if now := d.state.Load(); now != s && now.version >= atLeast && d.now().Sub(now.read) < refreshAfter {
+	if now := d.state.Load(); now != s && now.version >= atLeast && arrived.Sub(now.read) < refreshAfter {
 		return now, nil
 	}
-	fresh, err := d.refresh(ctx)
-	if err != nil && usable {
+	if usable {
+		s, _ = d.refreshBriefly(ctx) // after an error, the old state is good enough
 		return s, nil
+	}
+	if last := d.failure.Load(); last != failure { // those who have waited together fail together
+		return s, *last
+	}
+	fresh, err := d.refresh(context.WithoutCancel(ctx)) // waits for a slow om, but not for a silent one
+	if err != nil {
+		d.failure.Store(&err)
 	}
 	return fresh, err
 }
 
-// refresh reads the changes since the last state. The caller holds refreshing.
-func (d *Directory) refresh(ctx context.Context) (*State, error) {
+// refreshBriefly is refresh with a time limit.
+func (d *Directory) refreshBriefly(ctx context.Context) (*State, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), refreshTimeout)
 	defer cancel()
+	return d.refresh(ctx)
+}
+
+// refresh reads the changes since the last state. The caller holds refreshing.
+func (d *Directory) refresh(ctx context.Context) (*State, error) {
 	old, asked := d.state.Load(), d.now()
 	changes, err := d.store.IAM(ctx, old.version)
 	if err == nil && changes.Recovery != old.recovery && !changes.Complete {
@@ -104,7 +117,7 @@ func (d *Directory) refresh(ctx context.Context) (*State, error) {
 func (d *Directory) newest(ctx context.Context) (*State, error) {
 	d.refreshing.Lock()
 	defer d.refreshing.Unlock()
-	return d.refresh(ctx)
+	return d.refreshBriefly(ctx)
 }
 
 // Update calls change with the newest state and stores what it has put and deleted. If another

@@ -13,10 +13,10 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/crypto/argon2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/security/passwordkey"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -33,7 +33,7 @@ const (
 )
 
 func passwordCipher(password string, salt []byte) cipher.AEAD {
-	return newCipher(argon2.IDKey([]byte(password), salt, 3, 64<<10, 4, 32))
+	return newCipher(passwordkey.Derive(password, salt, 3))
 }
 
 // keyFiles returns the contents of the oldest versions of both key files, at most this many of each, and an error if

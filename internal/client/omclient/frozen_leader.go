@@ -17,7 +17,7 @@ const leaderTimeout = 500 * time.Millisecond
 // other oms are asked. If they follow another leader, the attempt ends with Unavailable, and the address
 // of that leader is the Detail. An om that still leads is only slow, and a retry would make it slower.
 func (c *Client) try(ctx context.Context, o *OM, req *ompb.Request) (*ompb.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
+	ctx, cancel := c.attemptContext(ctx, o)
 	defer cancel()
 	if len(c.given) == 1 {
 		return o.Submit(ctx, req)

@@ -28,13 +28,15 @@ const maxHints = 16
 // Options configure a Client; the zero value is usable.
 type Options struct {
 	Budget         time.Duration // for requests whose ctx has no deadline; 0 means 15 s
-	AttemptTimeout time.Duration // for one attempt at one om; 0 means 5 s
+	AttemptTimeout time.Duration // for one attempt at one om, unless a disk is slow; 0 means 5 s
 	MinBackoff     time.Duration // between attempts, doubled each time; 0 means 20 ms
 	MaxBackoff     time.Duration // 0 means 250 ms
 	SuspectAfter   time.Duration // without a response, the other oms are asked who leads; 0 means 500 ms
 	// Majority is for servers. They use no om until more than half of the configured ones belong to the same
 	// cluster, because a single one may be of another store. An om that was recovered alone is enough.
 	Majority bool
+	// Progress replaces the question to the oms about their slow disks, if this process writes om's log. Optional.
+	Progress func() time.Time
 	RPC      rpc.ClientOptions
 	Log      zerolog.Logger // gets the addresses of oms that belong to another cluster
 }
@@ -72,6 +74,8 @@ type Client struct {
 		at     time.Time
 		leader string
 	}
+
+	progress progress
 }
 
 // OM is one om, which may be the leader or not.

@@ -7,7 +7,8 @@ import (
 	"io"
 
 	"github.com/secure-io/sio-go"
-	"golang.org/x/crypto/argon2"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/passwordkey"
 )
 
 // Documents with secrets are encrypted. Client and server derive the key from the secret key of the caller, which
@@ -25,12 +26,7 @@ const (
 	argon2ChaCha20Poly1305
 )
 
-const (
-	keySize       = 32
-	argon2Passes  = 1
-	argon2Memory  = 64 << 10 // KiB
-	argon2Threads = 4
-)
+const argon2Passes = 1
 
 // ErrSecret is the error for a document that was not encrypted with this secret.
 var ErrSecret = errors.New("the document is not encrypted with the secret key of the caller")
@@ -45,7 +41,7 @@ func stream(secret string, salt []byte, algorithm byte) (*sio.Stream, error) {
 	default:
 		return nil, ErrSecret
 	}
-	return aead.Stream(argon2.IDKey([]byte(secret), salt, argon2Passes, argon2Memory, argon2Threads, keySize))
+	return aead.Stream(passwordkey.Derive(secret, salt, argon2Passes))
 }
 
 // Decrypt returns the text of a document.

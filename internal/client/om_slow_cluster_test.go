@@ -1,0 +1,80 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// startSlowOM starts an om that needs two minutes for each change. Its disk makes progress for the given time. If that
+// is negative, the om does not tell.
+func startSlowOM(t *testing.T, network *simnet.Network, name string, works time.Duration) string {
+	s, began := rpc.NewServer(zerolog.Nop()), time.Now()
+	rpc.Unary(s, "om.Submit", func(ctx context.Context, r *ompb.Request) (*ompb.Response, error) {
+		if r.GetGetGroup() == nil && !ticks.Sleep(ctx, 2*time.Minute) {
+			return nil, ozerr.Ended(ctx, "waiting for the log")
+		}
+		return &ompb.Response{Result: &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: "CID-1"}}}, nil
+	})
+	if works >= 0 {
+		rpc.Unary(s, "om.SlowProgress", func(context.Context, *emptypb.Empty) (*durationpb.Duration, error) {
+			return durationpb.New(max(0, time.Since(began)-works)), nil
+		})
+	}
+	l, err := network.Process(name).Listen(name + ":1000")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = s.Serve(l) })
+	t.Cleanup(func() {
+		_ = s.Close()
+		serving.Wait()
+	})
+	return name + ":1000"
+}
+
+func TestRequestWaitsForRemoteOMsWhileTheirDisksWork(t *testing.T) {
+	for name, tc := range map[string]struct {
+		works []time.Duration // the leader first
+		want  time.Duration
+	}{
+		"one slow om":    {[]time.Duration{time.Hour}, 2 * time.Minute},
+		"slow followers": {[]time.Duration{0, time.Hour, time.Hour}, 2 * time.Minute},
+		"hanging disk":   {[]time.Duration{0}, 15 * time.Second},
+		"disk stops":     {[]time.Duration{time.Minute}, 75 * time.Second},
+		"older release":  {[]time.Duration{-1}, 15 * time.Second},
+	} {
+		simnet.Run(t, func(t *testing.T) {
+			network := simnet.New()
+			var addresses []string
+			for i, works := range tc.works {
+				addresses = append(addresses, startSlowOM(t, network, string(rune('a'+i)), works))
+			}
+			om, err := omclient.New(addresses, omclient.Options{RPC: rpc.ClientOptions{Dial: network.Process("g").Dial}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer om.Close()
+			c, began := New(om, nil, DefaultConfig()), time.Now()
+			defer c.Close()
+			_, err = c.submitOnce(t.Context(), ompb.New(&ompb.CreateVolume{}))
+			took := time.Since(began).Round(time.Second)
+			if took != tc.want || (err == nil) != (took == 2*time.Minute) || err != nil && ozerr.CodeOf(err) != ozerr.Timeout {
+				t.Errorf("%s: got %v after %v, want the end after %v", name, err, took, tc.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,98 @@
+package omclient
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// progress is what the oms have said about their slow disks.
+type progress struct {
+	last atomic.Pointer[time.Time]
+
+	asking ticks.Mutex // held while the oms are asked; guards the last round
+	of     *OM
+	at     time.Time
+	result time.Time
+}
+
+// SlowProgress returns when a slow disk for which a request was waiting last made progress, or the zero time.
+func (c *Client) SlowProgress() time.Time {
+	if last := c.progress.last.Load(); last != nil {
+		return *last
+	}
+	return time.Time{}
+}
+
+// attemptContext returns the context for one attempt at o. The attempt gets another AttemptTimeout as long as a slow
+// disk has made progress within the Budget, because a repetition would have to wait for the log all over again.
+func (c *Client) attemptContext(ctx context.Context, o *OM) (context.Context, context.CancelFunc) {
+	return diskprogress.WithTimeout(ctx, c.opts.AttemptTimeout, func(ctx context.Context) time.Time {
+		if time.Since(c.progressBehind(ctx, o)) < c.opts.Budget {
+			return time.Now()
+		}
+		return time.Time{}
+	})
+}
+
+// progressBehind returns the last progress of the disks for which o may be waiting. Concurrent callers share one round
+// of requests.
+func (c *Client) progressBehind(ctx context.Context, o *OM) time.Time {
+	if c.opts.Progress != nil {
+		return c.opts.Progress()
+	}
+	p := &c.progress
+	if !c.begin() {
+		return time.Time{}
+	}
+	defer c.wg.Done()
+	if p.asking.LockContext(ctx) != nil {
+		return time.Time{}
+	}
+	defer p.asking.Unlock()
+	if p.of != o || time.Since(p.at) >= c.opts.SuspectAfter {
+		last := c.askForProgress(o)
+		p.of, p.at, p.result = o, time.Now(), last
+		if last.After(c.SlowProgress()) {
+			p.last.Store(&last)
+		}
+	}
+	return p.result
+}
+
+// askForProgress asks all oms, because a leader also waits for the disks of its followers. Their progress does not
+// count if the leader is silent, or is of a release that does not know the question.
+func (c *Client) askForProgress(leader *OM) time.Time {
+	own, err := leader.slowProgress()
+	if err != nil {
+		return time.Time{}
+	}
+	others := make([]time.Time, len(c.given))
+	var asked sync.WaitGroup
+	for i, o := range c.given {
+		if o != leader {
+			asked.Go(func() { others[i], _ = o.slowProgress() }) // an error means no progress
+		}
+	}
+	asked.Wait()
+	return slices.MaxFunc(append(others, own), time.Time.Compare)
+}
+
+// slowProgress asks this om. The response is an age, so the clocks need not agree.
+func (o *OM) slowProgress() (time.Time, error) {
+	ctx, cancel := context.WithTimeout(o.client.ctx, leaderTimeout)
+	defer cancel()
+	var age durationpb.Duration
+	if err := o.rpc.Load().Call(ctx, "om.SlowProgress", &emptypb.Empty{}, &age); err != nil {
+		return time.Time{}, err
+	}
+	return time.Now().Add(-age.AsDuration()), nil
+}

@@ -1,0 +1,45 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// shortageInterval is the time between reports. They are repeated, because a new leader does not know them.
+const shortageInterval = 30 * time.Second
+
+// Reporter is a Service through which the problems of its process get into the status of the store.
+type Reporter interface {
+	SubmitToLeader(context.Context, *ompb.Request) (*ompb.Response, error)
+}
+
+// MemoryProblem returns the problem of a server whose memory budget is too small.
+func MemoryProblem(shortage string) *ompb.Problem {
+	return &ompb.Problem{
+		Kind:     "memory-too-small",
+		Severity: ompb.Problem_WARNING,
+		Title:    "The store needs more memory",
+		Meaning:  "Its indexes and buffers do not fit, so the server may be killed for lack of memory.",
+		Action:   "Restart the server with more memory.",
+		Items:    []string{shortage},
+	}
+}
+
+// reportShortage keeps the status up to date until ctx ends. A server with enough memory sends a single empty report,
+// which replaces the report from before its restart.
+func reportShortage(ctx context.Context, to Reporter, server string, shortage func() string) {
+	cleared := false
+	for range ticks.Every(ctx, shortageInterval) {
+		report := &ompb.ReportProblems{Source: "memory of " + server}
+		if line := shortage(); line != "" {
+			report.Problems = []*ompb.Problem{MemoryProblem(server + ": " + line)}
+		} else if cleared {
+			continue
+		}
+		_, err := to.SubmitToLeader(ctx, ompb.New(report))
+		cleared = err == nil && report.Problems == nil
+	}
+}

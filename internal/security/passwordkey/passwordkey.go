@@ -1,0 +1,29 @@
+// Package passwordkey derives keys from passwords, with at most 64 MiB of memory for the whole process.
+package passwordkey
+
+import (
+	"runtime/debug"
+	"sync"
+
+	"golang.org/x/crypto/argon2"
+)
+
+// The formats of backups and of MinIO's admin API depend on these parameters.
+const (
+	memoryKiB = 64 << 10
+	lanes     = 4
+	keySize   = 32
+)
+
+// turn is global, because the heap that it protects belongs to the whole process.
+var turn sync.Mutex
+
+// Derive returns a key of 32 bytes from Argon2id with this many passes over 64 MiB. Derivations run one at a time.
+// Garbage goes back to the system first to make room, and so does the memory of the derivation afterwards.
+func Derive(password string, salt []byte, passes uint32) []byte {
+	turn.Lock()
+	defer turn.Unlock()
+	debug.FreeOSMemory()
+	defer debug.FreeOSMemory()
+	return argon2.IDKey([]byte(password), salt, passes, memoryKiB, lanes, keySize)
+}
