@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -124,6 +125,7 @@ func (c *container) finishClose(ctx context.Context) error {
 	c.mu.Lock()
 	if c.state == dnpb.ContainerState_CLOSING {
 		c.state = dnpb.ContainerState_CLOSED
+		c.index.rows = slices.Clone(c.index.rows) // without the room for further rows
 	}
 	c.mu.Unlock()
 	c.stateChanged()

@@ -47,8 +47,13 @@ func (a *allocator) larger(bytes uint64) (ids []uint64) {
 	return ids
 }
 
+// maxBlocks is the number of blocks at which a container is full, whatever their size. A datanode copies the index of a
+// container whenever the index grows or is saved, and the copy of this many rows takes 3 MiB.
+const maxBlocks = 1 << 17
+
 func (a *allocator) isFull(c *openContainer) bool {
-	return float64(a.used(c)) >= a.cfg.CloseThreshold*float64(a.size(c))
+	_, blocks := a.view.Usage(c.info.Id, c.info.Nodes)
+	return blocks >= maxBlocks || float64(a.used(c)) >= a.cfg.CloseThreshold*float64(a.size(c))
 }
 
 func (a *allocator) used(c *openContainer) uint64 {

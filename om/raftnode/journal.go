@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -37,11 +38,14 @@ type journalLog struct {
 	*raft.InmemStore
 	journal Journal
 	baseDue chan struct{}
+	bytes   *atomic.Int64 // see Node.logBytes
 }
 
 // StoreLogs writes the entries to the journal as one record.
 func (j journalLog) StoreLogs(logs []*raft.Log) error {
-	due, err := j.journal.Append(logs[len(logs)-1].Index, encodeRecord(logs))
+	record := encodeRecord(logs)
+	j.bytes.Add(int64(len(record)))
+	due, err := j.journal.Append(logs[len(logs)-1].Index, record)
 	if err != nil {
 		return err
 	}
@@ -108,7 +112,7 @@ func (n *Node) openJournal() (m storedState, err error) {
 		return m, err
 	}
 	n.baseDue = make(chan struct{}, 1)
-	log := journalLog{raft.NewInmemStore(), n.cfg.Journal, n.baseDue}
+	log := journalLog{raft.NewInmemStore(), n.cfg.Journal, n.baseDue, &n.logBytes}
 	n.logs = newLogStore(log, &votes{file: noFile{}}, n.cfg.Fatal)
 	n.snaps = &snapshots{dir: n.cfg.Dir, fsm: n.fsm, logs: n.logs}
 	n.fsm.snaps, n.fsm.changed = n.snaps, n.cfg.Changed

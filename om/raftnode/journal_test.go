@@ -2,12 +2,17 @@ package raftnode
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // records is a Journal that keeps only the last record.
@@ -54,7 +59,7 @@ func TestFailedCheckpointEndsANodeWithAJournal(t *testing.T) {
 func TestTruncatedRecordIsRefused(t *testing.T) {
 	j := &records{}
 	entry := &raft.Log{Index: 300, Term: 1 << 50, Type: raft.LogConfiguration, Data: []byte("members")}
-	if err := (journalLog{InmemStore: raft.NewInmemStore(), journal: j}).StoreLogs([]*raft.Log{entry}); err != nil {
+	if err := (journalLog{InmemStore: raft.NewInmemStore(), journal: j, bytes: new(atomic.Int64)}).StoreLogs([]*raft.Log{entry}); err != nil {
 		t.Fatal(err)
 	}
 	logs, err := decodeRecord(j.last)
@@ -66,4 +71,20 @@ func TestTruncatedRecordIsRefused(t *testing.T) {
 			t.Errorf("%d of %d bytes were accepted", n, len(j.last))
 		}
 	}
+}
+
+func TestALargeLogInMemoryIsTrimmedEarly(t *testing.T) {
+	c := oneConfig(t, t.TempDir())
+	c.Journal, c.Memory, c.TrailingLogs, c.CheckpointPeriod = &records{}, 32<<20, 1, time.Hour
+	n := openOne(t, c)
+	defer n.Close() //nolint:errcheck
+	for i := range 20 {
+		req := createVolume(fmt.Sprint("volume", i))
+		req.User = strings.Repeat("u", 60_000)
+		_, _ = n.Propose(testContext(t), req) // a refused request is in the log too
+	}
+	testenv.Eventually(t, "the log is trimmed", func() bool {
+		first, err := n.logs.FirstIndex()
+		return err == nil && first > 10
+	})
 }

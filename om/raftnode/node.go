@@ -66,6 +66,7 @@ type Node struct {
 	changing   ticks.Mutex // held during a change of the membership
 	notify     chan bool
 	baseDue    chan struct{} // nil without a Journal
+	logBytes   atomic.Int64  // with a Journal: of the entries that stay in memory until the next checkpoint
 	leadership leadership
 	gate       readGate
 	proposer   *proposer

@@ -24,8 +24,8 @@ const (
 )
 
 // checkpointLoop limits the replay after a crash. After CheckpointEntries entries, CheckpointRequests
-// requests, or CheckpointPeriod with any activity, it makes the table durable and
-// shortens the log. Every second, it records how far the log has reached.
+// requests, or CheckpointPeriod with any activity, or when a log in memory has grown large, it makes the table durable
+// and shortens the log. Every second, it records how far the log has reached.
 func (n *Node) checkpointLoop() {
 	lastIndex, lastRequests, lastTime := n.fsm.applied.get(), n.fsm.requests.Load(), time.Now()
 	spoolDue := time.Now().Add(spoolKept)
@@ -43,12 +43,13 @@ func (n *Node) checkpointLoop() {
 		}
 		fresh := applied - min(lastIndex, applied)
 		requests := n.fsm.requests.Load()
-		many := fresh >= n.cfg.CheckpointEntries ||
+		many := fresh >= n.cfg.CheckpointEntries || n.logBytes.Load() >= n.cfg.Memory.Log() ||
 			(n.cfg.CheckpointRequests > 0 && requests-lastRequests >= n.cfg.CheckpointRequests)
 		if fresh == 0 || (!many && now.Sub(lastTime) < n.cfg.CheckpointPeriod) {
 			continue
 		}
 		lastIndex, lastRequests, lastTime = applied, requests, now
+		n.logBytes.Store(0)
 		if err := n.Checkpoint(); err != nil && n.cfg.Journal != nil && n.fsm.db.Failed() {
 			n.cfg.Fatal(err) // the table can be built again on another disk
 		} else if err != nil {
