@@ -3,6 +3,8 @@
 package s3g
 
 import (
+	"strconv"
+
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
@@ -20,14 +22,14 @@ func (g *gateway) admit(r *request.Request) error {
 	ctx, w := r.Context(), r.Writer
 	if r.Incoming != nil {
 		n := bodyMemory(r)
-		r.Incoming.SetMemory(w.ReleaseMemory, func() error {
+		r.Incoming.SetMemory(w.ReleaseMemory, func(receiving bool) error {
 			if n == 0 {
 				return nil
 			}
-			return g.admission.Admit(ctx, w, n+responseMemory(r.Op))
+			return g.admission.Admit(ctx, w, n+responseMemory(r), receiving)
 		})
 	}
-	return g.admission.Admit(ctx, w, responseMemory(r.Op))
+	return g.admission.Admit(ctx, w, responseMemory(r), false)
 }
 
 // bodyMemory returns the memory for the body of r. It is 0 for a large upload, whose memory package client manages.
@@ -45,10 +47,14 @@ func bodyMemory(r *request.Request) int64 {
 }
 
 // responseMemory returns the memory that an operation needs for a large response.
-func responseMemory(op string) int64 {
-	switch op {
-	case "ListObjects", "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads", "ListParts", "ListBuckets",
-		"DownloadArchive":
+func responseMemory(r *request.Request) int64 {
+	switch r.Op {
+	case "ListObjects", "ListObjectsV2", "ListObjectVersions":
+		if keys, err := strconv.ParseInt(r.Query.Get("max-keys"), 10, 32); err == nil {
+			return listingMemory * min(max(keys, 0), 1000) / 1000
+		}
+		return listingMemory
+	case "ListMultipartUploads", "ListParts", "ListBuckets", "DownloadArchive":
 		return listingMemory
 	}
 	return 0

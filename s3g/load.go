@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize/english"
-	dto "github.com/prometheus/client_model/go"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
@@ -94,9 +93,7 @@ func (r *refusals) update(now time.Time, total int) int {
 
 // loadProblems reports refused requests, and a memory budget that is too small.
 func (s *Server) loadProblems(now time.Time) (all []client.Problem) {
-	var shed dto.Metric
-	_ = s.gateway.metrics.shed.Write(&shed) // never fails for a counter
-	if n := s.refusals.update(now, int(shed.GetCounter().GetValue())); n > 0 {
+	if n := s.refusals.update(now, int(s.gateway.metrics.refused.Load())); n > 0 {
 		all = append(all, client.Problem{
 			Kind:    "requests-refused",
 			Title:   "Requests were refused",

@@ -2,6 +2,7 @@ package s3g
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -19,6 +20,7 @@ type metrics struct {
 	sent       prometheus.Counter
 	inFlight   prometheus.Gauge
 	shed       prometheus.Counter
+	refused    atomic.Int64 // the part of shed that clients saw as an error
 	unlogged   prometheus.Counter
 	operations map[string]*opMetrics
 	registry   *prometheus.Registry
@@ -75,6 +77,14 @@ func (m *metrics) observe(reg prometheus.Registerer, front *frontend.Server) {
 	}
 }
 
+// countShed counts a request or connection that was refused, or else an idle connection that was closed.
+func (m *metrics) countShed(refused bool) {
+	m.shed.Inc()
+	if refused {
+		m.refused.Add(1)
+	}
+}
+
 // add creates the metrics of an operation.
 func (m *metrics) add(op string) {
 	o := &opMetrics{seconds: m.seconds.WithLabelValues(op)}
@@ -98,7 +108,7 @@ func (g *gateway) count(o *request.Outcome) {
 	}
 	m.byStatus[class].Inc()
 	if class == 5 && o.Err != nil && errors.Is(request.Translate(r, o.Err), s3err.SlowDown) {
-		g.metrics.shed.Inc()
+		g.metrics.countShed(true)
 	}
 	m.seconds.Observe(o.Took.Seconds())
 	g.metrics.sent.Add(float64(w.Bytes))

@@ -80,7 +80,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	// The charts leave out their own requests.
 	s.gateway.consoleAPI.Load = loadchart.New(reg, "GetClusterStatus", "DescribeBuckets")
 	s.gateway.accessLogs.Enable(cfg.LogInterval, cfg.Memory.AccessLogs(), m.unlogged.Add, log)
-	if s.front, err = frontend.Open(cfg.Config, s.gateway.admission, s.gateway, m.shed.Inc, log); err != nil {
+	if s.front, err = frontend.Open(cfg.Config, s.gateway.admission, s.gateway, m.countShed, log); err != nil {
 		cancel()
 		return nil, errors.Join(err, s.flush())
 	}

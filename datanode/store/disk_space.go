@@ -11,11 +11,16 @@ import (
 )
 
 // usageAge is how long the free space of a disk is remembered. usageWait is how long callers wait
-// for a new value: statfs can hang, and heartbeats must not.
+// for a new value: statfs can hang, and heartbeats must not. They use the old value until the
+// disk has been silent for usageSilence.
 const (
-	usageAge  = 200 * time.Millisecond
-	usageWait = time.Second
+	usageAge     = 200 * time.Millisecond
+	usageWait    = time.Second
+	usageSilence = 10 * time.Second
 )
+
+// errOldUsage means that the space of a disk is that of an earlier query. The disk may merely be slow.
+var errOldUsage = errors.New("the disk has not answered yet")
 
 // usageQuery is a statfs call that is running.
 type usageQuery struct {
@@ -27,7 +32,7 @@ type usageQuery struct {
 
 // space returns the space of the disk, and what is free above the reserve. With fresh set
 // it asks the disk first. If the disk does not answer soon, the last known values are
-// returned with an error.
+// returned with errOldUsage.
 func (d *disk) space(fresh bool) (u vfs.Usage, room uint64, err error) {
 	d.mu.Lock()
 	if d.failed == nil && (fresh || time.Since(d.usageAt) > usageAge) {
@@ -45,7 +50,7 @@ func (d *disk) reserveOf(u vfs.Usage) uint64 { return min(d.minFree, u.Capacity/
 // queryUsage asks the disk for its space, and waits up to usageWait. Concurrent callers
 // share one call. d.mu is held, but released while waiting.
 func (d *disk) queryUsage() error {
-	l := d.query
+	l, known := d.query, !d.usageAt.IsZero()
 	if l == nil {
 		l = &usageQuery{began: time.Now(), done: make(chan struct{})}
 		d.query = l
@@ -59,6 +64,9 @@ func (d *disk) queryUsage() error {
 	case <-l.done:
 		return l.err
 	case <-t.C:
+		if known && time.Since(l.began) < usageSilence {
+			return errOldUsage
+		}
 	case <-d.hung:
 	}
 	return ozerr.New(ozerr.DiskFailed, "disk %s does not answer", d.Dir)
@@ -87,7 +95,7 @@ func (d *disk) reserve(n int64, urgent bool) error {
 	var reserve uint64
 	for _, fresh := range []bool{false, true} { // never refuse because of an old value
 		u, _, err := d.space(fresh)
-		if err != nil {
+		if err != nil && err != errOldUsage {
 			return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
 		if reserve = d.reserveOf(u); urgent {

@@ -376,3 +376,26 @@ func TestReadEndsWithItsContext(t *testing.T) {
 		must(t, s.Close(t.Context()))
 	})
 }
+
+// On a busy machine, even the query of the free space can take seconds.
+func TestALateAnswerAboutFreeSpaceIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfstest.NewFault(vfstest.NewMem(0), nil)
+		s, err := store.Open([]store.Disk{{Dir: "/d", FS: disk}}, store.DefaultOptions())
+		must(t, err)
+		must(t, s.Write(ctx, commitReq(block(1, 1), 0, small, small), small))
+		disk.SetHook(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpUsage {
+				time.Sleep(5 * time.Second)
+			}
+			return nil
+		})
+		time.Sleep(time.Second) // the known value becomes old
+		must(t, s.Write(ctx, commitReq(block(1, 2), 0, small, small), small))
+		must(t, s.Write(ctx, commitReq(block(2, 1), 0, small, small), small))
+		if report := s.Disks()[0]; report.Remaining == 0 {
+			t.Errorf("want a disk with room, got %v", report)
+		}
+		must(t, s.Close(ctx))
+	})
+}

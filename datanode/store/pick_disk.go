@@ -50,6 +50,8 @@ func (s *Set) rooms() ([]uint64, error) {
 			last = err
 		} else if _, room, err := d.space(true); err == nil {
 			rooms[i] = room
+		} else if err == errOldUsage {
+			rooms[i] = min(room, 1) // the last choice
 		}
 	}
 	if slices.Max(rooms) == 0 {

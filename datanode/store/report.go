@@ -82,7 +82,7 @@ func (d *disk) report(used uint64) *dnpb.Disk {
 	if u.NoInodes { // existing containers still take data, but there will be no new ones
 		r.Remaining, r.Reason = 0, dnpb.NoInodes
 	}
-	if err != nil {
+	if err != nil && err != errOldUsage {
 		r.Remaining, r.Reason = 0, err.Error() // not isolated yet, but not usable now
 	}
 	if err := d.usable(); err != nil {

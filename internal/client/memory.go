@@ -1,7 +1,7 @@
 // This file makes transfers wait for the memory of their content.
 //
-// Invariant: nothing waits for Client.uploads while it holds memory that it cannot give back, and no memory of
-// Client.inTransit but spare memory is kept from others while a slow caller is awaited. So every wait ends.
+// Invariant: an upload holds no chunk while it waits for Client.uploads. A download holds only spare memory of
+// Client.inTransit while it waits for more, or for a caller who pauses. So every wait ends.
 
 package client
 

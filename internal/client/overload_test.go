@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -109,11 +110,12 @@ func TestStalledUploadsDelayOnlyTheLargeUploadsOfTheirUser(t *testing.T) {
 			return err
 		}
 		resume, results := make(chan struct{}), make(chan error)
-		const stalled = 20
+		const stalled = 60
 		for range stalled {
 			go func() { results <- put("alice", trickle{bytes.NewReader(data), func() { <-resume }}, len(data)) }()
 		}
-		synctest.Wait()
+		arrived := time.Now()
+		time.Sleep(time.Minute) // the stalled uploads give up what they can
 		began, waiting := time.Now(), c.Load().Uploads.Waiting
 		for user, size := range map[string]int{"bob": len(data), "alice": 200_000} {
 			if err := put(user, bytes.NewReader(data[:size]), size); err != nil || time.Since(began) > 0 {
@@ -121,7 +123,7 @@ func TestStalledUploadsDelayOnlyTheLargeUploadsOfTheirUser(t *testing.T) {
 			}
 		}
 		for range max(waiting, 1) {
-			if err := <-results; !isBusy(err) || time.Since(began) != fairqueue.Patience {
+			if err := <-results; !isBusy(err) || time.Since(arrived) < fairqueue.Patience {
 				t.Errorf("want a waiting upload to be refused in the end, got %v after %v", err, time.Since(began))
 			}
 		}
@@ -129,6 +131,37 @@ func TestStalledUploadsDelayOnlyTheLargeUploadsOfTheirUser(t *testing.T) {
 		for range stalled - waiting {
 			if err := <-results; err != nil {
 				t.Errorf("an upload that had begun: %v", err)
+			}
+		}
+		wantNothingHeld(t, c)
+	})
+}
+
+// The memory has room for the stripes of two uploads, and the slow ones take minutes.
+func TestSlowSendersGiveWayToOtherUploadsOfTheirUser(t *testing.T) {
+	data := testBytes(6*mib+1, 1)
+	inStripeWorld(t, 6, withLittleMemory, func(t *testing.T, w *stripeWorld, c *Client) {
+		var slow sync.WaitGroup
+		quickAtFirst := []int{0, 0, 0, 100, usualUnit, mib + 1, 4 * mib, 5*mib + 1}
+		for i, n := range quickAtFirst {
+			slow.Go(func() {
+				body := io.MultiReader(bytes.NewReader(data[:n]),
+					trickle{bytes.NewReader(data[n:]), func() { time.Sleep(2 * time.Second) }})
+				if _, err := c.PutObject(t.Context(), keyNamed(fmt.Sprint(i)), body, PutOptions{}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		time.Sleep(70 * time.Second)
+		began := time.Now()
+		if mustPut(t, c, "quick", data); time.Since(began) > 2*time.Second {
+			t.Errorf("a quick upload took %v", time.Since(began))
+		}
+		slow.Wait()
+		for i := range quickAtFirst {
+			mustHave(t, c, fmt.Sprint(i), data)
+			if got := w.spare(t, c, fmt.Sprint(i)); len(got) > 2 || slices.Min(got) != 2 {
+				t.Errorf("want at most two blocks that survive two losses, got %v", got)
 			}
 		}
 		wantNothingHeld(t, c)

@@ -77,7 +77,8 @@ func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 	if err != nil {
 		return err
 	}
-	defer memory.Release()
+	w.memory.reserved = memory
+	defer w.memory.release()
 	defer source.start(w.ctx)()
 	w.alive.mustEnd = make(chan *commonpb.BlockID)
 	defer ticks.Go(w.ctx, func(ctx context.Context) { w.alive.run(ctx, w.c) })()
@@ -89,7 +90,7 @@ func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 			err = w.add(ch)
 		}
 		if err == nil && !w.last {
-			err = reserved.grow(w.ctx, int64(source.chunkSize()))
+			err = reserved.grow(w.ctx, source.delivered-reserved.total)
 			failpoint.Hit("client/mid-body")
 		}
 		if err != nil {
@@ -107,6 +108,7 @@ type writer struct {
 	kind   blockKind
 	class  fairqueue.Class
 	alive  keepAlive
+	memory uploadMemory
 	blocks []*commonpb.Block // committed
 	size   uint64            // bytes in them
 	cur    *openBlock        // nil: the next byte begins a new block
@@ -136,6 +138,11 @@ type openBlock struct {
 func (w *writer) add(ch *chunk) error {
 	w.waiting, w.chunks = append(w.waiting, ch.data), append(w.chunks, ch)
 	w.bytes, w.last = w.bytes+len(ch.data), ch.last
+	return w.flush()
+}
+
+// flush writes the waiting bytes, except those that wait for the rest of their stripe.
+func (w *writer) flush() error {
 	for w.bytes > 0 {
 		if err := w.open(); err != nil || w.waitsForStripe() {
 			return err

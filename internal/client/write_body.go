@@ -21,7 +21,7 @@ type SharedReader interface {
 }
 
 // unsharedOverhead is the memory of a body that is not a SharedReader, in which it is hashed and encrypted.
-const unsharedOverhead = 384 << 10
+const unsharedOverhead = 256 << 10
 
 // bodySource splits a body into chunks, and marks the last one. A goroutine reads each chunk on order.
 //
@@ -36,9 +36,15 @@ type bodySource struct {
 	ended    bool         // body has returned io.EOF
 	hashing  sync.WaitGroup
 
-	orders   chan bool // true: in advance
-	results  chan readResult
-	borrowed []*fairqueue.Grant
+	delivered int64 // bytes in the chunks that the writer has received
+	orders    chan chunkOrder
+	results   chan readResult
+	borrowed  []*fairqueue.Grant
+}
+
+type chunkOrder struct {
+	size      int
+	inAdvance bool
 }
 
 type readResult struct {
@@ -73,7 +79,7 @@ func (s *bodySource) readSmall() (*chunk, error) {
 // sizeSlack is by how much a body of less than a chunk may exceed its expected size, because it is encrypted.
 const sizeSlack = 1 << 10
 
-// chunkSize returns the size of all chunks but the last, which is a whole number of checksum units.
+// chunkSize returns the usual size of the chunks, which is a whole number of checksum units.
 func (s *bodySource) chunkSize() int {
 	if s.expected <= 0 {
 		return s.c.cfg.ChunkSize
@@ -87,16 +93,20 @@ func (s *bodySource) memoryFor(stripe int) int64 {
 	if s.expected > 0 {
 		need = min(need, s.expected)
 	}
-	memory := (need + size - 1) / size * chunkMemory(int(size))
+	return (need+size-1)/size*chunkMemory(int(size)) + s.overhead()
+}
+
+// overhead returns the memory that the body itself holds.
+func (s *bodySource) overhead() int64 {
 	if s.shared == nil {
-		memory += unsharedOverhead
+		return unsharedOverhead
 	}
-	return memory
+	return 0
 }
 
 // start starts the goroutine. stop waits until the body is no longer read.
 func (s *bodySource) start(ctx context.Context) (stop func()) {
-	s.orders, s.results = make(chan bool, s.c.cfg.Window+1), make(chan readResult, s.c.cfg.Window+1)
+	s.orders, s.results = make(chan chunkOrder, s.c.cfg.Window+1), make(chan readResult, s.c.cfg.Window+1)
 	stopReading := ticks.Go(ctx, s.run)
 	return func() {
 		stopReading()
@@ -106,10 +116,10 @@ func (s *bodySource) start(ctx context.Context) (stop func()) {
 	}
 }
 
-// order returns the channel of the next chunk. The caller passes the result to received, and releases the chunk.
-func (s *bodySource) order() <-chan readResult {
+// order returns the channel of the next chunk. The chunk has this size, unless it was ordered in advance.
+func (s *bodySource) order(size int) <-chan readResult {
 	if len(s.borrowed) == 0 {
-		s.orders <- false
+		s.orders <- chunkOrder{size: size}
 	} else {
 		s.borrowed[0].Release()
 		s.borrowed = s.borrowed[1:]
@@ -117,9 +127,9 @@ func (s *bodySource) order() <-chan readResult {
 	return s.results
 }
 
-// received orders further chunks in advance, if the sender is quick and there is spare memory.
-func (s *bodySource) received(r readResult) {
-	if r.err != nil || r.chunk.last || isSlowCaller(len(r.chunk.data), r.took) {
+// readAhead orders the chunks after r in advance, if the sender is quick and there is spare memory.
+func (s *bodySource) readAhead(r readResult) {
+	if r.err != nil || r.chunk.last || s.delivered%int64(s.chunkSize()) != 0 || isSlowCaller(len(r.chunk.data), r.took) {
 		return
 	}
 	for len(s.borrowed) < s.c.cfg.Window {
@@ -128,23 +138,24 @@ func (s *bodySource) received(r readResult) {
 			return
 		}
 		s.borrowed = append(s.borrowed, grant)
-		s.orders <- true
+		s.orders <- chunkOrder{size: s.chunkSize(), inAdvance: true}
 	}
 }
 
 // run reads the ordered chunks.
 func (s *bodySource) run(ctx context.Context) {
 	for ctx.Err() == nil {
+		var order chunkOrder
 		select {
-		case inAdvance := <-s.orders:
-			if !inAdvance {
+		case order = <-s.orders:
+			if !order.inAdvance {
 				s.hashing.Wait() // until the memory of the earlier chunks is free
 			}
 		case <-ctx.Done():
 			return
 		}
 		begun := time.Now()
-		ch, err := s.readChunk()
+		ch, err := s.readChunk(order.size)
 		s.results <- readResult{ch, time.Since(begun), err}
 		if err != nil || ch.last {
 			return
@@ -153,8 +164,8 @@ func (s *bodySource) run(ctx context.Context) {
 }
 
 // readChunk reads a chunk and one more byte, because the last chunk must be known as such: it carries the commit.
-func (s *bodySource) readChunk() (*chunk, error) {
-	ch := s.c.chunks.get(s.chunkSize())
+func (s *bodySource) readChunk(size int) (*chunk, error) {
+	ch := s.c.chunks.get(size)
 	n, err := s.fill(ch, copy(ch.mem, s.carry))
 	if err == nil {
 		err = s.peek()

@@ -52,13 +52,25 @@ func (c *Client) probe(ctx context.Context, b *openBlock) bool {
 	})
 }
 
-// nextChunk waits for the next chunk of the body. Meanwhile, it commits the open block if that cannot wait.
+// nextChunk waits for the next chunk of the body. Meanwhile, it commits the open block if that cannot wait, and gives
+// way to other uploads if the sender is slow.
 func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
-	for ready := source.order(); ; {
+	size, err := w.nextChunkSize(source)
+	if err != nil {
+		return nil, err
+	}
+	for ready, overdue := source.order(size), w.whenSlow(size); ; {
 		select {
 		case r := <-ready:
-			source.received(r)
+			if source.delivered += int64(len(r.chunk.data)); !w.memory.slow {
+				source.readAhead(r)
+			}
 			return r.chunk, r.err
+		case <-overdue:
+			if err := w.giveWay(source, size); err != nil {
+				return nil, err
+			}
+			overdue = w.whenSlow(size)
 		case id := <-w.alive.mustEnd:
 			if w.cur != nil && w.cur.id == id {
 				if err := w.interrupt(); err != nil {

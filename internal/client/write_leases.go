@@ -40,7 +40,7 @@ func (l *lease) tokenExpires() bool { return !l.ends.IsZero() && time.Now().Afte
 type blockKind struct {
 	ReplicationConfig
 	fixed bool // the scheme was chosen for the object, and does not follow its bucket
-	small bool // the object has at most ompb.SmallBlock bytes
+	small bool // the object has at most ompb.SmallBlock bytes, or see write_slow_sender.go
 }
 
 // leasePool keeps a supply of leases for each kind of block, so that most writes need not ask om.

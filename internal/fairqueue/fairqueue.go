@@ -22,6 +22,8 @@ type Class struct {
 	User string
 	// Small separates a user's small requests from the same user's large transfers.
 	Small bool
+	// Slow separates the work that waits for a client while it holds its grant.
+	Slow bool
 }
 
 // Background is the user for repairs, backups and replication. No real user can have this name.

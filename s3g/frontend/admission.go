@@ -40,10 +40,10 @@ func NewAdmission(cfg Config) *Admission {
 
 // Admit waits until the request of w may use n bytes, in place of what the request has held so far. The request keeps
 // them until its response begins, and from then on only as many as the response has. The error is SlowDown, see
-// fairqueue.Queue.Admit, or that of ctx.
-func (a *Admission) Admit(ctx context.Context, w *Writer, n int64) (err error) {
+// fairqueue.Queue.Admit, or that of ctx. receiving says that the request will wait for the rest of its body.
+func (a *Admission) Admit(ctx context.Context, w *Writer, n int64, receiving bool) (err error) {
 	w.ReleaseMemory()
-	class := fairqueue.Class{User: client.QueueUser(ctx), Small: n <= client.SmallBody}
+	class := fairqueue.Class{User: client.QueueUser(ctx), Small: n <= client.SmallBody && !receiving, Slow: receiving}
 	if w.memory, err = a.memory.Admit(ctx, class, a.least+n); errors.Is(err, fairqueue.ErrBusy) {
 		return s3err.SlowDown.Wrap(err)
 	}

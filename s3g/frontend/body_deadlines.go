@@ -26,9 +26,9 @@ type Body struct {
 	admission *Admission
 	linger    *linger // nil: the rest of the body can stay unread
 
-	release func()       // see SetMemory; nil once it has been called
-	reserve func() error // likewise
-	total   int64        // bytes read
+	release func()                // see SetMemory; nil once it has been called
+	reserve func(more bool) error // likewise
+	total   int64                 // bytes read
 
 	check   func() error // see SetCheck; may be nil
 	checked time.Time    // when check was set, or has last passed
@@ -56,7 +56,7 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 
 // SetMemory makes Read call release before it first waits for the client, and reserve once freeBytes or the whole body
 // have arrived. Read fails with the error of reserve.
-func (b *Body) SetMemory(release func(), reserve func() error) {
+func (b *Body) SetMemory(release func(), reserve func(more bool) error) {
 	b.release, b.reserve = release, reserve
 }
 
@@ -123,7 +123,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	b.total += int64(n)
 	if reserve := b.reserve; reserve != nil && (b.total >= freeBytes || b.ended) {
 		b.reserve = nil
-		if err := reserve(); err != nil {
+		if err := reserve(!b.ended); err != nil {
 			return 0, err
 		}
 	}

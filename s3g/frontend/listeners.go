@@ -36,10 +36,10 @@ type Server struct {
 
 // Open starts the listeners, which pass requests to h. h uses a. The server calls shed for
 // each connection that it closes because there are too many.
-func Open(cfg Config, a *Admission, h http.Handler, shed func(), log zerolog.Logger) (*Server, error) {
+func Open(cfg Config, a *Admission, h http.Handler, shed func(isNew bool), log zerolog.Logger) (*Server, error) {
 	s := &Server{cfg: cfg, log: log, linger: a.linger}
 	s.connections = daemon.NewConnections(connectionLimit(cfg, log), func(c net.Conn, isNew bool) {
-		shed()
+		shed(isNew)
 		if isNew {
 			refuse(c)
 		}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -15,12 +16,16 @@ const (
 	batchBytes  = 7 * recordBytes // with the overhead of the records, a batch fits into 128 KiB
 )
 
+// slowWrite is the duration of a write from which a batch would save nothing, and would hold its memory for long.
+const slowWrite = 100 * time.Millisecond
+
 // Conn is the connection below a tls.Conn. Writes pass through unchanged, except during WriteRecords.
 type Conn struct {
 	net.Conn
 	Buffers *sync.Pool // of *bytes.Buffer, for large transfers
 
 	more atomic.Bool   // further records follow at once
+	slow atomic.Bool   // the last large write took longer than slowWrite
 	held *bytes.Buffer // needs no lock, because a tls.Conn makes one write at a time
 
 	// A tls.Conn also makes one read at a time.
@@ -72,6 +77,11 @@ func (c *Conn) emptyBuffer() *bytes.Buffer {
 // The last record sends the last batch. So only a call of secure.Write ever blocks, which secure.Close can interrupt.
 func (c *Conn) WriteRecords(secure *tls.Conn, p []byte) (int, error) {
 	if len(p) <= recordBytes {
+		return secure.Write(p)
+	}
+	begun := time.Now()
+	defer func() { c.slow.Store(time.Since(begun) > slowWrite) }()
+	if c.slow.Load() {
 		return secure.Write(p)
 	}
 	c.more.Store(true)

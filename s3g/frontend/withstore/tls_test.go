@@ -41,7 +41,7 @@ func serveTLS(t testing.TB, h func(*frontend.Admission, http.ResponseWriter, *ht
 	cfg.CertFile, cfg.KeyFile = certs.Write(t, t.TempDir(), 1)
 	cfg.HTTP2 = true
 	a := frontend.NewAdmission(cfg)
-	s, err := frontend.Open(cfg, a, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h(a, w, r) }), func() {}, zerolog.Nop())
+	s, err := frontend.Open(cfg, a, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h(a, w, r) }), func(bool) {}, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,82 @@
+// This file keeps slow senders from occupying the memory for which other uploads wait.
+//
+// An upload reserves a whole stripe, which a slow sender takes long to fill. If others wait meanwhile, the upload gives
+// up its reservation, and continues one checksum unit at a time, in turns with the other slow uploads. A unit cannot
+// be encoded on its own, so the rest of the body is stored in copies, as small objects are. om encodes those copies
+// after their container has closed.
+
+package client
+
+import (
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// slowSender is the rate in bytes per second below which an upload gives way to others.
+const slowSender = 1 << 20
+
+// uploadMemory is what an upload holds of Client.uploads.
+type uploadMemory struct {
+	reserved *fairqueue.Grant // see admitUpload
+	turn     *fairqueue.Grant // of a slow upload, for the bytes that it is collecting
+	slow     bool
+}
+
+func (m *uploadMemory) release() {
+	m.reserved.Release()
+	m.turn.Release()
+}
+
+// nextChunkSize returns the size of the next chunk. A slow upload first waits for its turn.
+func (w *writer) nextChunkSize(source *bodySource) (_ int, err error) {
+	size := source.chunkSize()
+	unit := min(size, usualUnit)
+	if !w.memory.slow {
+		load := w.c.uploads.Stats()
+		// While memory is short, the first chunk is read in units, because the pace of the sender is unknown.
+		if source.delivered%int64(size) != 0 || (source.delivered == 0 && load.Used > load.Capacity/2) {
+			return unit, nil
+		}
+		return size, nil
+	}
+	if w.bytes == 0 {
+		w.memory.turn.Release()
+		w.memory.reserved.Shrink(source.overhead())
+		need := unit
+		if w.cur != nil && w.cur.striped() { // more than three copies are stripes of one cell
+			need = size
+		}
+		class := fairqueue.Class{User: w.class.User, Small: true, Slow: true}
+		if w.memory.turn, err = w.c.uploads.Acquire(w.ctx, class, chunkMemory(need)); err != nil {
+			return 0, ozerr.Ended(w.ctx, "waiting for memory")
+		}
+	}
+	return unit, nil
+}
+
+// whenSlow returns a channel that receives when a chunk of this size is overdue, or nil if that no longer matters.
+func (w *writer) whenSlow(size int) <-chan time.Time {
+	if w.memory.slow {
+		return nil
+	}
+	return time.After(time.Duration(max(size, usualUnit)) * time.Second / slowSender)
+}
+
+// giveWay stores the collected bytes and frees their memory, if other uploads wait. The upload keeps the memory of the
+// chunk that is being read, which has this size.
+func (w *writer) giveWay(source *bodySource, size int) error {
+	if w.c.uploads.Stats().Waiting == 0 {
+		return nil
+	}
+	w.memory.slow, w.kind.small = true, true
+	if w.cur != nil && w.cur.scheme.Data > 1 {
+		if err := w.interrupt(); err != nil {
+			return err
+		}
+	}
+	err := w.flush()
+	w.memory.reserved.Shrink(source.overhead() + chunkMemory(size) + int64(w.bytes))
+	return err
+}
