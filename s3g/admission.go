@@ -54,8 +54,10 @@ func responseMemory(r *request.Request) int64 {
 			return listingMemory * min(max(keys, 0), 1000) / 1000
 		}
 		return listingMemory
-	case "ListMultipartUploads", "ListParts", "ListBuckets", "DownloadArchive":
+	case "ListMultipartUploads", "ListParts", "DownloadArchive":
 		return listingMemory
+	case "ListBuckets":
+		return client.SmallBody
 	}
 	return 0
 }

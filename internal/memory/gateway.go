@@ -12,9 +12,9 @@ func (b Budget) InTransit() int64 { return min(int64(b)/4, 512<<20) }
 // Requests returns the bytes for documents, listings and small objects.
 func (b Budget) Requests() int64 { return min(int64(b)/8, 512<<20) }
 
-// Connections returns how many S3 connections may be open. An idle connection needs about 24 KiB, so they take the
-// last quarter of the budget.
-func (b Budget) Connections() int { return int(b / 4 / (24 << 10)) }
+// Connections returns how many S3 connections may be open. Plain connections take the last quarter of the budget.
+// Encrypted downloads over TLS need four times as much, so the limit lets even these fit into the whole budget.
+func (b Budget) Connections() int { return int(b / (128 << 10)) }
 
 // Unsent returns how many bytes of a response may wait in the kernel's buffer of one connection.
 func (b Budget) Unsent() int { return int(min(max(b/4096, 32<<10), 4<<20)) }

@@ -53,6 +53,12 @@ func Open(cfg Config, a *Admission, h http.Handler, shed func(isNew bool), log z
 	return s, nil
 }
 
+// crowded reports whether so many connections are open that the memory has no room for a batch of TLS records on each.
+func (s *Server) crowded() bool {
+	open, _ := s.connections.Counts()
+	return open > s.cfg.Memory.Connections()/16
+}
+
 // connChanged is http.Server.ConnState.
 func (s *Server) connChanged(c net.Conn, state http.ConnState) {
 	if state == http.StateIdle {
@@ -144,10 +150,12 @@ func (s *Server) listen(h *http.Server, addr string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("s3g: %w", err)
 	}
-	l = &listener{unsent: s.cfg.Memory.Unsent(),
-		TCPListener: l.(*net.TCPListener), stall: s.cfg.StallTimeout, plain: h == s.plain, linger: s.linger}
+	l = &listener{
+		TCPListener: l.(*net.TCPListener), stall: s.cfg.StallTimeout, plain: h == s.plain, linger: s.linger,
+		unsent: s.cfg.Memory.Unsent(),
+	}
 	if h == s.tls {
-		l = tlsListener{l, h, new(sync.Pool)}
+		l = tlsListener{l, h, new(sync.Pool), s.crowded}
 	}
 	s.listeners.Go(func() {
 		if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) {

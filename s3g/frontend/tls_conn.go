@@ -18,6 +18,7 @@ type tlsListener struct {
 	net.Listener
 	server  *http.Server
 	buffers *sync.Pool
+	crowded func() bool
 }
 
 func (l tlsListener) Accept() (net.Conn, error) {
@@ -25,7 +26,7 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	batch := &tlsbatch.Conn{Conn: c, Buffers: l.buffers}
+	batch := &tlsbatch.Conn{Conn: c, Buffers: l.buffers, Crowded: l.crowded}
 	return &tlsConn{Conn: tls.Server(batch, l.server.TLSConfig), batch: batch, server: l.server}, nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
 const (
@@ -16,16 +15,14 @@ const (
 	batchBytes  = 7 * recordBytes // with the overhead of the records, a batch fits into 128 KiB
 )
 
-// slowWrite is the duration of a write from which a batch would save nothing, and would hold its memory for long.
-const slowWrite = 100 * time.Millisecond
-
 // Conn is the connection below a tls.Conn. Writes pass through unchanged, except during WriteRecords.
 type Conn struct {
 	net.Conn
 	Buffers *sync.Pool // of *bytes.Buffer, for large transfers
+	// Crowded, if it is not nil, reports that there is no memory for batches, which slow peers would hold for long.
+	Crowded func() bool
 
 	more atomic.Bool   // further records follow at once
-	slow atomic.Bool   // the last large write took longer than slowWrite
 	held *bytes.Buffer // needs no lock, because a tls.Conn makes one write at a time
 
 	// A tls.Conn also makes one read at a time.
@@ -33,10 +30,12 @@ type Conn struct {
 	received  *bytes.Buffer // nil, or the bytes of a batch that Read has not returned yet
 }
 
+func (c *Conn) isCrowded() bool { return c.Crowded != nil && c.Crowded() }
+
 // Read receives records. During a large transfer, it reads ahead by one batch.
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.received == nil {
-		if !c.streaming {
+		if !c.streaming || c.isCrowded() {
 			return c.receive(p)
 		}
 		batch := c.emptyBuffer()
@@ -76,12 +75,7 @@ func (c *Conn) emptyBuffer() *bytes.Buffer {
 //
 // The last record sends the last batch. So only a call of secure.Write ever blocks, which secure.Close can interrupt.
 func (c *Conn) WriteRecords(secure *tls.Conn, p []byte) (int, error) {
-	if len(p) <= recordBytes {
-		return secure.Write(p)
-	}
-	begun := time.Now()
-	defer func() { c.slow.Store(time.Since(begun) > slowWrite) }()
-	if c.slow.Load() {
+	if len(p) <= recordBytes || c.isCrowded() {
 		return secure.Write(p)
 	}
 	c.more.Store(true)

@@ -90,3 +90,22 @@ func TestRecordsShareReads(t *testing.T) {
 		t.Error("the idle connection holds a buffer")
 	}
 }
+
+// Without Buffers, any batch would panic.
+func TestACrowdedServerMakesNoBatches(t *testing.T) {
+	withCertificate := httptest.NewTLSServer(nil)
+	withCertificate.Close()
+	near, far := net.Pipe()
+	crowded := func() bool { return true }
+	sender := &Conn{Conn: near, Crowded: crowded}
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer far.Close()
+	sending.Go(func() { // the receiver notices errors
+		_, _ = sender.WriteRecords(tls.Client(sender, &tls.Config{InsecureSkipVerify: true}), make([]byte, 1<<20))
+	})
+	receiver := tls.Server(&Conn{Conn: far, Crowded: crowded, streaming: true}, withCertificate.TLS)
+	if _, err := io.CopyN(io.Discard, receiver, 1<<20); err != nil {
+		t.Error(err)
+	}
+}
