@@ -129,7 +129,8 @@ func (s *bodySource) order(size int) <-chan readResult {
 
 // readAhead orders the chunks after r in advance, if the sender is quick and there is spare memory.
 func (s *bodySource) readAhead(r readResult) {
-	if r.err != nil || r.chunk.last || s.delivered%int64(s.chunkSize()) != 0 || isSlowCaller(len(r.chunk.data), r.took) {
+	inUnits := s.delivered%int64(s.chunkSize()) != 0
+	if r.err != nil || r.chunk.last || inUnits || isSlowCaller(len(r.chunk.data), r.took) {
 		return
 	}
 	for len(s.borrowed) < s.c.cfg.Window {
