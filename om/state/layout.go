@@ -41,7 +41,8 @@ func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
 	count := func(number uint32, size uint64) {
 		l.Parts, l.LastPart, l.StoredSize = l.Parts+1, number, l.StoredSize+storedSize(v.Encryption, size)
 	}
-	if v.CurrentSince <= at && at < v.Generation { // the earlier checksums follow from those of the parts
+	truncated := v.CurrentSince <= at && at < v.Generation
+	if truncated { // the earlier checksums follow from those of the parts
 		for p := range parts {
 			v.Parts = append(v.Parts, p.Decode(c.tx))
 		}
@@ -57,7 +58,21 @@ func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
 	if l.Parts == 0 {
 		l.StoredSize = storedSize(v.Encryption, v.Size)
 	}
+	if truncated { // withoutAppends has seen no blocks
+		v.MetadataBytes -= min(v.MetadataBytes, uint64(listBytes(v.Key, c.laterBlocks(l), 0)))
+	}
 	l.FirstBlock = c.firstBlock(l)
+}
+
+// laterBlocks counts the blocks that were appended after the end of a layout.
+func (c *call) laterBlocks(l *ompb.Layout) (n int) {
+	var end uint64
+	for _, b := range table.LayoutBlocks(c.tx, l, 0) {
+		if end += b.Length(); end > l.StoredSize {
+			n++
+		}
+	}
+	return n
 }
 
 func (c *call) firstBlock(l *ompb.Layout) *commonpb.BlockID {
