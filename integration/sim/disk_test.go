@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -23,6 +24,8 @@ type disk struct {
 	filled  bool                  // see leaveFree
 	rate    int                   // see limit; 0: none
 	idle    time.Time             // when all transfers so far will have ended
+	dirty   map[string]int        // with a rate: the bytes of each file that are only in the page cache
+	cached  sync.Map              // with a rate: for each range that was read, the time from which the page cache has it
 }
 
 // diskSize is the capacity of a disk, in bytes.
@@ -42,14 +45,14 @@ func (d *disk) fs() vfs.FS {
 		if hanging != nil && op.Kind != vfstest.OpClose {
 			<-hanging
 		}
-		if op.Kind == vfstest.OpSync {
-			time.Sleep(syncTime + slow + d.transfer(0))
-		} else if op.Kind == vfstest.OpWrite {
-			d.transfer(len(op.Data))
+		if n := d.writtenOut(op); op.Kind == vfstest.OpSync {
+			time.Sleep(syncTime + slow + d.transfer(n))
+		} else if n > 0 {
+			time.Sleep(d.transfer(n))
 		}
 		return nil
 	})
-	files.AfterRead(func(op vfstest.Op) { time.Sleep(d.transfer(len(op.Data))) })
+	files.AfterRead(func(op vfstest.Op) { time.Sleep(d.readTime(op)) })
 	return files
 }
 
@@ -57,7 +60,39 @@ func (d *disk) fs() vfs.FS {
 func (d *disk) limit(rate int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.rate = rate
+	d.rate, d.dirty = rate, map[string]int{}
+}
+
+// writtenOut keeps track of the page cache, and returns how many bytes an operation sends to the disk.
+func (d *disk) writtenOut(op vfstest.Op) (n int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.rate == 0 {
+		return 0
+	}
+	switch op.Kind {
+	case vfstest.OpWrite:
+		d.dirty[op.Name] += len(op.Data)
+	case vfstest.OpWriteOut:
+		n = min(d.dirty[op.Name], 4<<20) // the step on a slow disk
+	case vfstest.OpSync:
+		n = d.dirty[op.Name]
+	}
+	d.dirty[op.Name] -= n
+	return n
+}
+
+// readTime returns how long a read takes. As with a page cache, a repeated read only waits for the first one.
+func (d *disk) readTime(op vfstest.Op) time.Duration {
+	name := fmt.Sprint(op.Name, op.Off, len(op.Data))
+	if ready, ok := d.cached.Load(name); ok {
+		return time.Until(ready.(time.Time))
+	}
+	wait := d.transfer(len(op.Data))
+	if wait > 0 {
+		d.cached.Store(name, time.Now().Add(wait))
+	}
+	return wait
 }
 
 // transfer queues n bytes, and returns the time until the disk has transferred them.
