@@ -157,8 +157,9 @@ func (s *bodySource) run(ctx context.Context) {
 		}
 		begun := time.Now()
 		ch, err := s.readChunk(order.size)
+		done := err != nil || ch.last // the chunk belongs to the writer once it is sent
 		s.results <- readResult{ch, time.Since(begun), err}
-		if err != nil || ch.last {
+		if done {
 			return
 		}
 	}
