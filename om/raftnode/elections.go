@@ -50,6 +50,22 @@ func (n *Node) rejectElection(rpc raft.RPC) bool {
 	return false
 }
 
+// overlookFormerLeader lets a candidate vote although raft still names a leader (see leaderID). raft refuses votes
+// while it knows a leader, and only a follower forgets a silent one, so two such candidates would refuse each other
+// forever. The request is changed into one that raft exempts from this rule. Terms and logs are compared as always.
+func (n *Node) overlookFormerLeader(rpc raft.RPC) {
+	former, _ := n.raft.LeaderWithID()
+	if former == "" || n.raft.State() != raft.Candidate {
+		return
+	}
+	switch req := rpc.Command.(type) {
+	case *raft.RequestPreVoteRequest:
+		req.Addr = []byte(former) // raft identifies the sender by its id, and stores nothing about a pre-vote
+	case *raft.RequestVoteRequest:
+		req.LeadershipTransfer = true
+	}
+}
+
 // electionPromptLoop makes a follower notice a lost leader as soon as the heartbeat timeout
 // has passed. By itself, raft checks at a random time within two further timeouts, and does
 // not vote before that check: three nodes would need two timeouts on average to replace a
