@@ -26,12 +26,13 @@ func (n *Node) electable(last uint64) bool {
 }
 
 // rejectElection answers requests to vote for a candidate that may not lead, and requests to
-// become a candidate if this node may not lead. It reports whether it has answered.
+// become a candidate if this node may not lead. A candidate that waits for slow votes also refuses pre-votes, because
+// a rival would make those votes void. The function reports whether it has answered.
 func (n *Node) rejectElection(rpc raft.RPC) bool {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID)}
 	switch req := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		if !n.electable(req.LastLogIndex) {
+		if !n.electable(req.LastLogIndex) || n.campaign.suspended.Load() {
 			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: req.Term}, nil)
 			return true
 		}
@@ -46,6 +47,8 @@ func (n *Node) rejectElection(rpc raft.RPC) bool {
 				errors.New("this metadata server lacks acknowledged changes and cannot lead"))
 			return true
 		}
+		n.campaign.silent.Clear() // this election has no pre-vote
+		n.suspendElectionTimeout()
 	}
 	return false
 }
@@ -75,6 +78,7 @@ func (n *Node) electionPromptLoop() {
 	began := time.Now()
 	var prompted time.Time // the last contact for which raft was prompted
 	for range ticks.Every(n.ctx, n.cfg.HeartbeatTimeout/16) {
+		n.watchCampaign()
 		contact := n.raft.LastContact()
 		if contact.Before(began) {
 			contact = began
@@ -84,9 +88,9 @@ func (n *Node) electionPromptLoop() {
 			continue
 		}
 		prompted = contact
-		if err := n.promptElection(); err != nil {
-			n.log.Warn().Err(err).Msg("could not prompt an election")
-		}
+		n.campaign.mu.Lock()
+		n.resetTimers()
+		n.campaign.mu.Unlock()
 	}
 }
 
@@ -96,13 +100,14 @@ const maxAbstain = 3 * time.Second
 
 var errAbstains = errors.New("this node leaves leadership to the others")
 
-// promptElection makes raft compare the time of the leader's last contact with the timeout now.
-func (n *Node) promptElection() error {
+// resetTimers makes a follower compare the time of the leader's last contact with the timeout now, and a candidate
+// restart its timer if electionTimeout has changed. The caller holds campaign.mu.
+func (n *Node) resetTimers() {
 	rc := n.raft.ReloadableConfig()
-	rc.HeartbeatTimeout = n.cfg.HeartbeatTimeout
-	if err := n.raft.ReloadConfig(rc); err != nil {
-		return err
+	rc.HeartbeatTimeout, rc.ElectionTimeout = n.cfg.HeartbeatTimeout, n.electionTimeout()
+	lowered := rc
+	lowered.HeartbeatTimeout -= min(rc.HeartbeatTimeout-n.cfg.LeaseTimeout, time.Millisecond)
+	if err := errors.Join(n.raft.ReloadConfig(rc), n.raft.ReloadConfig(lowered)); err != nil {
+		n.log.Warn().Err(err).Msg("could not prompt an election")
 	}
-	rc.HeartbeatTimeout -= min(rc.HeartbeatTimeout-n.cfg.LeaseTimeout, time.Millisecond)
-	return n.raft.ReloadConfig(rc)
 }

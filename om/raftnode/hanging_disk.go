@@ -29,6 +29,9 @@ func (n *Node) stallLoop() {
 		if took == 0 && before >= n.cfg.StallSilence { // a slow write has ended
 			n.noteProgress(time.Now())
 		}
+		if synced := n.logs.votes.slowProgress.Load(); synced != nil {
+			n.noteProgress(*synced)
+		}
 		d := took // without progress
 		if took > 0 && took < diskprogress.LongestWait {
 			progress := lastProgress()
@@ -66,7 +69,7 @@ func (n *Node) noteProgress(at time.Time) {
 	}
 }
 
-// SlowProgress returns when the disk last made progress during a slow write of the log, or the zero time.
+// SlowProgress returns when the disk last made progress during a slow write of the log or a vote, or the zero time.
 func (n *Node) SlowProgress() time.Time {
 	if last := n.slowProgress.Load(); last != nil {
 		return *last

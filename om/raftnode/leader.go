@@ -174,6 +174,7 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 	if n.alone() {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
+	n.watchCampaign() // raft limits a transfer by the election timeout, which may still be suspended
 	var f raft.Future
 	if id == "" {
 		f = n.raft.LeadershipTransfer()

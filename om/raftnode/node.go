@@ -62,6 +62,7 @@ type Node struct {
 	raft  *raft.Raft
 
 	contacts contacts
+	campaign campaign
 
 	changing   ticks.Mutex // held during a change of the membership
 	notify     chan bool
@@ -250,7 +251,7 @@ func (n *Node) startRaft() (err error) {
 			return fmt.Errorf("bootstrap: %w", err)
 		}
 	}
-	if n.raft, err = raft.NewRaft(rc, n.fsm, n.cache, n.logs.votes, n.snaps, n.trans); err != nil {
+	if n.raft, err = raft.NewRaft(rc, n.fsm, n.cache, &termStore{votes: n.logs.votes}, n.snaps, n.trans); err != nil {
 		return damage(fmt.Errorf("start raft: %w", err))
 	}
 	return n.electAlone()

@@ -11,11 +11,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // votes stores raft's current term and vote. One flipped bit could make a node vote twice in a
@@ -27,8 +29,11 @@ type votes struct {
 	file voteFile
 	path string
 
-	mu  sync.Mutex
+	mu  ticks.Mutex
 	now ballot
+
+	writing      atomic.Bool
+	slowProgress atomic.Pointer[time.Time] // the end of the last slow sync
 }
 
 // voteFile is an *os.File, or a faulty disk in tests.
@@ -165,12 +170,18 @@ func (v *votes) write(b ballot) error {
 	if err != nil {
 		return err
 	}
+	v.writing.Store(true)
+	defer v.writing.Store(false)
 	for _, at := range []int64{0, voteCopy} {
+		began := time.Now()
 		if _, err := v.file.WriteAt(encoded, at); err != nil {
 			return err
 		}
 		if err := v.file.Sync(); err != nil {
 			return err
+		}
+		if now := time.Now(); now.Sub(began) >= slowSync {
+			v.slowProgress.Store(&now)
 		}
 	}
 	return nil

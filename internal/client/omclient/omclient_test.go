@@ -5,11 +5,14 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
@@ -23,6 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // fakeOM answers with the result of its say function, and GetGroup with that of its group function.
 type fakeOM struct {
 	addr  string
+	slow  atomic.Bool // whether it reports the progress of a slow disk
 	mu    sync.Mutex
 	group func() *ompb.GroupInfo
 	say   func(*ompb.Request) (*ompb.Response, error)
@@ -54,6 +58,12 @@ func startOM(t *testing.T, say func(*ompb.Request) (*ompb.Response, error)) *fak
 	})
 	rpc.Unary(s, "om.Heartbeat", func(_ context.Context, h *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 		return &dnpb.HeartbeatResponse{ClusterId: h.Version}, nil
+	})
+	rpc.Unary(s, "om.SlowProgress", func(context.Context, *emptypb.Empty) (*durationpb.Duration, error) {
+		if !om.slow.Load() {
+			return nil, errors.New("no progress")
+		}
+		return durationpb.New(0), nil
 	})
 	served := make(chan struct{})
 	go func() {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -26,6 +27,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	}
 	repeatable := mayRepeat(req)
 	target := c.leader.Load()
+	began := time.Now()
 	var last error
 	backoff := ticks.Backoff{First: c.opts.MinBackoff, Longest: c.opts.MaxBackoff}
 	for hops := 0; ; {
@@ -45,6 +47,9 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 			last = err // the response of an om says more than a failed connection to another one
 		}
 		leader := c.hinted(err)
+		if leader == nil && errors.Is(err, ozerr.NotLeader) && time.Since(began) > c.opts.AttemptTimeout {
+			c.watchElection(target)
+		}
 		if leader != nil {
 			target = leader
 		} else {

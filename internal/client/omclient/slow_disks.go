@@ -61,11 +61,22 @@ func (c *Client) progressBehind(ctx context.Context, o *OM) time.Time {
 	if p.of != o || time.Since(p.at) >= c.opts.SuspectAfter {
 		last := c.askForProgress(o)
 		p.of, p.at, p.result = o, time.Now(), last
-		if last.After(c.SlowProgress()) {
-			p.last.Store(&last)
-		}
+		c.noteProgress(last)
 	}
 	return p.result
+}
+
+// watchElection asks an om that knows no leader for the progress of its disk, because votes have to be written too.
+func (c *Client) watchElection(o *OM) {
+	if last, err := o.slowProgress(); err == nil {
+		c.noteProgress(last)
+	}
+}
+
+func (c *Client) noteProgress(at time.Time) {
+	if at.After(c.SlowProgress()) {
+		c.progress.last.Store(&at)
+	}
 }
 
 // askForProgress asks all oms, because a leader also waits for the disks of its followers. Their progress does not
