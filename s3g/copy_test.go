@@ -200,6 +200,9 @@ func TestEveryPartHasItsOwnSalt(t *testing.T) {
 			expect(t, "PUT", bucket+"/"+k.name, "a", 200, "", append(k.write, "X-Amz-Write-Offset-Bytes", offset)...)
 		}
 		o, err := store.GetObject(t.Context(), client.KeyRef{BucketRef: client.S3Bucket("bucket"), Key: k.name}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
 		salts := map[string]bool{}
 		stored, err := o.Parts.All(t.Context())
 		if err != nil {
