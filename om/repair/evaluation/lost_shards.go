@@ -189,7 +189,11 @@ func (j *evaluator) dropEncoding() {
 		return sh.hasBlocks() || at == unsure || ((at == dead || at == unclosed) && !j.Info.Fenced)
 	})
 	if possible < j.Scheme().Data {
-		j.do(Action{Kind: Switch, Nodes: j.Info.Nodes[:1]})
+		keeper := j.Info.Nodes[0] // a dead keeper could not be forgotten before the fence
+		if i := slices.IndexFunc(j.Shards, func(sh Shard) bool { return sh.condition() != dead }); i >= 0 {
+			keeper = j.Shards[i].Node.ID
+		}
+		j.do(Action{Kind: Switch, Nodes: []string{keeper}})
 		return
 	}
 	j.closeShards()
