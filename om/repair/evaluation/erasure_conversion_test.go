@@ -64,3 +64,15 @@ func TestWhatWaitsForTheFence(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmptyContainerIsLeftToALivingDatanode(t *testing.T) {
+	empty, scheme := closedContainer(t), ompb.Scheme{Data: 2, Parity: 2}
+	empty.Listed, empty.Info.Encoding, empty.Shards = false, scheme.Encoding(), shardsOf(t, scheme)
+	empty.Info.Nodes = []string{"a", "b", "c", "d"}
+	for i, shard := range []string{"a dead", "b lacking", "c lacking", "d lacking"} {
+		empty.Shards[i].Replica = parse(t, shard)
+	}
+	if got := Evaluate(empty).Actions; len(got) != 1 || got[0].Kind != Switch || !slices.Equal(got[0].Nodes, []string{"b"}) {
+		t.Errorf("got %+v, want a switch to b", got)
+	}
+}
