@@ -14,8 +14,9 @@ const readWindow = 3 * runBytes
 
 // awaitRead waits until n bytes may be read from the disk for a request. Clients and background work take turns, and
 // small reads do not wait behind large reads. The gateways have already ordered the requests of different users.
+// Prefetches have a line of their own, or the reads of a prefetched run would wait for the prefetches of all others.
 func (d *disk) awaitRead(ctx context.Context, req *dnpb.ReadRequest, n int) (*fairqueue.Grant, error) {
-	class := fairqueue.Class{Small: n < format.Unit}
+	class := fairqueue.Class{Small: n < format.Unit, Slow: n == runBytes}
 	if req.GetBackground() || req.GetPaced() {
 		class.User = fairqueue.Background
 	}
