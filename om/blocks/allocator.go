@@ -212,7 +212,7 @@ func (a *allocator) target(r allocRequest) int {
 	}
 	disks := a.view.UsableDisks(a.cfg.MinFree)
 	if shards := r.layout.Shards(); shards > 0 {
-		if r.layout.Data > 1 {
+		if r.layout.Data > 1 && r.count >= busyWriter {
 			shards = r.layout.Data // every disk gets a data shard, see rotateDataShards
 		}
 		return max(1, (disks+shards-1)/shards)

@@ -37,6 +37,10 @@ func (r allocRequest) toleranceOn(candidates []fleet.Candidate) fleet.Tolerance 
 	return fleet.ToleranceOf(fleet.BestDomains(candidates, r.layout), r.layout.Parity)
 }
 
+// busyWriter is the number of leases in one request from which further containers are opened to spread the data shards.
+// An occasional writer would leave such containers empty, and an empty container keeps its dead datanodes listed.
+const busyWriter = 8
+
 // rotateDataShards orders the datanodes of a new encoded container. Only data shards are read, so these go to the
 // datanodes that have the fewest data shards in similar open containers.
 func (a *allocator) rotateDataShards(r allocRequest, ids []string) {
