@@ -113,7 +113,11 @@ func TestDatanodeStalls(t *testing.T) {
 			if limit := bound(time.Second, 9*time.Second); l.read > limit {
 				t.Errorf("a read took %v, at most %v", l.read, limit)
 			}
-			if limit := bound(2*time.Second, 9*time.Second); l.write > limit {
+			var silence time.Duration // until a datanode counts as failed rather than slow, see docs/overload.md
+			if what == "frozen" {
+				silence = 10 * time.Second
+			}
+			if limit := silence + bound(2*time.Second, 9*time.Second); l.write > limit {
 				t.Errorf("a write took %v, at most %v", l.write, limit)
 			}
 			if l.reads == 0 || l.writes == 0 {
