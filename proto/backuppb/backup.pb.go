@@ -117,9 +117,10 @@ type Point struct {
 	KeepNs         int64  `protobuf:"varint,12,opt,name=keep_ns,json=keepNs,proto3" json:"keep_ns,omitempty"`                       // for how long points are kept
 	// In a bucket with object lock, a version of the key files. If it is gone, the backup has been copied, and
 	// Pack.locked_until_ns is about the original.
-	KeyVersion    string `protobuf:"bytes,13,opt,name=key_version,json=keyVersion,proto3" json:"key_version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeyVersion      string   `protobuf:"bytes,13,opt,name=key_version,json=keyVersion,proto3" json:"key_version,omitempty"`
+	ExcludedBuckets []string `protobuf:"bytes,17,rep,name=excluded_buckets,json=excludedBuckets,proto3" json:"excluded_buckets,omitempty"` // no point of the chain has their objects; see mini.backup.exclude
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Point) Reset() {
@@ -262,6 +263,13 @@ func (x *Point) GetKeyVersion() string {
 		return x.KeyVersion
 	}
 	return ""
+}
+
+func (x *Point) GetExcludedBuckets() []string {
+	if x != nil {
+		return x.ExcludedBuckets
+	}
+	return nil
 }
 
 // Pack is a file with pieces of blocks.
@@ -445,7 +453,7 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\x12\x16\n" +
 	"\x06sealed\x18\x03 \x01(\fR\x06sealed\x12\x1a\n" +
-	"\breplaces\x18\x04 \x03(\fR\breplaces\"\xd8\x04\n" +
+	"\breplaces\x18\x04 \x03(\fR\breplaces\"\x83\x05\n" +
 	"\x05Point\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
@@ -469,7 +477,8 @@ const file_backuppb_backup_proto_rawDesc = "" +
 	"verifiedNs\x12\x17\n" +
 	"\akeep_ns\x18\f \x01(\x03R\x06keepNs\x12\x1f\n" +
 	"\vkey_version\x18\r \x01(\tR\n" +
-	"keyVersion\x1a=\n" +
+	"keyVersion\x12)\n" +
+	"\x10excluded_buckets\x18\x11 \x03(\tR\x0fexcludedBuckets\x1a=\n" +
 	"\x0fSupersedesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa1\x01\n" +

@@ -354,7 +354,7 @@ type BackupState struct {
 	Cluster       string                 `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Recovery      uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	PurgedNs      int64                  `protobuf:"varint,10,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // as in BackupNeeds
-	Lacking       bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // the restore has ended, but blocks are missing that the backup may have by now
+	Lacking       bool                   `protobuf:"varint,11,opt,name=lacking,proto3" json:"lacking,omitempty"`                   // no restore is under way, but blocks are missing that the backup may have
 	Checking      bool                   `protobuf:"varint,12,opt,name=checking,proto3" json:"checking,omitempty"`                 // the restore has ended, but om does not know yet whether blocks are missing
 	Inquiry       *OriginalInquiry       `protobuf:"bytes,13,opt,name=inquiry,proto3" json:"inquiry,omitempty"`                    // the last one
 	Gateways      []*AnnounceGateway     `protobuf:"bytes,14,rep,name=gateways,proto3" json:"gateways,omitempty"`                  // those that run, if wanted

@@ -13846,9 +13846,11 @@ type GetBackup struct {
 	Recovery uint64 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	// For a backup of the whole store: the stream begins with a list of blocks (see internal/ombackup). With a term, om
 	// answers with the changes if it has them, and otherwise with a base. Both come in parts.
-	WithBlocks    bool `protobuf:"varint,10,opt,name=with_blocks,json=withBlocks,proto3" json:"with_blocks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WithBlocks bool `protobuf:"varint,10,opt,name=with_blocks,json=withBlocks,proto3" json:"with_blocks,omitempty"`
+	// With with_blocks: the list omits the blocks that only these buckets need. See mini.backup.exclude for their names.
+	ExcludedBuckets []string `protobuf:"bytes,11,rep,name=excluded_buckets,json=excludedBuckets,proto3" json:"excluded_buckets,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GetBackup) Reset() {
@@ -13949,6 +13951,13 @@ func (x *GetBackup) GetWithBlocks() bool {
 		return x.WithBlocks
 	}
 	return false
+}
+
+func (x *GetBackup) GetExcludedBuckets() []string {
+	if x != nil {
+		return x.ExcludedBuckets
+	}
+	return nil
 }
 
 type BackupPart struct {
@@ -22366,7 +22375,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12!\n" +
 	"\fraft_address\x18\x04 \x01(\tR\vraftAddress\x12\x14\n" +
 	"\x05clock\x18d \x01(\tR\x05clock\x12\x18\n" +
-	"\atrouble\x18e \x01(\tR\atrouble\"\xff\x01\n" +
+	"\atrouble\x18e \x01(\tR\atrouble\"\xaa\x02\n" +
 	"\tGetBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x19\n" +
@@ -22380,7 +22389,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\brecovery\x18\t \x01(\x04R\brecovery\x12\x1f\n" +
 	"\vwith_blocks\x18\n" +
 	" \x01(\bR\n" +
-	"withBlocks\"Z\n" +
+	"withBlocks\x12)\n" +
+	"\x10excluded_buckets\x18\v \x03(\tR\x0fexcludedBuckets\"Z\n" +
 	"\n" +
 	"BackupPart\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
