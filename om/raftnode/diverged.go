@@ -45,7 +45,7 @@ func newTerm(old uint64, now time.Time) uint64 { return max(old+1, uint64(now.Un
 
 // raiseTerm raises the term of a node that starts while its group has no leader.
 func (n *Node) raiseTerm(m storedState) error {
-	return n.logs.votes.SetUint64([]byte("CurrentTerm"), newTerm(m.term, time.Now()))
+	return n.logs.votes.SetUint64([]byte(currentTermKey), newTerm(m.term, time.Now()))
 }
 
 // Refuse makes Open fail with this reason until the state is recovered.

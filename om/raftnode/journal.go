@@ -123,7 +123,7 @@ func (n *Node) openJournal() (m storedState, err error) {
 	}
 	first := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration}
 	first.Data = raft.EncodeConfiguration(members)
-	if err := cmp.Or(n.logs.votes.SetUint64([]byte("CurrentTerm"), term), n.logs.StoreLog(first)); err != nil {
+	if err := cmp.Or(n.logs.votes.SetUint64([]byte(currentTermKey), term), n.logs.StoreLog(first)); err != nil {
 		return m, err
 	}
 	return n.readState()

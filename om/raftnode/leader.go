@@ -158,8 +158,11 @@ func (n *Node) notLeader() error {
 	return e
 }
 
-// transferLimit bounds a transfer of leadership.
-const transferLimit = 3 * time.Second
+// These bound a transfer of leadership, during which no changes are accepted.
+const (
+	transferLimit     = 3 * time.Second
+	slowTransferLimit = 10 * time.Second
+)
 
 // Transfer hands leadership to id, or to the most up-to-date follower if id is "". It returns
 // within seconds, once the other node was asked to start an election. Pending requests are
@@ -175,6 +178,11 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
 	n.watchCampaign() // raft limits a transfer by the election timeout, which may still be suspended
+	limit := transferLimit
+	if n.hasSlowDisks() {
+		limit = slowTransferLimit
+		defer n.prolongTransfer()()
+	}
 	var f raft.Future
 	if id == "" {
 		f = n.raft.LeadershipTransfer()
@@ -185,13 +193,13 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 		}
 		f = n.raft.LeadershipTransferToServer(s.ID, s.Address)
 	}
-	return n.awaitTransfer(ctx, f)
+	return n.awaitTransfer(ctx, f, limit)
 }
 
-// awaitTransfer waits for f, at most transferLimit: raft's own limit does not apply while its
+// awaitTransfer waits for f, at most for limit: raft's own limit does not apply while its
 // main loop hangs.
-func (n *Node) awaitTransfer(ctx context.Context, f raft.Future) error {
-	ctx, cancel := context.WithTimeout(ctx, transferLimit)
+func (n *Node) awaitTransfer(ctx context.Context, f raft.Future, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	done := make(chan error, 1)
 	n.wg.Go(func() { done <- f.Error() })

@@ -125,7 +125,7 @@ func (s *logStore) close() error {
 }
 
 // term returns raft's current term, 0 in a log that was never used.
-func (s *logStore) term() (uint64, error) { return s.votes.GetUint64([]byte("CurrentTerm")) }
+func (s *logStore) term() (uint64, error) { return s.votes.GetUint64([]byte(currentTermKey)) }
 
 // stalled returns how long the current write has taken so far.
 func (s *logStore) stalled() time.Duration {

@@ -135,7 +135,7 @@ type heartbeatSource struct {
 
 func (s *heartbeatSource) SetHeartbeatHandler(handle func(raft.RPC)) { s.handle = handle }
 
-// A heartbeat with a new term writes to the file of votes, and raft panics if that is closed.
+// A heartbeat may use the file of votes, and raft panics if that is closed.
 func TestCloseWaitsForHeartbeats(t *testing.T) {
 	simnet.Run(t, func(t *testing.T) {
 		n := openOne(t, oneConfig(t, t.TempDir()))
@@ -145,7 +145,7 @@ func TestCloseWaitsForHeartbeats(t *testing.T) {
 		n.trans.Transport = source
 		n.trans.SetHeartbeatHandler(func(raft.RPC) { <-resume })
 		n.trans.Transport = inner
-		go source.handle(raft.RPC{})
+		go source.handle(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: leaderHeader(n)}})
 		synctest.Wait()
 		closed := make(chan error)
 		go func() { closed <- n.Close() }()

@@ -148,7 +148,7 @@ func (n *Node) resume(m storedState, now time.Time) error {
 		return err
 	}
 	term := newTerm(m.term, now)
-	if err := n.logs.votes.SetUint64([]byte("CurrentTerm"), term); err != nil {
+	if err := n.logs.votes.SetUint64([]byte(currentTermKey), term); err != nil {
 		return err
 	}
 	req, err := proto.Marshal(ompb.New(&ompb.ResumeFromCopy{Id: n.Identity().Recovery}))

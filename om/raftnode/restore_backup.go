@@ -103,7 +103,7 @@ func newCheckpoint(dir, id string, index, term uint64) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, logs.close()) }()
-	if err := logs.votes.SetUint64([]byte("CurrentTerm"), term); err != nil {
+	if err := logs.votes.SetUint64([]byte(currentTermKey), term); err != nil {
 		return err
 	}
 	snaps, err := openSnapshots(filepath.Join(dir, "snapshot"), logs)

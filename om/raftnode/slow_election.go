@@ -12,28 +12,36 @@ import (
 )
 
 const (
-	slowSync      = 100 * time.Millisecond // twelve such syncs take as long as an average election timeout
+	slowSync      = 100 * time.Millisecond // eight such syncs take as long as the shortest election timeout
 	slowDiskFor   = time.Minute            // how long a disk counts as slow after a slow write
 	campaignGrace = 200 * time.Millisecond // bridges the gaps between the steps of an election
 	voteAttempts  = 3                      // requests for one vote, if the transport gives up waiting
 )
 
-// campaign suspends the election timeout of a candidate with a slow disk while votes are being written. Candidate
-// and voter need six syncs each, and raft discards the votes that arrive after the timeout. A longer timeout would
+// campaign suspends the election timeout of a candidate while votes are being written to slow disks. Candidate
+// and voter need four syncs each, and raft discards the votes that arrive after the timeout. A longer timeout would
 // also delay the next attempt after a refusal.
 type campaign struct {
 	silent    sync.Map     // ids of the members that have not answered the last pre-vote, and are not waited for
 	awaited   atomic.Int32 // running requests for the votes of the other members
 	suspended atomic.Bool
+	transfers atomic.Int32              // running transfers of this node's leadership on slow disks
+	lateVote  atomic.Pointer[time.Time] // when a member last needed more than an election timeout for its vote
 
 	mu     sync.Mutex // also held while raft's timeouts are changed
 	active time.Time  // when the election was last seen to be under way
 }
 
-// suspendElectionTimeout notes that an election is about to begin or under way. It does nothing on a fast disk.
+// hasSlowDisks reports whether this node, or a member whose vote it has asked for, has recently been slow.
+func (n *Node) hasSlowDisks() bool {
+	late := n.campaign.lateVote.Load()
+	return time.Since(n.SlowProgress()) <= slowDiskFor || (late != nil && time.Since(*late) <= slowDiskFor)
+}
+
+// suspendElectionTimeout notes that an election is about to begin or under way. It does nothing with fast disks.
 func (n *Node) suspendElectionTimeout() {
 	resettable := n.cfg.HeartbeatTimeout > n.cfg.LeaseTimeout // resetTimers has to lower the heartbeat timeout
-	if !resettable || time.Since(n.SlowProgress()) > slowDiskFor {
+	if !resettable || !n.hasSlowDisks() {
 		return
 	}
 	n.campaign.mu.Lock()
@@ -71,11 +79,28 @@ func (n *Node) electionTimeout() time.Duration {
 	if n.campaign.suspended.Load() {
 		return diskprogress.LongestWait
 	}
+	if n.campaign.transfers.Load() > 0 {
+		return max(slowTransferLimit, n.cfg.ElectionTimeout)
+	}
 	return n.cfg.ElectionTimeout
 }
 
+// prolongTransfer gives a successor the time to store its term, until restore is called. After an election timeout,
+// raft would accept entries again, and the successor would lose the election because it lacks those entries.
+func (n *Node) prolongTransfer() (restore func()) {
+	count := func(change int32) {
+		n.campaign.mu.Lock()
+		defer n.campaign.mu.Unlock()
+		n.campaign.transfers.Add(change)
+		n.resetTimers()
+	}
+	count(1)
+	return func() { count(-1) }
+}
+
 // awaitVote asks a member for its vote. A member that is asked again repeats its vote without another write.
-func (c *campaign) awaitVote(id raft.ServerID, ask func() error) error {
+func (n *Node) awaitVote(id raft.ServerID, ask func() error) error {
+	c := &n.campaign
 	if _, silent := c.silent.Load(id); silent {
 		return ask()
 	}
@@ -84,34 +109,11 @@ func (c *campaign) awaitVote(id raft.ServerID, ask func() error) error {
 	for attempt := 1; ; attempt++ {
 		began := time.Now()
 		err := ask()
+		if now := time.Now(); now.Sub(began) > n.cfg.ElectionTimeout {
+			c.lateVote.Store(&now)
+		}
 		if err == nil || time.Since(began) < responseTimeout || !c.suspended.Load() || attempt == voteAttempts {
 			return err
 		}
 	}
-}
-
-// termStore is raft's view of the votes. It does not write a term that is already durable. raft stores the term again
-// when a heartbeat reaches a candidate, and a new leader would lose its lease while it waits for a slow disk.
-type termStore struct {
-	*votes
-	storing ticks.Mutex
-	durable uint64 // 0 if unknown
-}
-
-// SetUint64 returns when the value is durable.
-func (s *termStore) SetUint64(key []byte, value uint64) error {
-	if string(key) != "CurrentTerm" {
-		return s.votes.SetUint64(key, value)
-	}
-	s.storing.Lock()
-	defer s.storing.Unlock()
-	if value != 0 && value == s.durable {
-		return nil
-	}
-	s.durable = 0
-	err := s.votes.SetUint64(key, value)
-	if err == nil {
-		s.durable = value
-	}
-	return err
 }

@@ -3,8 +3,10 @@ package raftnode
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 )
 
@@ -19,9 +21,16 @@ func (f slowVoteFile) Sync() error {
 	return f.voteFile.Sync()
 }
 
-// With syncs of two seconds, a vote also takes longer than the transport waits for a response.
+func slowDown(n *Node, delay time.Duration) {
+	n.logs.votes.mu.Lock()
+	defer n.logs.votes.mu.Unlock()
+	n.logs.votes.file = slowVoteFile{n.logs.votes.file, delay}
+	n.noteProgress(time.Now()) // as after a slow write of the log
+}
+
+// With syncs of three seconds, a vote also takes longer than the transport waits for a response.
 func TestSlowDisksElectLeader(t *testing.T) {
-	for _, delay := range []time.Duration{500 * time.Millisecond, 2 * time.Second} {
+	for _, delay := range []time.Duration{500 * time.Millisecond, 3 * time.Second} {
 		t.Run(fmt.Sprint(delay), func(t *testing.T) {
 			simnet.Run(t, func(t *testing.T) { checkSlowElection(t, delay) })
 		})
@@ -38,10 +47,7 @@ func checkSlowElection(t *testing.T, delay time.Duration) {
 	c.stop(old.cfg.ID)
 	c.start(followers[0], false)
 	for _, n := range c.nodes {
-		n.logs.votes.mu.Lock()
-		n.logs.votes.file = slowVoteFile{n.logs.votes.file, delay}
-		n.logs.votes.mu.Unlock()
-		n.noteProgress(time.Now()) // as after a slow write of the log
+		slowDown(n, delay)
 	}
 	began := time.Now()
 	next := c.leader()
@@ -55,4 +61,61 @@ func checkSlowElection(t *testing.T, delay time.Duration) {
 	if got := next.raft.ReloadableConfig().ElectionTimeout; got != next.cfg.ElectionTimeout {
 		t.Errorf("the election timeout remains at %s", got)
 	}
+}
+
+func TestFastCandidateWaitsForSlowVoter(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		old := c.propose(createVolume("early"))
+		voter := c.followers(old)[0]
+		c.stop(voter) // its log falls behind, so only the fast node can win
+		c.propose(createVolume("late"))
+		term := old.raft.CurrentTerm()
+		c.stop(old.cfg.ID)
+		c.start(voter, false)
+		slowDown(c.nodes[voter], time.Second)
+		if elections := c.leader().raft.CurrentTerm() - term; elections > 2 {
+			t.Errorf("%d elections, want at most two", elections)
+		}
+	})
+}
+
+func TestTransferOnSlowDisks(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		old := c.propose(createVolume("early"))
+		term, successor := old.raft.CurrentTerm(), c.followers(old)[0]
+		for _, n := range c.nodes {
+			slowDown(n, time.Second)
+		}
+		if err := old.Transfer(testContext(t), successor); err != nil {
+			t.Fatal(err)
+		}
+		if next := c.leader(); next.cfg.ID != successor || next.raft.CurrentTerm() != term+1 {
+			t.Errorf("%s leads in term %d, want %s in %d", next.cfg.ID, next.raft.CurrentTerm(), successor, term+1)
+		}
+	})
+}
+
+// A heartbeat of an older term arrives while the term of a vote is being written.
+func TestHeartbeatDoesNotLowerTheTerm(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		leader := c.propose(createVolume("early"))
+		voter := c.nodes[c.followers(leader)[0]]
+		slowDown(voter, 10*time.Millisecond)
+		term, id, address := leader.raft.CurrentTerm(), raft.ServerID(voter.cfg.ID), voter.trans.LocalAddr()
+		voter.trans.adoptTerm(raft.ServerID(leader.cfg.ID), leader.trans.LocalAddr(), term+2)
+		synctest.Wait()
+
+		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.cfg.ID)}
+		heartbeat := &raft.AppendEntriesRequest{RPCHeader: header, Term: term + 1}
+		var resp raft.AppendEntriesResponse
+		if err := leader.trans.AppendEntries(id, address, heartbeat, &resp); err != nil {
+			t.Fatal(err)
+		}
+		if got := voter.raft.CurrentTerm(); resp.Success || got < term+2 {
+			t.Errorf("accepted: %t, term: %d, want a refusal and term %d", resp.Success, got, term+2)
+		}
+	})
 }

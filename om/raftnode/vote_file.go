@@ -209,13 +209,20 @@ func (v *votes) scrub() (repaired bool, err error) {
 
 // Set returns when the value is durable.
 func (v *votes) Set(key, value []byte) error {
+	return v.setAll(map[string][]byte{string(key): value})
+}
+
+// setAll stores the values atomically, and returns when they are durable.
+func (v *votes) setAll(values map[string][]byte) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	next := ballot{Writes: v.now.Writes + 1, Values: maps.Clone(v.now.Values)}
 	if next.Values == nil {
 		next.Values = map[string][]byte{}
 	}
-	next.Values[string(key)] = bytes.Clone(value)
+	for key, value := range values {
+		next.Values[key] = bytes.Clone(value)
+	}
 	if err := v.write(next); err != nil {
 		return err
 	}

@@ -1,0 +1,61 @@
+package raftnode
+
+import (
+	"encoding/binary"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// These are raft's keys in the file of votes.
+const (
+	currentTermKey   = "CurrentTerm"
+	voteTermKey      = "LastVoteTerm"
+	voteCandidateKey = "LastVoteCand"
+)
+
+// termStore is raft's view of the votes. It saves two kinds of writes, which matters on a slow disk:
+//
+//   - It does not write a term that is already durable. raft stores the term again when a heartbeat reaches a
+//     candidate, and a new leader would lose its lease while it waits for the disk.
+//   - It writes the term of a vote together with the candidate, which raft sets next and before it sends the vote.
+//     So a crash cannot leave the new term beside the previous candidate either.
+type termStore struct {
+	*votes
+	storing  ticks.Mutex
+	durable  uint64 // the current term; 0 if unknown
+	voteTerm uint64 // waits for its candidate
+}
+
+// SetUint64 returns when the value is durable, except for the term of a vote.
+func (s *termStore) SetUint64(key []byte, value uint64) error {
+	s.storing.Lock()
+	defer s.storing.Unlock()
+	switch {
+	case string(key) == voteTermKey:
+		s.voteTerm = value
+		return nil
+	case string(key) != currentTermKey:
+		return s.votes.SetUint64(key, value)
+	case value != 0 && value == s.durable:
+		return nil
+	}
+	s.durable = 0
+	err := s.votes.SetUint64(key, value)
+	if err == nil {
+		s.durable = value
+	}
+	return err
+}
+
+// Set returns when the value is durable.
+func (s *termStore) Set(key, value []byte) error {
+	if string(key) != voteCandidateKey {
+		return s.votes.Set(key, value)
+	}
+	s.storing.Lock()
+	defer s.storing.Unlock()
+	return s.setAll(map[string][]byte{
+		voteTermKey:      binary.LittleEndian.AppendUint64(nil, s.voteTerm),
+		voteCandidateKey: value,
+	})
+}
