@@ -81,13 +81,18 @@ func (s Scheme) Room(free []uint64) (room uint64) {
 }
 
 // ResolveScheme returns the scheme for a name of SchemeName. fallback is the default of the cluster, which does not
-// apply to single replicas. auto returns what SchemeAuto stands for.
+// apply to single replicas. auto returns what SchemeAuto stands for, unless the default survives more failures.
 func ResolveScheme(replication, name, fallback string, auto func() Scheme) Scheme {
 	if name == "" && replication != ReplicationOne {
 		name = fallback
 	}
 	if strings.EqualFold(name, SchemeAuto) {
-		return auto()
+		const copiesMayFail = 2
+		chosen := auto()
+		if usual, _ := ParseScheme(fallback); usual.Parity > max(chosen.Parity, copiesMayFail) {
+			return usual
+		}
+		return chosen
 	}
 	s, _ := ParseScheme(name)
 	return s

@@ -40,3 +40,14 @@ func TestRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestAutoIsAsSafeAsTheDefault(t *testing.T) {
+	auto := func() Scheme { return Scheme{Data: 4, Parity: 2} }
+	for fallback, want := range map[string]string{
+		"rs-5-3-1024k": "rs-5-3-1024k", "rs-2-2-1024k": "rs-4-2-1024k", SchemeNone: "rs-4-2-1024k",
+	} {
+		if got := ResolveScheme("", SchemeAuto, fallback, auto).String(); got != want {
+			t.Errorf("with the default %s, auto is %s, want %s", fallback, got, want)
+		}
+	}
+}
