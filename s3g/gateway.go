@@ -17,6 +17,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
@@ -183,8 +184,8 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := cmp.Or(row.checkParams(r.Query, r.Request), request.CheckHeaders(r)); err != nil {
 		return err
 	}
-	if g.cfg.Secure && r.Caller == nil {
-		leave, err := g.admission.EnterAnonymous()
+	if g.cfg.Secure {
+		leave, err := g.admission.Enter(client.QueueUser(r.Context()))
 		if err != nil {
 			return err
 		}

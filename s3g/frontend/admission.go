@@ -3,7 +3,7 @@ package frontend
 import (
 	"context"
 	"errors"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -20,8 +20,9 @@ type Admission struct {
 	memory *fairqueue.Queue
 	least  int64 // bytes that any request counts as
 
-	anonymous    atomic.Int64 // requests in progress
-	maxAnonymous int64        // so that connections are left for users
+	mu         sync.Mutex
+	running    map[string]int // requests in progress, by user
+	maxRunning int            // so that connections are left for other users
 
 	linger *linger
 	stall  time.Duration
@@ -30,11 +31,12 @@ type Admission struct {
 // NewAdmission returns the limits that cfg sets.
 func NewAdmission(cfg Config) *Admission {
 	return &Admission{
-		memory:       fairqueue.New(cfg.Memory.Requests()),
-		least:        max(cfg.Memory.Requests()/maxRequests, 32<<10),
-		maxAnonymous: int64(cfg.connections() - cfg.connections()/4),
-		linger:       newLinger(cfg),
-		stall:        cfg.StallTimeout,
+		memory:     fairqueue.New(cfg.Memory.Requests()),
+		least:      max(cfg.Memory.Requests()/maxRequests, 32<<10),
+		running:    map[string]int{},
+		maxRunning: cfg.connections() - cfg.connections()/4,
+		linger:     newLinger(cfg),
+		stall:      cfg.StallTimeout,
 	}
 }
 
@@ -50,15 +52,22 @@ func (a *Admission) Admit(ctx context.Context, w *Writer, n int64, receiving boo
 	return err
 }
 
-// EnterAnonymous counts a request without credentials until leave is called. It returns SlowDown if such requests
-// occupy three quarters of the connections.
-func (a *Admission) EnterAnonymous() (leave func(), err error) {
-	leave = func() { a.anonymous.Add(-1) }
-	if a.anonymous.Add(1) > a.maxAnonymous {
-		leave()
+// Enter counts a request of a user until leave is called. All anonymous callers are one user. Enter returns SlowDown
+// if the requests of the user occupy three quarters of the connections.
+func (a *Admission) Enter(user string) (leave func(), err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.running[user] >= a.maxRunning {
 		return nil, s3err.SlowDown
 	}
-	return leave, nil
+	a.running[user]++
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if a.running[user]--; a.running[user] == 0 {
+			delete(a.running, user)
+		}
+	}, nil
 }
 
 // Stats returns the load of the queue.

@@ -24,20 +24,23 @@ func TestARequestThatWaitsInVainGetsSlowDown(t *testing.T) {
 	})
 }
 
-func TestAnonymousRequestsLeaveConnectionsForUsers(t *testing.T) {
+func TestUserLeavesConnectionsForOthers(t *testing.T) {
 	a := NewAdmission(Config{Memory: 1 << 30, MaxConnections: 8})
 	var leave func()
 	for range 6 {
 		var err error
-		if leave, err = a.EnterAnonymous(); err != nil {
+		if leave, err = a.Enter("alice"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := a.EnterAnonymous(); !errors.Is(err, s3err.SlowDown) {
+	if _, err := a.Enter("alice"); !errors.Is(err, s3err.SlowDown) {
 		t.Errorf("got %v, want SlowDown", err)
 	}
+	if _, err := a.Enter("bob"); err != nil {
+		t.Errorf("another user: %v", err)
+	}
 	leave()
-	if _, err := a.EnterAnonymous(); err != nil {
+	if _, err := a.Enter("alice"); err != nil {
 		t.Errorf("after a request has ended: %v", err)
 	}
 }
