@@ -77,9 +77,10 @@ func (o *Options) reportBadBlock(container, local uint64, why error) {
 
 // Set manages all containers of a datanode. It is safe for concurrent use.
 type Set struct {
-	keepQuarantine atomic.Bool  // see KeepQuarantine
-	draining       atomic.Bool  // see Drain
-	writes         atomic.Int64 // calls of Write in progress
+	keepQuarantine atomic.Bool               // see KeepQuarantine
+	draining       atomic.Bool               // see Drain
+	drainProgress  atomic.Pointer[time.Time] // see DrainProgress
+	writes         atomic.Int64              // calls of Write in progress
 
 	opt   Options
 	disks []*disk

@@ -36,6 +36,20 @@ func (s *Set) Drain(ctx context.Context) error {
 	return nil
 }
 
+// DrainProgress returns when the last accepted write ended during Drain, or the zero time.
+func (s *Set) DrainProgress() time.Time {
+	if last := s.drainProgress.Load(); last != nil {
+		return *last
+	}
+	return time.Time{}
+}
+
+func (s *Set) noteDrainProgress() {
+	if s.draining.Load() {
+		s.drainProgress.Store(new(time.Now()))
+	}
+}
+
 // admit returns errDraining for a request that a draining Set does not accept. It answers a probe with
 // ozerr.ContainerClosed if the block should end, so that a slow writer does not delay the closing.
 func (s *Set) admit(req *dnpb.WriteRequest) error {

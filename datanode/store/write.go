@@ -20,6 +20,7 @@ func (s *Set) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) er
 	if err := s.admit(req); err != nil || req.GetProbe() {
 		return err
 	}
+	defer s.noteDrainProgress()
 	in, err := parseWrite(req, data)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
-// OMBudget limits a request to om, including the time for a change of leader.
+// OMBudget is how long a request waits for an om that makes no progress. It covers a change of leader.
 const OMBudget = 6 * time.Second
 
 // Connector opens a connection to one of the oms and returns it with the function that closes it. It fails within
@@ -25,7 +25,7 @@ const OMBudget = 6 * time.Second
 type Connector func(ctx context.Context, oms []string, key []byte) (*client.Client, func() error, error)
 
 // ConnectWithin returns a Connector that uses the network. Requests
-// to om fail after budget.
+// to om fail after budget without progress.
 func ConnectWithin(budget time.Duration) Connector {
 	return func(ctx context.Context, oms []string, key []byte) (*client.Client, func() error, error) {
 		first, err := probe(ctx, oms)

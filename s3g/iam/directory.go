@@ -37,7 +37,7 @@ const (
 	refreshAfter   = 2 * time.Second  // changes apply this soon on every gateway
 	maxAge         = 30 * time.Second // while om does not respond, the state is used this long
 	refreshTimeout = 5 * time.Second
-	updateTimeout  = 20 * time.Second
+	updateAttempts = 1000 // while changes at other gateways are faster
 )
 
 // Directory holds the current state of IAM. It is safe for concurrent use.
@@ -117,21 +117,19 @@ func (d *Directory) refresh(ctx context.Context) (*State, error) {
 func (d *Directory) newest(ctx context.Context) (*State, error) {
 	d.refreshing.Lock()
 	defer d.refreshing.Unlock()
-	return d.refreshBriefly(ctx)
+	return d.refresh(context.WithoutCancel(ctx))
 }
 
 // Update calls change with the newest state and stores what it has put and deleted. If another
 // change was faster, it calls change again. An error of change stores nothing. Callers take turns: one who
 // changes something all the time does not keep others from it.
 func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error {
-	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
-	defer cancel()
 	done, err := d.updating.Wait(ctx, callerIn(ctx).Holder())
 	if err != nil {
 		return ozerr.Wrap(ozerr.Unavailable, err, "wait for other changes of IAM")
 	}
 	defer done()
-	for ctx.Err() == nil {
+	for range updateAttempts {
 		s, err := d.newest(ctx)
 		if err != nil {
 			return err

@@ -16,10 +16,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// statusTimeout is how long the status command waits for a leader, which itself waits up to two seconds for silent
-// servers. Elections are faster.
-const statusTimeout = 5 * time.Second
-
 func newStatusCommand(s *cli.Session) *cobra.Command {
 	var asJSON, check bool
 	cmd := &cobra.Command{
@@ -32,8 +28,6 @@ a WARNING should be repaired soon.
   ozone admin status
   ozone admin status --check || notify-operator`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-			defer cancel()
 			status, err := c.Status(ctx)
 			if err != nil {
 				return err
