@@ -1099,9 +1099,10 @@ type ContainerReport struct {
 	// crc32c) of each. Replicas with the same blocks have the same, in any order of writing.
 	// For shards the checksums count as 0, so all shards of a container have the same too.
 	Content       uint64 `protobuf:"fixed64,6,opt,name=content,proto3" json:"content,omitempty"`
-	DiskBytes     uint64 `protobuf:"varint,7,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"` // allocated on the disk, holes left out
-	Quarantined   uint64 `protobuf:"varint,8,opt,name=quarantined,proto3" json:"quarantined,omitempty"`              // blocks that are kept although om does not know them
-	Shard         uint32 `protobuf:"varint,9,opt,name=shard,proto3" json:"shard,omitempty"`                          // as in WriteRequest; bytes are then those of the pieces
+	DiskBytes     uint64 `protobuf:"varint,7,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`  // allocated on the disk, holes left out
+	Quarantined   uint64 `protobuf:"varint,8,opt,name=quarantined,proto3" json:"quarantined,omitempty"`               // blocks that are kept although om does not know them
+	Shard         uint32 `protobuf:"varint,9,opt,name=shard,proto3" json:"shard,omitempty"`                           // as in WriteRequest; bytes are then those of the pieces
+	DeadBytes     uint64 `protobuf:"varint,10,opt,name=dead_bytes,json=deadBytes,proto3" json:"dead_bytes,omitempty"` // of disk_bytes, those that a compaction would free
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1199,6 +1200,13 @@ func (x *ContainerReport) GetShard() uint32 {
 	return 0
 }
 
+func (x *ContainerReport) GetDeadBytes() uint64 {
+	if x != nil {
+		return x.DeadBytes
+	}
+	return 0
+}
+
 // Heartbeat ("om.Heartbeat") is sent by a datanode to every om, at each interval and after
 // changes.
 type Heartbeat struct {
@@ -1243,6 +1251,7 @@ type Heartbeat struct {
 	ReportedTerm  uint64 `protobuf:"varint,184,opt,name=reported_term,json=reportedTerm,proto3" json:"reported_term,omitempty"`    // the term of the leader that gets those reports
 	AwaitsRebuild bool   `protobuf:"varint,185,opt,name=awaits_rebuild,json=awaitsRebuild,proto3" json:"awaits_rebuild,omitempty"` // no leader has answered this process with "rebuilt" yet
 	FeatureLevel  uint32 `protobuf:"varint,186,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`    // of the oms of its release
+	MetadataBytes uint64 `protobuf:"varint,550,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"` // of the saved indexes of containers, and of the backups of om's metadata
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1455,6 +1464,13 @@ func (x *Heartbeat) GetAwaitsRebuild() bool {
 func (x *Heartbeat) GetFeatureLevel() uint32 {
 	if x != nil {
 		return x.FeatureLevel
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetMetadataBytes() uint64 {
+	if x != nil {
+		return x.MetadataBytes
 	}
 	return 0
 }
@@ -2450,7 +2466,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05write\x18\x03 \x01(\bR\x05write\"+\n" +
 	"\rProbeResponse\x12\x1a\n" +
-	"\bhostname\x18\x01 \x01(\tR\bhostname\"\x9e\x02\n" +
+	"\bhostname\x18\x01 \x01(\tR\bhostname\"\xbd\x02\n" +
 	"\x0fContainerReport\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.ozone.datanode.ContainerStateR\x05state\x12\x1d\n" +
@@ -2463,7 +2479,10 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\n" +
 	"disk_bytes\x18\a \x01(\x04R\tdiskBytes\x12 \n" +
 	"\vquarantined\x18\b \x01(\x04R\vquarantined\x12\x14\n" +
-	"\x05shard\x18\t \x01(\rR\x05shard\"\xb4\a\n" +
+	"\x05shard\x18\t \x01(\rR\x05shard\x12\x1d\n" +
+	"\n" +
+	"dead_bytes\x18\n" +
+	" \x01(\x04R\tdeadBytes\"\xdc\a\n" +
 	"\tHeartbeat\x12&\n" +
 	"\x04node\x18\x01 \x01(\v2\x12.ozone.common.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2497,7 +2516,8 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\tcomparing\x18\xb7\x01 \x01(\bR\tcomparing\x12$\n" +
 	"\rreported_term\x18\xb8\x01 \x01(\x04R\freportedTerm\x12&\n" +
 	"\x0eawaits_rebuild\x18\xb9\x01 \x01(\bR\rawaitsRebuild\x12$\n" +
-	"\rfeature_level\x18\xba\x01 \x01(\rR\ffeatureLevel\"^\n" +
+	"\rfeature_level\x18\xba\x01 \x01(\rR\ffeatureLevel\x12&\n" +
+	"\x0emetadata_bytes\x18\xa6\x04 \x01(\x04R\rmetadataBytes\"^\n" +
 	"\fOrderFailure\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +

@@ -186,7 +186,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118, 0}
 }
 
 type ChangeGroup_Action int32
@@ -241,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124, 0}
 }
 
 type GetSecret_Action int32
@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160, 0}
 }
 
 type Request struct {
@@ -12520,6 +12520,7 @@ type ClusterStatus struct {
 	RoomBytes          uint64                 `protobuf:"varint,451,opt,name=room_bytes,json=roomBytes,proto3" json:"room_bytes,omitempty"`                                // the size of the large objects that still fit
 	RoomWhenEmptyBytes uint64                 `protobuf:"varint,452,opt,name=room_when_empty_bytes,json=roomWhenEmptyBytes,proto3" json:"room_when_empty_bytes,omitempty"` // the same if the disks were empty
 	Notes              []*Note                `protobuf:"bytes,453,rep,name=notes,proto3" json:"notes,omitempty"`
+	Use                *SpaceUse              `protobuf:"bytes,550,opt,name=use,proto3" json:"use,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -12715,6 +12716,175 @@ func (x *ClusterStatus) GetNotes() []*Note {
 	return nil
 }
 
+func (x *ClusterStatus) GetUse() *SpaceUse {
+	if x != nil {
+		return x.Use
+	}
+	return nil
+}
+
+// SpaceUse splits the bytes that the store takes on its disks, with replicas and parity.
+type SpaceUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Objects       uint64                 `protobuf:"varint,1,opt,name=objects,proto3" json:"objects,omitempty"`
+	History       uint64                 `protobuf:"varint,2,opt,name=history,proto3" json:"history,omitempty"`
+	Uploads       uint64                 `protobuf:"varint,3,opt,name=uploads,proto3" json:"uploads,omitempty"` // the parts of unfinished multipart uploads
+	Dead          uint64                 `protobuf:"varint,4,opt,name=dead,proto3" json:"dead,omitempty"`       // bytes that nothing refers to, and that await their deletion or a compaction
+	Metadata      uint64                 `protobuf:"varint,5,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	Largest       []*BucketSpace         `protobuf:"bytes,6,rep,name=largest,proto3" json:"largest,omitempty"` // the largest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SpaceUse) Reset() {
+	*x = SpaceUse{}
+	mi := &file_ompb_om_proto_msgTypes[112]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SpaceUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SpaceUse) ProtoMessage() {}
+
+func (x *SpaceUse) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[112]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SpaceUse.ProtoReflect.Descriptor instead.
+func (*SpaceUse) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+}
+
+func (x *SpaceUse) GetObjects() uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return 0
+}
+
+func (x *SpaceUse) GetHistory() uint64 {
+	if x != nil {
+		return x.History
+	}
+	return 0
+}
+
+func (x *SpaceUse) GetUploads() uint64 {
+	if x != nil {
+		return x.Uploads
+	}
+	return 0
+}
+
+func (x *SpaceUse) GetDead() uint64 {
+	if x != nil {
+		return x.Dead
+	}
+	return 0
+}
+
+func (x *SpaceUse) GetMetadata() uint64 {
+	if x != nil {
+		return x.Metadata
+	}
+	return 0
+}
+
+func (x *SpaceUse) GetLargest() []*BucketSpace {
+	if x != nil {
+		return x.Largest
+	}
+	return nil
+}
+
+// BucketSpace has the sizes of what a bucket keeps, without replicas and parity.
+type BucketSpace struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"` // /volume/bucket
+	Objects       uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`
+	History       uint64                 `protobuf:"varint,3,opt,name=history,proto3" json:"history,omitempty"`
+	Uploads       uint64                 `protobuf:"varint,4,opt,name=uploads,proto3" json:"uploads,omitempty"`
+	Deleted       bool                   `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"` // only the history is left
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BucketSpace) Reset() {
+	*x = BucketSpace{}
+	mi := &file_ompb_om_proto_msgTypes[113]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BucketSpace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BucketSpace) ProtoMessage() {}
+
+func (x *BucketSpace) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[113]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BucketSpace.ProtoReflect.Descriptor instead.
+func (*BucketSpace) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+}
+
+func (x *BucketSpace) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *BucketSpace) GetObjects() uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return 0
+}
+
+func (x *BucketSpace) GetHistory() uint64 {
+	if x != nil {
+		return x.History
+	}
+	return 0
+}
+
+func (x *BucketSpace) GetUploads() uint64 {
+	if x != nil {
+		return x.Uploads
+	}
+	return 0
+}
+
+func (x *BucketSpace) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
 // Note is information in the status that needs no action.
 type Note struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -12726,7 +12896,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12738,7 +12908,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12751,7 +12921,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Note) GetKind() string {
@@ -12785,7 +12955,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12797,7 +12967,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12810,7 +12980,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -12881,7 +13051,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12893,7 +13063,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12906,7 +13076,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -12940,7 +13110,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12952,7 +13122,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12965,7 +13135,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -12997,7 +13167,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13009,7 +13179,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13022,7 +13192,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -13087,7 +13257,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13099,7 +13269,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13112,7 +13282,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -13140,7 +13310,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13152,7 +13322,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13165,7 +13335,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *GetGroup) GetScrub() bool {
@@ -13210,7 +13380,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13222,7 +13392,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13235,7 +13405,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -13426,7 +13596,7 @@ type RowSum struct {
 
 func (x *RowSum) Reset() {
 	*x = RowSum{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13438,7 +13608,7 @@ func (x *RowSum) String() string {
 func (*RowSum) ProtoMessage() {}
 
 func (x *RowSum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13451,7 +13621,7 @@ func (x *RowSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowSum.ProtoReflect.Descriptor instead.
 func (*RowSum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *RowSum) GetIndex() uint64 {
@@ -13498,7 +13668,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13510,7 +13680,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13523,7 +13693,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -13574,7 +13744,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13586,7 +13756,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13599,7 +13769,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -13638,7 +13808,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13650,7 +13820,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13663,7 +13833,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 type RoleList struct {
@@ -13679,7 +13849,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13691,7 +13861,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13704,7 +13874,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -13756,7 +13926,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13768,7 +13938,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13781,7 +13951,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Role) GetId() string {
@@ -13855,7 +14025,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13867,7 +14037,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13880,7 +14050,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *GetBackup) GetId() string {
@@ -13972,7 +14142,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13984,7 +14154,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13997,7 +14167,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *BackupPart) GetId() string {
@@ -14042,7 +14212,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14054,7 +14224,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14067,7 +14237,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -14087,7 +14257,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14099,7 +14269,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14112,7 +14282,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -14133,7 +14303,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14145,7 +14315,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14158,7 +14328,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -14193,7 +14363,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14205,7 +14375,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14218,7 +14388,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -14252,7 +14422,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14264,7 +14434,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14277,7 +14447,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -14305,7 +14475,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14317,7 +14487,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14330,7 +14500,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -14353,7 +14523,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14365,7 +14535,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14378,7 +14548,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -14426,7 +14596,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14438,7 +14608,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14451,7 +14621,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -14477,7 +14647,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14489,7 +14659,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14502,7 +14672,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -14525,7 +14695,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14537,7 +14707,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14550,7 +14720,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -14588,7 +14758,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14600,7 +14770,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14613,7 +14783,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -14656,7 +14826,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14668,7 +14838,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14681,7 +14851,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -14715,7 +14885,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14727,7 +14897,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14740,7 +14910,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -14760,7 +14930,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14772,7 +14942,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14785,7 +14955,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -14805,7 +14975,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14817,7 +14987,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14830,7 +15000,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -14851,7 +15021,7 @@ type SetMissingBlocks struct {
 
 func (x *SetMissingBlocks) Reset() {
 	*x = SetMissingBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14863,7 +15033,7 @@ func (x *SetMissingBlocks) String() string {
 func (*SetMissingBlocks) ProtoMessage() {}
 
 func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14876,7 +15046,7 @@ func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMissingBlocks.ProtoReflect.Descriptor instead.
 func (*SetMissingBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *SetMissingBlocks) GetContainer() uint64 {
@@ -14905,7 +15075,7 @@ type SetBadBlocks struct {
 
 func (x *SetBadBlocks) Reset() {
 	*x = SetBadBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14917,7 +15087,7 @@ func (x *SetBadBlocks) String() string {
 func (*SetBadBlocks) ProtoMessage() {}
 
 func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14930,7 +15100,7 @@ func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBadBlocks.ProtoReflect.Descriptor instead.
 func (*SetBadBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SetBadBlocks) GetContainer() uint64 {
@@ -14964,7 +15134,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14976,7 +15146,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14989,7 +15159,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -15011,7 +15181,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15023,7 +15193,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15036,7 +15206,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -15081,7 +15251,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15093,7 +15263,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15106,7 +15276,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -15153,7 +15323,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15165,7 +15335,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15178,7 +15348,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -15197,7 +15367,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15209,7 +15379,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15222,7 +15392,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -15242,7 +15412,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15254,7 +15424,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15267,7 +15437,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -15294,7 +15464,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15306,7 +15476,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15319,7 +15489,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -15348,7 +15518,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15360,7 +15530,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15373,7 +15543,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *UserInfo) GetName() string {
@@ -15462,7 +15632,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15474,7 +15644,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15487,7 +15657,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SetUser) GetName() string {
@@ -15548,7 +15718,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15560,7 +15730,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15573,7 +15743,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -15595,7 +15765,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15607,7 +15777,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15620,7 +15790,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *FindUser) GetName() string {
@@ -15655,7 +15825,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15667,7 +15837,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15680,7 +15850,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -15714,7 +15884,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15726,7 +15896,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15739,7 +15909,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -15769,7 +15939,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15781,7 +15951,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15794,7 +15964,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *GetSecret) GetName() string {
@@ -15847,7 +16017,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15859,7 +16029,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15872,7 +16042,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -15916,7 +16086,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15928,7 +16098,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15941,7 +16111,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *AccessKey) GetId() string {
@@ -15991,7 +16161,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16003,7 +16173,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16016,7 +16186,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -16045,7 +16215,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16057,7 +16227,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16070,7 +16240,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -16103,7 +16273,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16115,7 +16285,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16128,7 +16298,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -16185,7 +16355,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16197,7 +16367,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16210,7 +16380,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -16244,7 +16414,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16256,7 +16426,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16269,7 +16439,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -16315,7 +16485,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16327,7 +16497,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16340,7 +16510,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -16491,7 +16661,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16503,7 +16673,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16516,7 +16686,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -16573,7 +16743,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16585,7 +16755,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16598,7 +16768,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -16624,7 +16794,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16636,7 +16806,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16649,7 +16819,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -16677,7 +16847,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16689,7 +16859,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16702,7 +16872,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -16787,7 +16957,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16799,7 +16969,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16812,7 +16982,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -16914,7 +17084,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16926,7 +17096,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16939,7 +17109,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -16989,7 +17159,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17001,7 +17171,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17014,7 +17184,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -17057,7 +17227,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17069,7 +17239,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17082,7 +17252,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *Accident) GetUser() string {
@@ -17185,7 +17355,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17197,7 +17367,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17210,7 +17380,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -17324,7 +17494,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17336,7 +17506,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17349,7 +17519,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -17447,7 +17617,7 @@ type KeySample struct {
 
 func (x *KeySample) Reset() {
 	*x = KeySample{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17459,7 +17629,7 @@ func (x *KeySample) String() string {
 func (*KeySample) ProtoMessage() {}
 
 func (x *KeySample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17472,7 +17642,7 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
 func (*KeySample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *KeySample) GetCount() uint64 {
@@ -17505,7 +17675,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17517,7 +17687,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17530,7 +17700,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -17609,7 +17779,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17621,7 +17791,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17634,7 +17804,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -17730,7 +17900,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17742,7 +17912,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17755,7 +17925,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -17801,7 +17971,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17813,7 +17983,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17826,7 +17996,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -17868,7 +18038,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17880,7 +18050,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17893,7 +18063,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -17955,7 +18125,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17967,7 +18137,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17980,7 +18150,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -18055,7 +18225,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18067,7 +18237,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18080,7 +18250,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -18132,7 +18302,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18144,7 +18314,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18157,7 +18327,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -18191,7 +18361,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18203,7 +18373,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18216,7 +18386,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -18268,7 +18438,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18280,7 +18450,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18293,7 +18463,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -18337,7 +18507,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18349,7 +18519,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18362,7 +18532,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -18406,7 +18576,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18418,7 +18588,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18431,7 +18601,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -18476,7 +18646,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18488,7 +18658,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18501,7 +18671,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -18541,7 +18711,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18553,7 +18723,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18566,7 +18736,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -18594,7 +18764,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18606,7 +18776,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18619,7 +18789,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -18705,7 +18875,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18717,7 +18887,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18730,7 +18900,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -18764,7 +18934,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18776,7 +18946,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18789,7 +18959,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -18851,7 +19021,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18863,7 +19033,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18876,7 +19046,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -18904,7 +19074,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18916,7 +19086,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18929,7 +19099,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -18965,7 +19135,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18977,7 +19147,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18990,7 +19160,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -19046,7 +19216,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19058,7 +19228,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19071,7 +19241,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -19101,7 +19271,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19113,7 +19283,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19126,7 +19296,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -19175,7 +19345,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19187,7 +19357,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19200,7 +19370,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -19229,7 +19399,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19241,7 +19411,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19254,7 +19424,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -19324,7 +19494,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19336,7 +19506,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19349,7 +19519,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -19380,7 +19550,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19392,7 +19562,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19405,7 +19575,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *Author) GetUser() string {
@@ -19459,7 +19629,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19471,7 +19641,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19484,7 +19654,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -19570,7 +19740,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19582,7 +19752,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19595,7 +19765,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -19636,7 +19806,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19648,7 +19818,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19661,7 +19831,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -19728,7 +19898,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19740,7 +19910,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19753,7 +19923,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -19818,7 +19988,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19830,7 +20000,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19843,7 +20013,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{208}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -19891,7 +20061,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19903,7 +20073,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19916,7 +20086,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -19979,7 +20149,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19991,7 +20161,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20004,7 +20174,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -20040,7 +20210,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20052,7 +20222,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20065,7 +20235,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{211}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -20093,7 +20263,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20105,7 +20275,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20118,7 +20288,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212}
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -20149,7 +20319,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20161,7 +20331,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20174,7 +20344,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -20243,7 +20413,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20255,7 +20425,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20268,7 +20438,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -20482,7 +20652,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20494,7 +20664,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20507,7 +20677,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+	return file_ompb_om_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *Removal) GetKey() string {
@@ -20610,7 +20780,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20622,7 +20792,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20635,7 +20805,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216}
+	return file_ompb_om_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -20697,7 +20867,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20709,7 +20879,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20752,7 +20922,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20764,7 +20934,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20777,7 +20947,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -20825,7 +20995,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20837,7 +21007,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20850,7 +21020,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -20880,7 +21050,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20892,7 +21062,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20905,7 +21075,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -20956,7 +21126,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20968,7 +21138,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20981,7 +21151,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{211, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -22235,7 +22405,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tGetStatus\x126\n" +
 	"\broom_for\x18\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigR\aroomFor\x12\x1d\n" +
 	"\n" +
-	"test_disks\x18\x02 \x01(\bR\ttestDisks\"\xd8\x06\n" +
+	"test_disks\x18\x02 \x01(\bR\ttestDisks\"\xff\x06\n" +
 	"\rClusterStatus\x12)\n" +
 	"\x06safety\x18\x84\a \x01(\v2\x10.ozone.om.SafetyR\x06safety\x12-\n" +
 	"\bproblems\x18\x01 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12\x18\n" +
@@ -22265,7 +22435,21 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"room_bytes\x18\xc3\x03 \x01(\x04R\troomBytes\x122\n" +
 	"\x15room_when_empty_bytes\x18\xc4\x03 \x01(\x04R\x12roomWhenEmptyBytes\x12%\n" +
-	"\x05notes\x18\xc5\x03 \x03(\v2\x0e.ozone.om.NoteR\x05notes\".\n" +
+	"\x05notes\x18\xc5\x03 \x03(\v2\x0e.ozone.om.NoteR\x05notes\x12%\n" +
+	"\x03use\x18\xa6\x04 \x01(\v2\x12.ozone.om.SpaceUseR\x03use\"\xb9\x01\n" +
+	"\bSpaceUse\x12\x18\n" +
+	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12\x18\n" +
+	"\ahistory\x18\x02 \x01(\x04R\ahistory\x12\x18\n" +
+	"\auploads\x18\x03 \x01(\x04R\auploads\x12\x12\n" +
+	"\x04dead\x18\x04 \x01(\x04R\x04dead\x12\x1a\n" +
+	"\bmetadata\x18\x05 \x01(\x04R\bmetadata\x12/\n" +
+	"\alargest\x18\x06 \x03(\v2\x15.ozone.om.BucketSpaceR\alargest\"\x89\x01\n" +
+	"\vBucketSpace\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
+	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x18\n" +
+	"\ahistory\x18\x03 \x01(\x04R\ahistory\x12\x18\n" +
+	"\auploads\x18\x04 \x01(\x04R\auploads\x12\x18\n" +
+	"\adeleted\x18\x05 \x01(\bR\adeleted\".\n" +
 	"\x04Note\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\"\xdc\x01\n" +
@@ -23023,7 +23207,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 238)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 240)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -23142,163 +23326,165 @@ var file_ompb_om_proto_goTypes = []any{
 	(*NodeList)(nil),                  // 114: ozone.om.NodeList
 	(*GetStatus)(nil),                 // 115: ozone.om.GetStatus
 	(*ClusterStatus)(nil),             // 116: ozone.om.ClusterStatus
-	(*Note)(nil),                      // 117: ozone.om.Note
-	(*StoreDisk)(nil),                 // 118: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 119: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 120: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 121: ozone.om.Problem
-	(*ReportProblems)(nil),            // 122: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 123: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 124: ozone.om.GroupInfo
-	(*RowSum)(nil),                    // 125: ozone.om.RowSum
-	(*JoinGroup)(nil),                 // 126: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 127: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 128: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 129: ozone.om.RoleList
-	(*Role)(nil),                      // 130: ozone.om.Role
-	(*GetBackup)(nil),                 // 131: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 132: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 133: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 134: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 135: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 136: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 137: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 138: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 139: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 140: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 141: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 142: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 143: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 144: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 145: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 146: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 147: ozone.om.ForgetContainers
-	(*SetMissingBlocks)(nil),          // 148: ozone.om.SetMissingBlocks
-	(*SetBadBlocks)(nil),              // 149: ozone.om.SetBadBlocks
-	(*SetTokenKeys)(nil),              // 150: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 151: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 152: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 153: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 154: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 155: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 156: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 157: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 158: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 159: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 160: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 161: ozone.om.ListUsers
-	(*UserList)(nil),                  // 162: ozone.om.UserList
-	(*GetSecret)(nil),                 // 163: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 164: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 165: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 166: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 167: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 168: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 169: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 170: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 171: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 172: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 173: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 174: ozone.om.ForgetEvents
-	(*At)(nil),                        // 175: ozone.om.At
-	(*HistoryInfo)(nil),               // 176: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 177: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 178: ozone.om.AccidentList
-	(*Accident)(nil),                  // 179: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 180: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 181: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 182: ozone.om.KeySample
-	(*UndoStep)(nil),                  // 183: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 184: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 185: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 186: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 187: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 188: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 189: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 190: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 191: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 192: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 193: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 194: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 195: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 196: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 197: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 198: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 199: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 200: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 201: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 202: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 203: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 204: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 205: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 206: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 207: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 208: ozone.om.Author
-	(*Setting)(nil),                   // 209: ozone.om.Setting
-	(*SettingChange)(nil),             // 210: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 211: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 212: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 213: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 214: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 215: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 216: ozone.om.ReplaceLocks
-	(*CopyFork)(nil),                  // 217: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 218: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 219: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 220: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 221: ozone.om.BeforeAppend
-	nil,                               // 222: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 223: ozone.om.ChangeTargets.Rules
-	nil,                               // 224: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 225: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 226: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 227: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 228: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 229: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 230: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 231: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 232: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 233: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 234: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 235: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 236: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 237: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 238: ozone.om.EncodingReport.BySchemeEntry
-	(*SettingsUndo_Step)(nil),         // 239: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 240: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 241: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 242: ozone.om.ReplaceLocks.Version
-	(*ListUnsent)(nil),                // 243: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 244: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 245: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 246: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 247: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 248: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 249: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 250: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 251: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 252: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 253: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 254: ozone.common.Error
-	(*BackupState)(nil),               // 255: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 256: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 257: ozone.om.KeyTrial
-	(*JobLease)(nil),                  // 258: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 259: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 260: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 261: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 262: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 263: ozone.common.Block
-	(*commonpb.Node)(nil),             // 264: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 265: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 266: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 267: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 268: ozone.om.Safety
-	(*JobStatus)(nil),                 // 269: ozone.om.JobStatus
-	(*Finding)(nil),                   // 270: ozone.om.Finding
-	(*Place)(nil),                     // 271: ozone.om.Place
-	(*ReplicationRule)(nil),           // 272: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 273: google.protobuf.FieldOptions
+	(*SpaceUse)(nil),                  // 117: ozone.om.SpaceUse
+	(*BucketSpace)(nil),               // 118: ozone.om.BucketSpace
+	(*Note)(nil),                      // 119: ozone.om.Note
+	(*StoreDisk)(nil),                 // 120: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 121: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 122: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 123: ozone.om.Problem
+	(*ReportProblems)(nil),            // 124: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 125: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 126: ozone.om.GroupInfo
+	(*RowSum)(nil),                    // 127: ozone.om.RowSum
+	(*JoinGroup)(nil),                 // 128: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 129: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 130: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 131: ozone.om.RoleList
+	(*Role)(nil),                      // 132: ozone.om.Role
+	(*GetBackup)(nil),                 // 133: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 134: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 135: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 136: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 137: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 138: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 139: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 140: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 141: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 142: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 143: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 144: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 145: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 146: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 147: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 148: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 149: ozone.om.ForgetContainers
+	(*SetMissingBlocks)(nil),          // 150: ozone.om.SetMissingBlocks
+	(*SetBadBlocks)(nil),              // 151: ozone.om.SetBadBlocks
+	(*SetTokenKeys)(nil),              // 152: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 153: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 154: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 155: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 156: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 157: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 158: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 159: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 160: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 161: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 162: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 163: ozone.om.ListUsers
+	(*UserList)(nil),                  // 164: ozone.om.UserList
+	(*GetSecret)(nil),                 // 165: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 166: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 167: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 168: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 169: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 170: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 171: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 172: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 173: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 174: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 175: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 176: ozone.om.ForgetEvents
+	(*At)(nil),                        // 177: ozone.om.At
+	(*HistoryInfo)(nil),               // 178: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 179: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 180: ozone.om.AccidentList
+	(*Accident)(nil),                  // 181: ozone.om.Accident
+	(*PlanUndo)(nil),                  // 182: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 183: ozone.om.UndoPlan
+	(*KeySample)(nil),                 // 184: ozone.om.KeySample
+	(*UndoStep)(nil),                  // 185: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 186: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 187: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 188: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 189: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 190: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 191: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 192: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 193: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 194: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 195: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 196: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 197: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 198: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 199: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 200: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 201: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 202: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 203: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 204: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 205: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 206: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 207: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 208: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 209: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 210: ozone.om.Author
+	(*Setting)(nil),                   // 211: ozone.om.Setting
+	(*SettingChange)(nil),             // 212: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 213: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 214: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 215: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 216: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 217: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 218: ozone.om.ReplaceLocks
+	(*CopyFork)(nil),                  // 219: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 220: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 221: ozone.om.BucketHistory
+	(*Removal)(nil),                   // 222: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 223: ozone.om.BeforeAppend
+	nil,                               // 224: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 225: ozone.om.ChangeTargets.Rules
+	nil,                               // 226: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 227: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 228: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 229: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 230: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 231: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 232: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 233: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 234: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 235: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 236: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 237: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 238: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 239: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 240: ozone.om.EncodingReport.BySchemeEntry
+	(*SettingsUndo_Step)(nil),         // 241: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 242: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 243: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 244: ozone.om.ReplaceLocks.Version
+	(*ListUnsent)(nil),                // 245: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 246: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 247: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 248: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 249: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 250: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 251: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 252: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 253: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 254: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 255: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 256: ozone.common.Error
+	(*BackupState)(nil),               // 257: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 258: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 259: ozone.om.KeyTrial
+	(*JobLease)(nil),                  // 260: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 261: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 262: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 263: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 264: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 265: ozone.common.Block
+	(*commonpb.Node)(nil),             // 266: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 267: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 268: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 269: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 270: ozone.om.Safety
+	(*JobStatus)(nil),                 // 271: ozone.om.JobStatus
+	(*Finding)(nil),                   // 272: ozone.om.Finding
+	(*Place)(nil),                     // 273: ozone.om.Place
+	(*ReplicationRule)(nil),           // 274: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 275: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -23313,8 +23499,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	243, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	244, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	245, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	246, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
@@ -23340,83 +23526,83 @@ var file_ompb_om_proto_depIdxs = []int32{
 	89,  // 36: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
 	113, // 37: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
 	109, // 38: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	128, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	130, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
 	94,  // 40: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
 	92,  // 41: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
 	97,  // 42: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
 	108, // 43: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
 	93,  // 44: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
 	103, // 45: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	123, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	126, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	127, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	158, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	159, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	160, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	161, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	163, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	167, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	166, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	136, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	138, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	139, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	140, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	141, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	125, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	128, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	129, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	160, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	161, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	162, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	163, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	165, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	169, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	168, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	138, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	140, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	141, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	142, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	143, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
 	59,  // 61: ozone.om.Request.forget_layouts:type_name -> ozone.om.ForgetLayouts
-	153, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	154, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	155, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	172, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	174, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	142, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	144, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	145, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	146, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	147, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	143, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	150, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	155, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	156, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	157, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	174, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	176, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	144, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	146, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	147, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	148, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	149, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	145, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	152, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
 	23,  // 74: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
 	22,  // 75: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	134, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	136, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	122, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	245, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	246, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	247, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	119, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	133, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	156, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	131, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	248, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	249, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	148, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	149, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	250, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	251, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	252, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	253, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	180, // 94: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	177, // 95: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	185, // 96: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	187, // 97: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	189, // 98: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	190, // 99: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	191, // 100: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	192, // 101: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	193, // 102: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	194, // 103: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	195, // 104: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	199, // 105: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	202, // 106: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	211, // 107: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	214, // 108: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	216, // 109: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	205, // 110: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	206, // 111: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	207, // 112: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	217, // 113: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	124, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	247, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	248, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	249, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	121, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	135, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	158, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	133, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	250, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	251, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	150, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
+	151, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
+	252, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	253, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	254, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	255, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	182, // 94: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	179, // 95: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	187, // 96: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	189, // 97: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	191, // 98: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	192, // 99: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	193, // 100: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	194, // 101: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	195, // 102: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	196, // 103: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	197, // 104: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	201, // 105: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	204, // 106: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	213, // 107: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	216, // 108: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	218, // 109: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	207, // 110: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	208, // 111: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	209, // 112: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	219, // 113: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
 	0,   // 114: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	254, // 115: ozone.om.Response.error:type_name -> ozone.common.Error
+	256, // 115: ozone.om.Response.error:type_name -> ozone.common.Error
 	12,  // 116: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
 	13,  // 117: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
 	19,  // 118: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
@@ -23433,39 +23619,39 @@ var file_ompb_om_proto_depIdxs = []int32{
 	85,  // 129: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
 	114, // 130: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
 	110, // 131: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	129, // 132: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	157, // 133: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	162, // 134: ozone.om.Response.users:type_name -> ozone.om.UserList
-	137, // 135: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	131, // 132: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	159, // 133: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	164, // 134: ozone.om.Response.users:type_name -> ozone.om.UserList
+	139, // 135: ozone.om.Response.ids:type_name -> ozone.om.IDRange
 	90,  // 136: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
 	95,  // 137: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
 	55,  // 138: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
 	57,  // 139: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
 	100, // 140: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	124, // 141: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	132, // 142: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	255, // 143: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	173, // 144: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	126, // 141: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	134, // 142: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	257, // 143: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	175, // 144: ozone.om.Response.events:type_name -> ozone.om.EventPage
 	104, // 145: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	168, // 146: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	170, // 146: ozone.om.Response.iam:type_name -> ozone.om.IAMState
 	20,  // 147: ozone.om.Response.usage:type_name -> ozone.om.Usage
 	116, // 148: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	256, // 149: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	257, // 150: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	258, // 151: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	259, // 152: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	260, // 153: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	135, // 154: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	181, // 155: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	178, // 156: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	186, // 157: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	188, // 158: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	197, // 159: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	196, // 160: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	200, // 161: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	212, // 162: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	215, // 163: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	261, // 164: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	258, // 149: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	259, // 150: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	260, // 151: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	261, // 152: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	262, // 153: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	137, // 154: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	183, // 155: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	180, // 156: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	188, // 157: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	190, // 158: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	199, // 159: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	198, // 160: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	202, // 161: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	214, // 162: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	217, // 163: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	263, // 164: ozone.om.Response.check:type_name -> ozone.om.CheckReport
 	20,  // 165: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
 	12,  // 166: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
 	27,  // 167: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
@@ -23476,10 +23662,10 @@ var file_ompb_om_proto_depIdxs = []int32{
 	25,  // 172: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
 	27,  // 173: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
 	26,  // 174: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	222, // 175: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	224, // 175: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
 	20,  // 176: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	176, // 177: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	204, // 178: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	178, // 177: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	206, // 178: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
 	14,  // 179: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
 	21,  // 180: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
 	21,  // 181: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
@@ -23491,52 +23677,52 @@ var file_ompb_om_proto_depIdxs = []int32{
 	26,  // 187: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
 	33,  // 188: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
 	30,  // 189: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	198, // 190: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	200, // 190: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
 	14,  // 191: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	262, // 192: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	223, // 193: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	264, // 192: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	225, // 193: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
 	14,  // 194: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	224, // 195: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	226, // 195: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
 	14,  // 196: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
 	36,  // 197: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	225, // 198: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	227, // 198: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
 	38,  // 199: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
 	19,  // 200: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	226, // 201: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	227, // 202: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	228, // 203: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	228, // 201: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	229, // 202: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	230, // 203: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
 	41,  // 204: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	221, // 205: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	223, // 205: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
 	40,  // 206: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
 	41,  // 207: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	263, // 208: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	265, // 208: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
 	42,  // 209: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
 	27,  // 210: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
 	45,  // 211: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
 	46,  // 212: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
 	44,  // 213: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
 	52,  // 214: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	213, // 215: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	215, // 215: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
 	14,  // 216: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
 	40,  // 217: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
 	41,  // 218: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	263, // 219: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	265, // 219: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
 	47,  // 220: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
 	27,  // 221: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
 	45,  // 222: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
 	46,  // 223: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
 	14,  // 224: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	175, // 225: ozone.om.GetKey.at:type_name -> ozone.om.At
+	177, // 225: ozone.om.GetKey.at:type_name -> ozone.om.At
 	43,  // 226: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
 	19,  // 227: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	229, // 228: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	264, // 229: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	265, // 230: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	266, // 231: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	231, // 228: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	266, // 229: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	267, // 230: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	268, // 231: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
 	52,  // 232: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
 	54,  // 233: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	263, // 234: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	230, // 235: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	265, // 234: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	232, // 235: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
 	54,  // 236: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
 	52,  // 237: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
 	46,  // 238: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
@@ -23544,7 +23730,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	52,  // 240: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
 	52,  // 241: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
 	14,  // 242: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	175, // 243: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	177, // 243: ozone.om.ListKeys.at:type_name -> ozone.om.At
 	43,  // 244: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
 	14,  // 245: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
 	43,  // 246: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
@@ -23552,7 +23738,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	65,  // 248: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
 	47,  // 249: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
 	67,  // 250: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	254, // 251: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	256, // 251: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
 	14,  // 252: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
 	47,  // 253: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 254: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
@@ -23562,12 +23748,12 @@ var file_ompb_om_proto_depIdxs = []int32{
 	45,  // 258: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
 	46,  // 259: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
 	41,  // 260: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	175, // 261: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	177, // 261: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
 	14,  // 262: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
 	47,  // 263: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
 	47,  // 264: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 265: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	231, // 266: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	233, // 266: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
 	14,  // 267: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
 	27,  // 268: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
 	14,  // 269: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
@@ -23583,13 +23769,13 @@ var file_ompb_om_proto_depIdxs = []int32{
 	27,  // 279: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
 	45,  // 280: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
 	46,  // 281: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	208, // 282: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	210, // 282: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
 	14,  // 283: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 284: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
 	41,  // 285: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	263, // 286: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	265, // 286: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
 	41,  // 287: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	263, // 288: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	265, // 288: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
 	14,  // 289: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
 	77,  // 290: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
 	74,  // 291: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
@@ -23601,28 +23787,28 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 297: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 298: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
 	74,  // 299: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	232, // 300: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	234, // 300: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
 	86,  // 301: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	266, // 302: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	264, // 303: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	265, // 304: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	266, // 305: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	266, // 306: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	268, // 302: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	266, // 303: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	267, // 304: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	268, // 305: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	268, // 306: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
 	52,  // 307: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	263, // 308: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	267, // 309: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	265, // 308: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	269, // 309: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
 	91,  // 310: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	265, // 311: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	267, // 312: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	267, // 311: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	269, // 312: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
 	90,  // 313: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
 	96,  // 314: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	264, // 315: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	266, // 315: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
 	98,  // 316: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	233, // 317: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	235, // 317: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
 	107, // 318: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	234, // 319: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	235, // 320: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	236, // 321: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	236, // 319: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	237, // 320: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	238, // 321: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
 	107, // 322: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
 	99,  // 323: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
 	101, // 324: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
@@ -23630,124 +23816,126 @@ var file_ompb_om_proto_depIdxs = []int32{
 	102, // 326: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
 	102, // 327: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
 	102, // 328: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	237, // 329: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	238, // 330: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	239, // 329: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	240, // 330: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
 	105, // 331: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	266, // 332: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	268, // 332: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
 	1,   // 333: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
 	107, // 334: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
 	90,  // 335: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	264, // 336: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	266, // 336: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
 	112, // 337: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
 	111, // 338: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
 	30,  // 339: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	268, // 340: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	121, // 341: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	120, // 342: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	270, // 340: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	123, // 341: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	122, // 342: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
 	101, // 343: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	269, // 344: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	118, // 345: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	117, // 346: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	2,   // 347: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	121, // 348: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	130, // 349: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	125, // 350: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	270, // 351: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	271, // 352: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	3,   // 353: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	130, // 354: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	265, // 355: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	267, // 356: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	264, // 357: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	265, // 358: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	151, // 359: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	266, // 360: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	152, // 361: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	157, // 362: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 363: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	165, // 364: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	164, // 365: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	164, // 366: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	170, // 367: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 368: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 369: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	171, // 370: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	198, // 371: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 372: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	178, // 373: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	179, // 374: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 375: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	175, // 376: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	175, // 377: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	183, // 378: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	182, // 379: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	182, // 380: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	182, // 381: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	182, // 382: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	182, // 383: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	184, // 384: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 385: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	254, // 386: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	184, // 387: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 388: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	184, // 389: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	254, // 390: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 391: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 392: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	175, // 393: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 394: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 395: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 396: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 397: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	197, // 398: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 399: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	175, // 400: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	175, // 401: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	201, // 402: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 403: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 404: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 405: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	175, // 406: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 407: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	203, // 408: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	203, // 409: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 410: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 411: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	223, // 412: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	259, // 413: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	208, // 414: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	209, // 415: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 416: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	175, // 417: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	175, // 418: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	239, // 419: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	240, // 420: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	208, // 421: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 422: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 423: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	241, // 424: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 425: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	242, // 426: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 427: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	198, // 428: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 429: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	272, // 430: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 431: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 432: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	106, // 433: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	102, // 434: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	254, // 435: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	208, // 436: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	213, // 437: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	213, // 438: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	273, // 439: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	273, // 440: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 441: ozone.om.operation:type_name -> ozone.om.Operation
-	442, // [442:442] is the sub-list for method output_type
-	442, // [442:442] is the sub-list for method input_type
-	441, // [441:442] is the sub-list for extension type_name
-	439, // [439:441] is the sub-list for extension extendee
-	0,   // [0:439] is the sub-list for field type_name
+	271, // 344: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	120, // 345: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	119, // 346: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	117, // 347: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	118, // 348: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 349: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	123, // 350: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	132, // 351: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	127, // 352: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	272, // 353: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	273, // 354: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	3,   // 355: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	132, // 356: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	267, // 357: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	269, // 358: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	266, // 359: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	267, // 360: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	153, // 361: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	268, // 362: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	154, // 363: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	159, // 364: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 365: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	167, // 366: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	166, // 367: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	166, // 368: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	172, // 369: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 370: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 371: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	173, // 372: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	200, // 373: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 374: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	180, // 375: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	181, // 376: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 377: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	177, // 378: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	177, // 379: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	185, // 380: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	184, // 381: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	184, // 382: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	184, // 383: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	184, // 384: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	184, // 385: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	186, // 386: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 387: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	256, // 388: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	186, // 389: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 390: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	186, // 391: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	256, // 392: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 393: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 394: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	177, // 395: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 396: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 397: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 398: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 399: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	199, // 400: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 401: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 402: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	177, // 403: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	203, // 404: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 405: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 406: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 407: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	177, // 408: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 409: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	205, // 410: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	205, // 411: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 412: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 413: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	225, // 414: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	261, // 415: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	210, // 416: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	211, // 417: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 418: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	177, // 419: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	177, // 420: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	241, // 421: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	242, // 422: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	210, // 423: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 424: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 425: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	243, // 426: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 427: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	244, // 428: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 429: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	200, // 430: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 431: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	274, // 432: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 433: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 434: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	106, // 435: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	102, // 436: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	256, // 437: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	210, // 438: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	215, // 439: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	215, // 440: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	275, // 441: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	275, // 442: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 443: ozone.om.operation:type_name -> ozone.om.Operation
+	444, // [444:444] is the sub-list for method output_type
+	444, // [444:444] is the sub-list for method input_type
+	443, // [443:444] is the sub-list for extension type_name
+	441, // [441:443] is the sub-list for extension extendee
+	0,   // [0:441] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -23967,27 +24155,27 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[75].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[94].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[153].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[170].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[155].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[172].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[204].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[206].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[208].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[214].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[210].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[216].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   238,
+			NumMessages:   240,
 			NumExtensions: 2,
 			NumServices:   0,
 		},
