@@ -155,6 +155,9 @@ var keys = []Key{
 	{Name: "mini.om.marker.period", Kind: KindDuration, Default: "30s", Unstable: true,
 		Doc: "How often the metadata server makes a checkpoint of its database if there are changes. " +
 			"After a restart, it replays only later changes."},
+	{Name: "mini.om.mass.change.ignore", Kind: KindList,
+		Doc: "Buckets, such as cache or /vol1/bucket1, for which there is no warning when much of the bucket is " +
+			"deleted or overwritten. Should be the same on every metadata server."},
 	{Name: "mini.om.min.free.space", Kind: KindSize, Default: "512MB", Min: "0",
 		Doc: "Free space that the metadata server keeps on the disk of its metadata, at most a twentieth of the " +
 			"disk. With less, the metadata server refuses requests that add metadata, including soft deletes, with " +

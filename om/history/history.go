@@ -31,7 +31,8 @@ const (
 
 // Config of the history. internal/conf/settings.go describes the settings.
 type Config struct {
-	Window time.Duration `conf:"mini.om.undo.window"`
+	Window    time.Duration `conf:"mini.om.undo.window"`
+	Unwatched []string      `conf:"mini.om.mass.change.ignore"`
 
 	Settle time.Duration // from the freeing of a block until its datanodes report the space
 }
@@ -164,7 +165,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		more, errs = more || (again && err == nil), append(errs, err)
 	}
 	note(s.shrink(ctx, a))
-	note(s.watch(a))
+	note(s.watch(ctx, a))
 	for _, b := range a.buckets {
 		if b.next != 0 && b.next <= b.due && !a.restored {
 			note(s.pages(ctx, b, s.expireDue))

@@ -1,6 +1,9 @@
 package history
 
 import (
+	"cmp"
+	"context"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -20,6 +23,7 @@ type watched struct {
 	objects, bytes uint64 // of the history when the list was last complete
 	verdicts       map[accidentID]*verdict
 	slow           slowChanges
+	unsaved        bool // the list has changed since its routines were stored
 }
 
 type accidentID struct {
@@ -42,42 +46,67 @@ func (s *Service) MassChanges() []string {
 }
 
 // watch reads a page of the new removals of each bucket, and reports whether there are more.
-func (s *Service) watch(a agenda) (more bool, err error) {
+func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 	all, found := map[uint64]*watched{}, []string{}
+	var notes []*ompb.NoteRoutine
 	since := s.clock.Now().Date.Add(-massChangeShown).UnixNano()
 	err = s.node.View(func(tx *table.Txn) error {
 		for _, b := range a.buckets {
-			// Tests create, empty and delete buckets all the time.
-			young := b.Deleted != nil && b.DeletedNs-b.Deleted.CreatedNs < int64(state.Guarded)
-			if b.Objects < leastMassChange || b.ExpiresNs != 0 || young {
+			if !s.watches(b) {
 				continue
 			}
-			w := s.watched[b.id]
-			if w == nil {
-				w = &watched{slow: slowChanges{}}
+			w := cmp.Or(s.watched[b.id], &watched{slow: slowChanges{}})
+			w.read(tx, b, a.old)
+			all[b.id], more = w, more || w.More
+			changes, learned := w.massChanges(tx, b, since)
+			found = append(found, changes...)
+			if w.unsaved && state.FeatureLevel(tx) >= state.RoutineLevel {
+				for _, routine := range learned {
+					notes = append(notes, &ompb.NoteRoutine{BucketId: b.id, Routine: routine})
+				}
+				w.unsaved = false
 			}
-			if all[b.id] = w; w.More || w.objects != b.Objects || w.bytes != b.Bytes {
-				state.FindAccidents(tx, b.id, "", &w.AccidentList, func(r *ompb.Removal, past []byte) {
-					if r.AddedIndex <= a.old { // so the removal of a young object costs no read
-						w.slow.add(r, table.Past.Head(tx, past))
-					}
-				})
-				more, w.objects, w.bytes = more || w.More, b.Objects, b.Bytes
-			}
-			found = append(found, w.massChanges(tx, b, since)...)
 		}
 		return tx.Err()
 	})
 	s.watched = all
 	s.massChanges.Store(&found)
 	s.metrics.massChanges.Set(float64(len(found)))
+	for _, note := range notes {
+		if _, failed := s.node.Change(ctx, ompb.New(note)); failed != nil {
+			all[note.BucketId].unsaved, err = true, failed
+		}
+	}
 	return more, err
 }
 
-// massChanges describes the mass changes of a bucket that ended after the time since. It omits routine changes, such as
-// those of a cache. A change is routine if its user has made an earlier mass change of more than half its size.
-func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []string) {
-	verdicts, largest := map[accidentID]*verdict{}, map[string]uint64{}
+// watches reports whether a mass change in the bucket would cause a warning.
+func (s *Service) watches(b bucket) bool {
+	// Tests create, empty and delete buckets all the time.
+	young := b.Deleted != nil && b.DeletedNs-b.Deleted.CreatedNs < int64(state.Guarded)
+	ignored := slices.ContainsFunc(s.cfg.Unwatched, func(name string) bool {
+		return b.path == name || b.path == "/s3v/"+name
+	})
+	return b.Objects >= leastMassChange/2 && b.ExpiresNs == 0 && !young && !ignored
+}
+
+// read adds a page of new removals. Only versions that were written up to the raft index old can be settled.
+func (w *watched) read(tx *table.Txn, b bucket, old uint64) {
+	if !w.More && w.objects == b.Objects && w.bytes == b.Bytes {
+		return
+	}
+	state.FindAccidents(tx, b.id, "", &w.AccidentList, func(r *ompb.Removal, past []byte) {
+		if r.AddedIndex <= old { // so the removal of a young object costs no read
+			w.slow.add(r, table.Past.Head(tx, past))
+		}
+	})
+	w.objects, w.bytes, w.unsaved = b.Objects, b.Bytes, true
+}
+
+// massChanges describes the mass changes of a bucket that ended after the time since, except for routine changes such
+// as those of a cache. It also returns the routines that are not stored yet.
+func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []string, learned routines) {
+	verdicts, known := map[accidentID]*verdict{}, routines(slices.Clone(b.Routines))
 	isMass := func(a *ompb.Accident) bool {
 		if a.Objects() < leastMassChange {
 			return false
@@ -95,20 +124,23 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 	shown := map[string]bool{} // by user
 	for _, a := range w.Accidents {
 		if !isMass(a) {
+			known = known.with(a, routineDelay)
 			continue
 		}
-		if a.LastNs >= since && largest[a.User] <= a.Objects()/2 {
+		if a.LastNs >= since && !known.excuse(a) {
 			found, shown[a.User] = append(found, b.path+": "+a.Describe()), true
 		}
-		largest[a.User] = max(largest[a.User], a.Objects())
+		known = known.with(a, 0)
 	}
 	for _, a := range w.slow.sums(since + int64(massChangeShown-state.Guarded)) {
-		if isMass(a) && a.LastNs >= since && !shown[a.User] {
+		if isMass(a) && a.LastNs >= since && !shown[a.User] && !known.excuse(a) {
 			found = append(found, b.path+": "+a.Describe()+" within a day (undo that with --at and --by)")
 		}
+		a.FirstIndex, a.LastIndex = state.IndexAt(tx, a.FirstNs), tx.Index()
+		known = known.with(a, routineDelay)
 	}
 	w.verdicts = verdicts
-	return found
+	return found, known[len(b.Routines):]
 }
 
 // isMassChange reports whether an accident has changed a third of the keys of a bucket. For lifecycle

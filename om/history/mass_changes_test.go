@@ -118,3 +118,42 @@ func TestSlowChangeAfterHarmlessOnes(t *testing.T) {
 		t.Errorf("%d objects count", counted)
 	}
 }
+
+// A backup tool keeps two backups. Between its runs, the history expires and om forgets what it has in memory.
+func TestMonthlyRotationIsRoutine(t *testing.T) {
+	const month, months = 31 * 24 * time.Hour, 8
+	r := newRigInThePast(t, months*month)
+	backups := [][]*ompb.KeyToDelete{r.putMany("one", "a/", 110), r.putMany("one", "b/", 110)}
+	for i := range months {
+		r.reading = truetime.Certain(time.Now().Add(-time.Duration(r.behind.Add(-int64(month)))))
+		r.change(ompb.New(&ompb.PurgeHistory{Ref: ref("one")}))
+		r.watched = nil
+		backups = append(backups, r.putMany("one", fmt.Sprint(i, "/"), 110))
+		r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: backups[i]}))
+		if r.work(); (len(r.MassChanges()) > 0) != (i == 0) {
+			t.Errorf("rotation %d: %q, want a warning only for the first", i, r.MassChanges())
+		}
+	}
+	r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: slices.Concat(backups[months:]...)}))
+	if r.work(); len(r.MassChanges()) == 0 {
+		t.Error("no warning after the same user has deleted everything")
+	}
+	r.cfg.Unwatched = []string{"one"}
+	if r.work(); len(r.MassChanges()) > 0 {
+		t.Errorf("the warning is turned off: %q", r.MassChanges())
+	}
+}
+
+func TestUndoneChangeIsNoRoutine(t *testing.T) {
+	r := newRigInThePast(t, 2*time.Hour)
+	r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: r.putMany("one", "a/", 110)}))
+	r.work()
+	attack := r.read(ompb.New(&ompb.ListAccidents{Ref: ref("one")})).GetAccidents().Accidents[0]
+	step := &ompb.KeyToRestore{Key: "a/0", RemovedIndex: attack.FirstIndex}
+	r.change(ompb.New(&ompb.RestoreKeys{Ref: ref("one"), Keys: []*ompb.KeyToRestore{step}}))
+	r.catchUp()
+	r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: r.putMany("one", "a/", 110)}))
+	if r.work(); len(r.MassChanges()) != 1 {
+		t.Errorf("got %q, want a warning about the second attack", r.MassChanges())
+	}
+}

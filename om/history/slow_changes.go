@@ -27,7 +27,7 @@ func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
 		return
 	}
 	id := userHour{r.User, r.TimeNs / int64(time.Hour)}
-	a := cmp.Or(s[id], &ompb.Accident{})
+	a := cmp.Or(s[id], &ompb.Accident{FirstNs: r.TimeNs})
 	s[id], a.LastNs, a.Bytes = a, r.TimeNs, a.Bytes+r.Size
 	if r.Overwritten {
 		a.Overwritten++
@@ -41,7 +41,8 @@ func (s slowChanges) sums(since int64) []*ompb.Accident {
 	maps.DeleteFunc(s, func(_ userHour, a *ompb.Accident) bool { return a.LastNs < since })
 	users := map[string]*ompb.Accident{}
 	for id, a := range s {
-		sum := cmp.Or(users[id.user], &ompb.Accident{User: id.user})
+		sum := cmp.Or(users[id.user], &ompb.Accident{User: id.user, FirstNs: a.FirstNs})
+		sum.FirstNs = min(sum.FirstNs, a.FirstNs)
 		sum.Deleted, sum.Overwritten = sum.Deleted+a.Deleted, sum.Overwritten+a.Overwritten
 		users[id.user], sum.LastNs, sum.Bytes = sum, max(sum.LastNs, a.LastNs), sum.Bytes+a.Bytes
 	}

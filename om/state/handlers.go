@@ -41,6 +41,7 @@ var changes = newHandlers(
 
 	// Undo, snapshots and forks
 	handle((*call).configureHistory),
+	handle((*call).noteRoutine),
 	handle((*call).expireHistory),
 	handle((*call).expireMoments),
 	handle((*call).purgeHistory),

@@ -32,6 +32,7 @@ func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Respo
 		}
 		out.Errors = append(out.Errors, cmp.Or(errorResponse(err), &commonpb.Error{}))
 	}
+	c.retractRoutines(b, r.Keys)
 	return &ompb.Response{Result: &ompb.Response_Restores{Restores: out}}, nil
 }
 

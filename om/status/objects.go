@@ -83,7 +83,8 @@ func massChanges(f *Facts) *ompb.Problem {
 	return warning("mass-change", "Much of a bucket was deleted or overwritten",
 		"This may be an accident or an attack. The old objects are kept only for the undo window.",
 		`If it was not intended, run "ozone undo BUCKET", and disable the user's keys if they were stolen. `+
-			"Otherwise do nothing: this warning ends after an hour.", f.MassChanges)
+			"Otherwise do nothing: this warning ends after an hour, and the next change of this size counts as "+
+			"routine. The setting mini.om.mass.change.ignore turns the warning off for a bucket.", f.MassChanges)
 }
 
 func writable(f *Facts) *ompb.Problem {

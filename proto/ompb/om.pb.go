@@ -438,6 +438,7 @@ type Request struct {
 	//	*Request_ReleaseLocks
 	//	*Request_ReplaceLocks
 	//	*Request_ConfigureHistory
+	//	*Request_NoteRoutine
 	//	*Request_ExpireHistory
 	//	*Request_ExpireMoments
 	//	*Request_CopyFork
@@ -1594,6 +1595,15 @@ func (x *Request) GetConfigureHistory() *ConfigureHistory {
 	return nil
 }
 
+func (x *Request) GetNoteRoutine() *NoteRoutine {
+	if x != nil {
+		if x, ok := x.Op.(*Request_NoteRoutine); ok {
+			return x.NoteRoutine
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetExpireHistory() *ExpireHistory {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ExpireHistory); ok {
@@ -2069,6 +2079,10 @@ type Request_ConfigureHistory struct {
 	ConfigureHistory *ConfigureHistory `protobuf:"bytes,231,opt,name=configure_history,json=configureHistory,proto3,oneof"`
 }
 
+type Request_NoteRoutine struct {
+	NoteRoutine *NoteRoutine `protobuf:"bytes,1590,opt,name=note_routine,json=noteRoutine,proto3,oneof"`
+}
+
 type Request_ExpireHistory struct {
 	ExpireHistory *ExpireHistory `protobuf:"bytes,232,opt,name=expire_history,json=expireHistory,proto3,oneof"`
 }
@@ -2302,6 +2316,8 @@ func (*Request_ReleaseLocks) isRequest_Op() {}
 func (*Request_ReplaceLocks) isRequest_Op() {}
 
 func (*Request_ConfigureHistory) isRequest_Op() {}
+
+func (*Request_NoteRoutine) isRequest_Op() {}
 
 func (*Request_ExpireHistory) isRequest_Op() {}
 
@@ -20399,14 +20415,15 @@ type BucketHistory struct {
 	DeletedNs      int64       `protobuf:"varint,18,opt,name=deleted_ns,json=deletedNs,proto3" json:"deleted_ns,omitempty"`
 	DeletedBy      string      `protobuf:"bytes,19,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`
 	// States before this index, which is about this time, may lack versions that were dropped by thinning.
-	ThinnedIndex      uint64 `protobuf:"varint,340,opt,name=thinned_index,json=thinnedIndex,proto3" json:"thinned_index,omitempty"`
-	ThinnedNs         int64  `protobuf:"varint,341,opt,name=thinned_ns,json=thinnedNs,proto3" json:"thinned_ns,omitempty"`
-	ThinnedFrom       uint64 `protobuf:"varint,420,opt,name=thinned_from,json=thinnedFrom,proto3" json:"thinned_from,omitempty"`                   // states before this index lack nothing that thinning has dropped
-	ThinnedOthers     uint64 `protobuf:"varint,422,opt,name=thinned_others,json=thinnedOthers,proto3" json:"thinned_others,omitempty"`             // like thinned_index, for versions that were removed by another than their author
-	ThinnedErased     uint64 `protobuf:"varint,423,opt,name=thinned_erased,json=thinnedErased,proto3" json:"thinned_erased,omitempty"`             // likewise, for versions that a bucket with versioning has lost
-	ThinnedUnsent     uint64 `protobuf:"varint,424,opt,name=thinned_unsent,json=thinnedUnsent,proto3" json:"thinned_unsent,omitempty"`             // likewise, for removals that a target of replication may have missed
-	ExpiringSnapshots uint32 `protobuf:"varint,421,opt,name=expiring_snapshots,json=expiringSnapshots,proto3" json:"expiring_snapshots,omitempty"` // snapshots with SnapshotInfo.expires_ns
-	PurgedIndex       uint64 `protobuf:"varint,520,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`                   // states before this index may lack keys that a purge of a prefix has erased
+	ThinnedIndex      uint64     `protobuf:"varint,340,opt,name=thinned_index,json=thinnedIndex,proto3" json:"thinned_index,omitempty"`
+	ThinnedNs         int64      `protobuf:"varint,341,opt,name=thinned_ns,json=thinnedNs,proto3" json:"thinned_ns,omitempty"`
+	ThinnedFrom       uint64     `protobuf:"varint,420,opt,name=thinned_from,json=thinnedFrom,proto3" json:"thinned_from,omitempty"`                   // states before this index lack nothing that thinning has dropped
+	ThinnedOthers     uint64     `protobuf:"varint,422,opt,name=thinned_others,json=thinnedOthers,proto3" json:"thinned_others,omitempty"`             // like thinned_index, for versions that were removed by another than their author
+	ThinnedErased     uint64     `protobuf:"varint,423,opt,name=thinned_erased,json=thinnedErased,proto3" json:"thinned_erased,omitempty"`             // likewise, for versions that a bucket with versioning has lost
+	ThinnedUnsent     uint64     `protobuf:"varint,424,opt,name=thinned_unsent,json=thinnedUnsent,proto3" json:"thinned_unsent,omitempty"`             // likewise, for removals that a target of replication may have missed
+	ExpiringSnapshots uint32     `protobuf:"varint,421,opt,name=expiring_snapshots,json=expiringSnapshots,proto3" json:"expiring_snapshots,omitempty"` // snapshots with SnapshotInfo.expires_ns
+	PurgedIndex       uint64     `protobuf:"varint,520,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`                   // states before this index may lack keys that a purge of a prefix has erased
+	Routines          []*Routine `protobuf:"bytes,1590,rep,name=routines,proto3" json:"routines,omitempty"`                                            // the oldest first
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -20630,6 +20647,152 @@ func (x *BucketHistory) GetPurgedIndex() uint64 {
 	return 0
 }
 
+func (x *BucketHistory) GetRoutines() []*Routine {
+	if x != nil {
+		return x.Routines
+	}
+	return nil
+}
+
+// Routine records that a user has deleted or overwritten many objects of a bucket. It outlives the undo window, so that
+// the next rotation of that size raises no alarm.
+type Routine struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Objects       uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`
+	FirstIndex    uint64                 `protobuf:"varint,3,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"` // as in Accident
+	LastIndex     uint64                 `protobuf:"varint,4,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	FromNs        int64                  `protobuf:"varint,5,opt,name=from_ns,json=fromNs,proto3" json:"from_ns,omitempty"`       // changes that begin after this time count as repetitions
+	UndoneNs      int64                  `protobuf:"varint,6,opt,name=undone_ns,json=undoneNs,proto3" json:"undone_ns,omitempty"` // when the change was undone, which shows that it was no routine; 0: never
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Routine) Reset() {
+	*x = Routine{}
+	mi := &file_ompb_om_proto_msgTypes[217]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Routine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Routine) ProtoMessage() {}
+
+func (x *Routine) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[217]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Routine.ProtoReflect.Descriptor instead.
+func (*Routine) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+}
+
+func (x *Routine) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Routine) GetObjects() uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return 0
+}
+
+func (x *Routine) GetFirstIndex() uint64 {
+	if x != nil {
+		return x.FirstIndex
+	}
+	return 0
+}
+
+func (x *Routine) GetLastIndex() uint64 {
+	if x != nil {
+		return x.LastIndex
+	}
+	return 0
+}
+
+func (x *Routine) GetFromNs() int64 {
+	if x != nil {
+		return x.FromNs
+	}
+	return 0
+}
+
+func (x *Routine) GetUndoneNs() int64 {
+	if x != nil {
+		return x.UndoneNs
+	}
+	return 0
+}
+
+// NoteRoutine adds to BucketHistory.routines.
+type NoteRoutine struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BucketId      uint64                 `protobuf:"varint,1,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`
+	Routine       *Routine               `protobuf:"bytes,2,opt,name=routine,proto3" json:"routine,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteRoutine) Reset() {
+	*x = NoteRoutine{}
+	mi := &file_ompb_om_proto_msgTypes[218]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteRoutine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteRoutine) ProtoMessage() {}
+
+func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[218]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteRoutine.ProtoReflect.Descriptor instead.
+func (*NoteRoutine) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+}
+
+func (x *NoteRoutine) GetBucketId() uint64 {
+	if x != nil {
+		return x.BucketId
+	}
+	return 0
+}
+
+func (x *NoteRoutine) GetRoutine() *Routine {
+	if x != nil {
+		return x.Routine
+	}
+	return nil
+}
+
 // Removal is the row that says when and how a version became a past one.
 type Removal struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -20652,7 +20815,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20664,7 +20827,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20677,7 +20840,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+	return file_ompb_om_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *Removal) GetKey() string {
@@ -20780,7 +20943,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20792,7 +20955,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20805,7 +20968,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+	return file_ompb_om_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -20867,7 +21030,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20879,7 +21042,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20922,7 +21085,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20934,7 +21097,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20995,7 +21158,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21007,7 +21170,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21050,7 +21213,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[238]
+	mi := &file_ompb_om_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21062,7 +21225,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[238]
+	mi := &file_ompb_om_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21126,7 +21289,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[239]
+	mi := &file_ompb_om_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21138,7 +21301,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[239]
+	mi := &file_ompb_om_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21224,7 +21387,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xd2C\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\x9bD\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -21388,7 +21551,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rundo_settings\x18\xac\x06 \x01(\v2\x16.ozone.om.UndoSettingsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\fundoSettings\x12H\n" +
 	"\rrelease_locks\x18\xad\x06 \x01(\v2\x16.ozone.om.ReleaseLocksB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\freleaseLocks\x12F\n" +
 	"\rreplace_locks\x18\xae\x06 \x01(\v2\x16.ozone.om.ReplaceLocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\freplaceLocks\x12R\n" +
-	"\x11configure_history\x18\xe7\x01 \x01(\v2\x1a.ozone.om.ConfigureHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10configureHistory\x12I\n" +
+	"\x11configure_history\x18\xe7\x01 \x01(\v2\x1a.ozone.om.ConfigureHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10configureHistory\x12G\n" +
+	"\fnote_routine\x18\xb6\f \x01(\v2\x15.ozone.om.NoteRoutineB\n" +
+	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\vnoteRoutine\x12I\n" +
 	"\x0eexpire_history\x18\xe8\x01 \x01(\v2\x17.ozone.om.ExpireHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\rexpireHistory\x12I\n" +
 	"\x0eexpire_moments\x18\xe9\x01 \x01(\v2\x17.ozone.om.ExpireMomentsB\x06\x82\xb5\x18\x02\b\x03H\x00R\rexpireMoments\x12:\n" +
 	"\tcopy_fork\x18\xea\x01 \x01(\v2\x12.ozone.om.CopyForkB\x06\x82\xb5\x18\x02\b\x03H\x00R\bcopyForkB\x04\n" +
@@ -23129,7 +23294,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vlast_second\x18\x04 \x01(\x03R\n" +
 	"lastSecond\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\x05 \x01(\x04R\tlastIndex\"\xb2\a\n" +
+	"last_index\x18\x05 \x01(\x04R\tlastIndex\"\xe2\a\n" +
 	"\rBucketHistory\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12 \n" +
@@ -23163,9 +23328,22 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0ethinned_erased\x18\xa7\x03 \x01(\x04R\rthinnedErased\x12&\n" +
 	"\x0ethinned_unsent\x18\xa8\x03 \x01(\x04R\rthinnedUnsent\x12.\n" +
 	"\x12expiring_snapshots\x18\xa5\x03 \x01(\rR\x11expiringSnapshots\x12\"\n" +
-	"\fpurged_index\x18\x88\x04 \x01(\x04R\vpurgedIndexB\f\n" +
+	"\fpurged_index\x18\x88\x04 \x01(\x04R\vpurgedIndex\x12.\n" +
+	"\broutines\x18\xb6\f \x03(\v2\x11.ozone.om.RoutineR\broutinesB\f\n" +
 	"\n" +
-	"_window_ns\"\xcc\x02\n" +
+	"_window_ns\"\xad\x01\n" +
+	"\aRoutine\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
+	"\aobjects\x18\x02 \x01(\x04R\aobjects\x12\x1f\n" +
+	"\vfirst_index\x18\x03 \x01(\x04R\n" +
+	"firstIndex\x12\x1d\n" +
+	"\n" +
+	"last_index\x18\x04 \x01(\x04R\tlastIndex\x12\x17\n" +
+	"\afrom_ns\x18\x05 \x01(\x03R\x06fromNs\x12\x1b\n" +
+	"\tundone_ns\x18\x06 \x01(\x03R\bundoneNs\"W\n" +
+	"\vNoteRoutine\x12\x1b\n" +
+	"\tbucket_id\x18\x01 \x01(\x04R\bbucketId\x12+\n" +
+	"\aroutine\x18\x02 \x01(\v2\x11.ozone.om.RoutineR\aroutine\"\xcc\x02\n" +
 	"\aRemoval\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x12\n" +
@@ -23207,7 +23385,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 240)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 242)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -23431,60 +23609,62 @@ var file_ompb_om_proto_goTypes = []any{
 	(*CopyFork)(nil),                  // 219: ozone.om.CopyFork
 	(*ClusterHistory)(nil),            // 220: ozone.om.ClusterHistory
 	(*BucketHistory)(nil),             // 221: ozone.om.BucketHistory
-	(*Removal)(nil),                   // 222: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 223: ozone.om.BeforeAppend
-	nil,                               // 224: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 225: ozone.om.ChangeTargets.Rules
-	nil,                               // 226: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 227: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 228: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 229: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 230: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 231: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 232: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 233: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 234: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 235: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 236: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 237: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 238: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 239: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 240: ozone.om.EncodingReport.BySchemeEntry
-	(*SettingsUndo_Step)(nil),         // 241: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 242: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 243: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 244: ozone.om.ReplaceLocks.Version
-	(*ListUnsent)(nil),                // 245: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 246: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 247: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 248: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 249: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 250: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 251: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 252: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 253: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 254: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 255: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 256: ozone.common.Error
-	(*BackupState)(nil),               // 257: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 258: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 259: ozone.om.KeyTrial
-	(*JobLease)(nil),                  // 260: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 261: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 262: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 263: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 264: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 265: ozone.common.Block
-	(*commonpb.Node)(nil),             // 266: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 267: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 268: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 269: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 270: ozone.om.Safety
-	(*JobStatus)(nil),                 // 271: ozone.om.JobStatus
-	(*Finding)(nil),                   // 272: ozone.om.Finding
-	(*Place)(nil),                     // 273: ozone.om.Place
-	(*ReplicationRule)(nil),           // 274: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 275: google.protobuf.FieldOptions
+	(*Routine)(nil),                   // 222: ozone.om.Routine
+	(*NoteRoutine)(nil),               // 223: ozone.om.NoteRoutine
+	(*Removal)(nil),                   // 224: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 225: ozone.om.BeforeAppend
+	nil,                               // 226: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 227: ozone.om.ChangeTargets.Rules
+	nil,                               // 228: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 229: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 230: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 231: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 232: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 233: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 234: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 235: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 236: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 237: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 238: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 239: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 240: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 241: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 242: ozone.om.EncodingReport.BySchemeEntry
+	(*SettingsUndo_Step)(nil),         // 243: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 244: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 245: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 246: ozone.om.ReplaceLocks.Version
+	(*ListUnsent)(nil),                // 247: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 248: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 249: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 250: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 251: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 252: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 253: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 254: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 255: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 256: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 257: ozone.om.Mend
+	(*commonpb.Error)(nil),            // 258: ozone.common.Error
+	(*BackupState)(nil),               // 259: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 260: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 261: ozone.om.KeyTrial
+	(*JobLease)(nil),                  // 262: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 263: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 264: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 265: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 266: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 267: ozone.common.Block
+	(*commonpb.Node)(nil),             // 268: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 269: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 270: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 271: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 272: ozone.om.Safety
+	(*JobStatus)(nil),                 // 273: ozone.om.JobStatus
+	(*Finding)(nil),                   // 274: ozone.om.Finding
+	(*Place)(nil),                     // 275: ozone.om.Place
+	(*ReplicationRule)(nil),           // 276: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 277: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -23499,8 +23679,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	245, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	246, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	247, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	248, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
@@ -23566,21 +23746,21 @@ var file_ompb_om_proto_depIdxs = []int32{
 	136, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	124, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	247, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	248, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	249, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	249, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	250, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	251, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	121, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	135, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
 	158, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	133, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	250, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	251, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	252, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	253, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
 	150, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
 	151, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	252, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	253, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	254, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	255, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	254, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	255, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	256, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	257, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
 	182, // 94: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
 	179, // 95: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
 	187, // 96: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
@@ -23598,344 +23778,347 @@ var file_ompb_om_proto_depIdxs = []int32{
 	216, // 108: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
 	218, // 109: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
 	207, // 110: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	208, // 111: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	209, // 112: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	219, // 113: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 114: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	256, // 115: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 116: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 117: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 118: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 119: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 120: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	61,  // 121: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	66,  // 122: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	63,  // 123: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 124: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	74,  // 125: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	77,  // 126: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	79,  // 127: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	83,  // 128: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	85,  // 129: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	114, // 130: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	110, // 131: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	131, // 132: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	159, // 133: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	164, // 134: ozone.om.Response.users:type_name -> ozone.om.UserList
-	139, // 135: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	90,  // 136: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	95,  // 137: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	55,  // 138: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
-	57,  // 139: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
-	100, // 140: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	126, // 141: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	134, // 142: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	257, // 143: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	175, // 144: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	104, // 145: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	170, // 146: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 147: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	116, // 148: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	258, // 149: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	259, // 150: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	260, // 151: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	261, // 152: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	262, // 153: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	137, // 154: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	183, // 155: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	180, // 156: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	188, // 157: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	190, // 158: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	199, // 159: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	198, // 160: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	202, // 161: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	214, // 162: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	217, // 163: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	263, // 164: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 165: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 166: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 167: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 168: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 169: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 170: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 171: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 172: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 173: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 174: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	224, // 175: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 176: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	178, // 177: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	206, // 178: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 179: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 180: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 181: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 182: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 183: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 184: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 185: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 186: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 187: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 188: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 189: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	200, // 190: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 191: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	264, // 192: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	225, // 193: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 194: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	226, // 195: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 196: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 197: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	227, // 198: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 199: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 200: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	228, // 201: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	229, // 202: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	230, // 203: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 204: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	223, // 205: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 206: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 207: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	265, // 208: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 209: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 210: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 211: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 212: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 213: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	52,  // 214: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	215, // 215: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	14,  // 216: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 217: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 218: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	265, // 219: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 220: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 221: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 222: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 223: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 224: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	177, // 225: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 226: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 227: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	231, // 228: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	266, // 229: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	267, // 230: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	268, // 231: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
-	52,  // 232: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
-	54,  // 233: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	265, // 234: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	232, // 235: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
-	54,  // 236: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
-	52,  // 237: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
-	46,  // 238: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
-	42,  // 239: ozone.om.PartPage.parts:type_name -> ozone.om.Part
-	52,  // 240: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
-	52,  // 241: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
-	14,  // 242: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 243: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 244: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 245: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 246: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 247: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	65,  // 248: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 249: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	67,  // 250: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	256, // 251: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 252: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 253: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 254: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 255: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 256: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 257: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 258: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 259: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 260: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	177, // 261: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 262: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 263: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 264: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 265: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	233, // 266: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 267: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 268: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 269: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 270: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 271: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 272: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 273: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 274: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 275: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 276: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 277: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 278: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 279: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 280: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 281: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	210, // 282: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 283: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 284: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 285: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	265, // 286: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 287: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	265, // 288: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 289: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	77,  // 290: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	74,  // 291: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 292: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 293: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 294: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 295: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 296: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 297: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 298: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	74,  // 299: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	234, // 300: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	86,  // 301: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	268, // 302: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	266, // 303: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	267, // 304: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	268, // 305: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	268, // 306: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	52,  // 307: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	265, // 308: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	269, // 309: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	91,  // 310: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	267, // 311: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	269, // 312: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	90,  // 313: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	96,  // 314: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	266, // 315: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	98,  // 316: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	235, // 317: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	107, // 318: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	236, // 319: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	237, // 320: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	238, // 321: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	107, // 322: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	99,  // 323: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	101, // 324: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	102, // 325: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	102, // 326: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	102, // 327: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	102, // 328: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	239, // 329: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	240, // 330: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	105, // 331: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	268, // 332: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 333: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	107, // 334: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	90,  // 335: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	266, // 336: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	112, // 337: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	111, // 338: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 339: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	270, // 340: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	123, // 341: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	122, // 342: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	101, // 343: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	271, // 344: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	120, // 345: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	119, // 346: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	117, // 347: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
-	118, // 348: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
-	2,   // 349: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	123, // 350: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	132, // 351: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	127, // 352: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	272, // 353: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	273, // 354: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	3,   // 355: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	132, // 356: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	267, // 357: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	269, // 358: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	266, // 359: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	267, // 360: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	153, // 361: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	268, // 362: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	154, // 363: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	159, // 364: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 365: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	167, // 366: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	166, // 367: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	166, // 368: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	172, // 369: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 370: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 371: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	173, // 372: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	200, // 373: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 374: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	180, // 375: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	181, // 376: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 377: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	177, // 378: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	177, // 379: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	185, // 380: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	184, // 381: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	184, // 382: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	184, // 383: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	184, // 384: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	184, // 385: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	186, // 386: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 387: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	256, // 388: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	186, // 389: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 390: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	186, // 391: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	256, // 392: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 393: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 394: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	177, // 395: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 396: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 397: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 398: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 399: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	199, // 400: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 401: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 402: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	177, // 403: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	203, // 404: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 405: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 406: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 407: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	177, // 408: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 409: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	205, // 410: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	205, // 411: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 412: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 413: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	225, // 414: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	261, // 415: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	210, // 416: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	211, // 417: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 418: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	177, // 419: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	177, // 420: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	241, // 421: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	242, // 422: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	210, // 423: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 424: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 425: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	243, // 426: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 427: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	244, // 428: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 429: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	200, // 430: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 431: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	274, // 432: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 433: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 434: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	106, // 435: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	102, // 436: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	256, // 437: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	210, // 438: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	215, // 439: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	215, // 440: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	275, // 441: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	275, // 442: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 443: ozone.om.operation:type_name -> ozone.om.Operation
-	444, // [444:444] is the sub-list for method output_type
-	444, // [444:444] is the sub-list for method input_type
-	443, // [443:444] is the sub-list for extension type_name
-	441, // [441:443] is the sub-list for extension extendee
-	0,   // [0:441] is the sub-list for field type_name
+	223, // 111: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
+	208, // 112: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	209, // 113: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	219, // 114: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 115: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	258, // 116: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 117: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 118: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 119: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 120: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 121: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	61,  // 122: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	66,  // 123: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	63,  // 124: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 125: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	74,  // 126: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	77,  // 127: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	79,  // 128: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	83,  // 129: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	85,  // 130: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	114, // 131: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	110, // 132: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	131, // 133: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	159, // 134: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	164, // 135: ozone.om.Response.users:type_name -> ozone.om.UserList
+	139, // 136: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	90,  // 137: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	95,  // 138: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	55,  // 139: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
+	57,  // 140: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
+	100, // 141: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	126, // 142: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	134, // 143: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	259, // 144: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	175, // 145: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	104, // 146: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	170, // 147: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 148: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	116, // 149: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	260, // 150: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	261, // 151: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	262, // 152: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	263, // 153: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	264, // 154: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	137, // 155: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	183, // 156: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	180, // 157: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	188, // 158: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	190, // 159: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	199, // 160: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	198, // 161: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	202, // 162: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	214, // 163: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	217, // 164: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	265, // 165: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 166: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 167: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 168: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 169: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 170: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 171: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 172: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 173: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 174: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 175: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	226, // 176: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 177: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	178, // 178: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	206, // 179: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 180: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 181: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 182: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 183: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 184: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 185: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 186: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 187: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 188: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 189: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 190: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	200, // 191: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 192: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	266, // 193: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	227, // 194: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 195: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	228, // 196: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 197: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 198: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	229, // 199: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 200: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 201: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	230, // 202: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	231, // 203: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	232, // 204: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 205: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	225, // 206: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 207: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 208: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	267, // 209: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 210: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 211: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 212: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 213: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 214: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	52,  // 215: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
+	215, // 216: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	14,  // 217: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 218: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 219: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	267, // 220: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 221: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 222: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 223: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 224: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 225: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	177, // 226: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 227: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 228: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	233, // 229: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	268, // 230: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	269, // 231: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	270, // 232: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	52,  // 233: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
+	54,  // 234: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
+	267, // 235: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	234, // 236: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	54,  // 237: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
+	52,  // 238: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
+	46,  // 239: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
+	42,  // 240: ozone.om.PartPage.parts:type_name -> ozone.om.Part
+	52,  // 241: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
+	52,  // 242: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
+	14,  // 243: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 244: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 245: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 246: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 247: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 248: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	65,  // 249: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 250: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	67,  // 251: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	258, // 252: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 253: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 254: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 255: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 256: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 257: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 258: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 259: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 260: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 261: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	177, // 262: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 263: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 264: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 265: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 266: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	235, // 267: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 268: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 269: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 270: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 271: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 272: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 273: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 274: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 275: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 276: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 277: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 278: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 279: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 280: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 281: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 282: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	210, // 283: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 284: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 285: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 286: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	267, // 287: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 288: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	267, // 289: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 290: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	77,  // 291: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	74,  // 292: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 293: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 294: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 295: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 296: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 297: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 298: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 299: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	74,  // 300: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	236, // 301: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	86,  // 302: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	270, // 303: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	268, // 304: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	269, // 305: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	270, // 306: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	270, // 307: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	52,  // 308: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
+	267, // 309: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	271, // 310: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	91,  // 311: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	269, // 312: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	271, // 313: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	90,  // 314: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	96,  // 315: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	268, // 316: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	98,  // 317: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	237, // 318: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	107, // 319: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	238, // 320: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	239, // 321: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	240, // 322: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	107, // 323: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	99,  // 324: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	101, // 325: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	102, // 326: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	102, // 327: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	102, // 328: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	102, // 329: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	241, // 330: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	242, // 331: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	105, // 332: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	270, // 333: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 334: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	107, // 335: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	90,  // 336: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	268, // 337: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	112, // 338: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	111, // 339: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 340: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	272, // 341: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	123, // 342: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	122, // 343: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	101, // 344: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	273, // 345: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	120, // 346: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	119, // 347: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	117, // 348: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	118, // 349: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 350: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	123, // 351: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	132, // 352: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	127, // 353: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	274, // 354: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	275, // 355: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	3,   // 356: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	132, // 357: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	269, // 358: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	271, // 359: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	268, // 360: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	269, // 361: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	153, // 362: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	270, // 363: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	154, // 364: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	159, // 365: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 366: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	167, // 367: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	166, // 368: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	166, // 369: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	172, // 370: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 371: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 372: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	173, // 373: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	200, // 374: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 375: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	180, // 376: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	181, // 377: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	14,  // 378: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	177, // 379: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	177, // 380: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	185, // 381: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	184, // 382: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
+	184, // 383: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
+	184, // 384: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
+	184, // 385: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
+	184, // 386: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
+	186, // 387: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 388: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	258, // 389: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	186, // 390: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 391: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	186, // 392: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	258, // 393: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 394: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 395: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	177, // 396: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 397: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 398: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 399: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 400: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	199, // 401: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	14,  // 402: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 403: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	177, // 404: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	203, // 405: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 406: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 407: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 408: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	177, // 409: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 410: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	205, // 411: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	205, // 412: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 413: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 414: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	227, // 415: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	263, // 416: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	210, // 417: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	211, // 418: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	14,  // 419: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	177, // 420: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	177, // 421: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	243, // 422: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	244, // 423: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	210, // 424: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 425: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 426: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	245, // 427: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 428: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	246, // 429: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	14,  // 430: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	200, // 431: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 432: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	222, // 433: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	222, // 434: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	276, // 435: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 436: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 437: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	106, // 438: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	102, // 439: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	258, // 440: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	210, // 441: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	215, // 442: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	215, // 443: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	277, // 444: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	277, // 445: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 446: ozone.om.operation:type_name -> ozone.om.Operation
+	447, // [447:447] is the sub-list for method output_type
+	447, // [447:447] is the sub-list for method input_type
+	446, // [446:447] is the sub-list for extension type_name
+	444, // [444:446] is the sub-list for extension extendee
+	0,   // [0:444] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -24061,6 +24244,7 @@ func file_ompb_om_proto_init() {
 		(*Request_ReleaseLocks)(nil),
 		(*Request_ReplaceLocks)(nil),
 		(*Request_ConfigureHistory)(nil),
+		(*Request_NoteRoutine)(nil),
 		(*Request_ExpireHistory)(nil),
 		(*Request_ExpireMoments)(nil),
 		(*Request_CopyFork)(nil),
@@ -24175,7 +24359,7 @@ func file_ompb_om_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   240,
+			NumMessages:   242,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -1,0 +1,42 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// RoutineLevel is the feature level from which routines are stored.
+const RoutineLevel = 2
+
+// maxRoutines is how many routines of a bucket are stored. Every deletion rewrites the row that has them.
+const maxRoutines = 16
+
+// noteRoutine adds a routine, in place of the record of the same change while that was smaller.
+func (c *call) noteRoutine(r *ompb.NoteRoutine) (*ompb.Response, error) {
+	h := table.Histories.Get(c.tx, table.U64(r.BucketId))
+	if h == nil || r.Routine == nil {
+		return nil, nil
+	}
+	h.Routines = slices.DeleteFunc(h.Routines, func(old *ompb.Routine) bool {
+		return old.User == r.Routine.User && old.Objects <= r.Routine.Objects && old.FromNs >= r.Routine.FromNs
+	})
+	h.Routines = append(h.Routines[max(len(h.Routines)+1-maxRoutines, 0):], r.Routine)
+	c.putHistory(r.BucketId, h)
+	return nil, nil
+}
+
+// retractRoutines marks the changes that have removed the keys as undone, so that a second attack raises the alarm.
+func (c *call) retractRoutines(b *ompb.BucketInfo, keys []*ompb.KeyToRestore) {
+	h := c.history(b)
+	for _, routine := range h.Routines {
+		undone := slices.ContainsFunc(keys, func(k *ompb.KeyToRestore) bool {
+			return routine.FirstIndex <= k.RemovedIndex && k.RemovedIndex <= routine.LastIndex
+		})
+		if undone && routine.UndoneNs == 0 {
+			routine.UndoneNs = c.now()
+			c.putHistory(b.Id, h)
+		}
+	}
+}
