@@ -125,6 +125,9 @@ func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Respons
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "the request has neither a retention nor a legal hold")
 	}
+	if v.HasTooManyLockChanges(c.actor(), c.req.AccessKey) && FeatureLevel(c.tx) >= extensionLevel {
+		forgetExtension(v, c.actor(), c.req.AccessKey)
+	}
 	if v.HasTooManyLockChanges(c.actor(), c.req.AccessKey) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "the locks of the version have changed too often within a day")
 	}

@@ -229,6 +229,18 @@ func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	return err
 }
 
+// isLockedAt reports whether a version is known to have a lock at that time which nobody can lift.
+func (p *Place) isLockedAt(ctx context.Context, v version, at time.Time) bool {
+	b, ok := p.files.(*s3Bucket)
+	if !ok {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	mode, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
+	return mode != nil && *mode == minio.Compliance && until != nil && until.After(at)
+}
+
 // isRefusal reports whether a bucket has answered a request with a lasting error.
 func isRefusal(err error) bool {
 	e := minio.ToErrorResponse(err)

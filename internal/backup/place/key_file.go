@@ -115,15 +115,15 @@ func (p *Place) createKey(ctx context.Context, password string) (err error) {
 
 func (p *Place) writeKey(ctx context.Context, names ...string) error {
 	for _, name := range names {
-		locks, err := p.files.hasLocks(ctx)
+		locks, err := p.HasLocks(ctx)
+		if err != nil {
+			return err
+		}
 		var until time.Time
 		if locks { // until the next base; the default of the bucket may be a mode that can be lifted
 			until = time.Now().Add(7 * 24 * time.Hour)
 		}
-		if err == nil {
-			_, err = p.files.put(ctx, name, p.keyFile, until)
-		}
-		if err != nil {
+		if _, err := p.files.put(ctx, name, p.keyFile, until); err != nil {
 			return p.explain("write", name, err)
 		}
 	}
@@ -179,15 +179,17 @@ func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, e
 	return bad, p.writeKey(ctx, bad...)
 }
 
-// LockKey extends the lock of the key files. Those with earlier passwords are deleted instead, once that is possible.
+// LockKey extends the lock of the key files, unless three quarters of the time are covered already. Key files with
+// earlier passwords are deleted instead, once that is possible.
 func (p *Place) LockKey(ctx context.Context, until time.Time) error {
 	replaced, err := p.removeReplacedKeys(ctx)
 	if err != nil {
 		return err
 	}
 	versions, err := p.stored(ctx, keyFile)
+	enough := until.Add(-time.Until(until) / 4)
 	for _, v := range versions {
-		if (v.name == keyFile || v.name == keyCopy) && !slices.Contains(replaced, v) {
+		if (v.name == keyFile || v.name == keyCopy) && !slices.Contains(replaced, v) && !p.isLockedAt(ctx, v, enough) {
 			err = cmp.Or(err, p.files.lock(ctx, v, until))
 		}
 	}

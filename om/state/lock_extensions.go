@@ -1,0 +1,42 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// extensionLevel is the feature level from which every om calls forgetExtension.
+	extensionLevel = 2
+	// extensionGap is the longest time between two recorded changes of a retention with forgotten ones in between.
+	extensionGap = 2 * time.Hour
+)
+
+// forgetExtension makes room among the lock changes of v, so that an access key can extend a retention as often as it
+// likes. Of the key's extensions that the key has extended again, it forgets the one whose neighbours are closest in
+// time. A flood of extensions therefore displaces only its own entries.
+//
+// Invariant: the locks of v stay the same. A release that would have returned to the forgotten extension returns to a
+// retention that was set at most extensionGap earlier.
+func forgetExtension(v *ompb.KeyInfo, user, accessKey string) {
+	own := slices.DeleteFunc(slices.Clone(v.LockChanges), func(change *ompb.LockChange) bool {
+		return change.LegalHold != nil || change.By.GetUser() != user || change.By.GetAccessKey() != accessKey
+	})
+	var forgotten *ompb.LockChange
+	shortest := extensionGap
+	for i := 1; i+1 < len(own); i++ {
+		gap := time.Duration(own[i+1].By.GetTimeNs() - own[i-1].By.GetTimeNs()).Abs()
+		if gap <= shortest && extends(own[i], own[i-1]) && extends(own[i+1], own[i]) {
+			forgotten, shortest = own[i], gap
+		}
+	}
+	v.SetLocks(slices.DeleteFunc(v.LockChanges, func(change *ompb.LockChange) bool { return change == forgotten }))
+}
+
+// extends reports whether a client's change keeps the mode of an earlier retention, and does not shorten the retention.
+func extends(change, earlier *ompb.LockChange) bool {
+	from, to := earlier.Retention, change.Retention
+	return from != nil && len(change.DefaultAt) == 0 && to.GetMode() == from.Mode && to.GetUntilNs() >= from.UntilNs
+}
