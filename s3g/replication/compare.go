@@ -37,9 +37,22 @@ func (v *version) difference(remote s3client.Version) error {
 	case remote.HasID():
 		return errSameID
 	case v.mayBeNewer(remote):
-		return errNewer
+		return cmp.Or(v.renamedMetadata(remote), error(errNewer))
 	}
 	return errLacking
+}
+
+// renamedMetadata returns an error if the target has turned the underscores in a name of metadata into dashes, as Ceph
+// does. Writing the same object again would not help then.
+func (v *version) renamedMetadata(remote s3client.Version) error {
+	for _, name := range v.FixedDifferences(remote) {
+		dashed := strings.ReplaceAll(name, "_", "-")
+		if remote.Fixed.Values(name) == nil && remote.Fixed.Values(dashed) != nil {
+			return refusal("the target has renamed the metadata " + name + " to " + dashed +
+				": use names without underscores, or a target that keeps them")
+		}
+	}
+	return nil
 }
 
 // mayBeNewer reports whether the object at the target may have been written after this version.
@@ -72,7 +85,7 @@ func (v *version) sameMetadata(remote s3client.Version) bool {
 // cannot decide this, because a copy has a different ETag if it is encrypted or split into different parts.
 func (v *version) compareContent(ctx context.Context, remote s3client.Version) error {
 	if !v.sameForm(remote) || !v.sameMetadata(remote) {
-		return errNewer
+		return cmp.Or(v.renamedMetadata(remote), error(errNewer))
 	} else if v.Size == 0 {
 		return nil
 	}

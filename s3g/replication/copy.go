@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -59,7 +60,7 @@ func (v *version) copy(ctx context.Context) error {
 	}
 	parts := v.parts(own)
 	if v.Checksum = v.checksumFor(parts); len(parts) > 0 {
-		return v.copyParts(ctx, parts)
+		return v.copyInAcceptedParts(ctx, parts)
 	}
 	return v.read(ctx, 0, v.Size, func(content io.Reader) error {
 		body := s3client.Body{Reader: content, Size: v.Size, MD5: v.md5(v.ETag, v.stored.ForeignETag)}
@@ -69,15 +70,38 @@ func (v *version) copy(ctx context.Context) error {
 
 // parts returns the parts in which the version is sent, none for a single PUT. The original parts are used
 // if possible, so that the copy gets the same ETag. Parts that were appended can be too small for that.
-func (v *version) parts(own []client.Part) (parts []client.Part) {
+func (v *version) parts(own []client.Part) []client.Part {
 	small := func(p client.Part) bool { return p.Size < minPart }
 	if n := len(own); n > 0 && !slices.ContainsFunc(own[:n-1], small) {
 		return own
 	}
-	for left := v.Size; v.Size > maxPut && left > 0; left -= maxPut {
-		parts = append(parts, client.Part{Size: min(left, maxPut)})
+	if v.Size > maxPut {
+		return v.equalParts(maxPut)
+	}
+	return nil
+}
+
+// equalParts divides the version into parts of one size, and a smaller last one.
+func (v *version) equalParts(size int64) (parts []client.Part) {
+	for left := v.Size; left > 0; left -= size {
+		parts = append(parts, client.Part{Size: min(left, size)})
 	}
 	return parts
+}
+
+// copyInAcceptedParts sends the version again in equal parts if the target refuses unequal ones, as Cloudflare R2 does.
+// A version with an id keeps its parts, because its copy is recognized by the ETag.
+func (v *version) copyInAcceptedParts(ctx context.Context, parts []client.Part) error {
+	err := v.copyParts(ctx, parts)
+	if minio.ToErrorResponse(err).Code != "InvalidPart" || v.ID != "" {
+		return err
+	}
+	bySize := func(a, b client.Part) int { return cmp.Compare(a.Size, b.Size) }
+	equal := v.equalParts(slices.MaxFunc(parts, bySize).Size)
+	if len(equal) == 0 || slices.CompareFunc(parts, equal, bySize) == 0 {
+		return err
+	}
+	return v.copyParts(ctx, equal)
 }
 
 // checksumFor returns the checksum to send with a copy that consists of these parts. Only targets that

@@ -146,12 +146,14 @@ func (s *scene) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // connect returns a sender that has a lease for the target.
-func (s *scene) connect(t *testing.T) *sender {
+func (s *scene) connect(t *testing.T) *sender { return s.connectThrough(t, s, s) }
+
+func (s *scene) connectThrough(t *testing.T, store storage.Store, link http.RoundTripper) *sender {
 	om := client.New(s, nil, client.DefaultConfig())
 	defer om.Close()
 	target, _, err := om.ListUnsent(t.Context(), &client.Target{}, false, nil)
-	to := &sender{Service: &Service{Store: s, Transport: s,
-		Encryption: encryption.New(encryption.MasterKeys{}, s, nil)}}
+	to := &sender{Service: &Service{Store: store, Transport: link,
+		Encryption: encryption.New(encryption.MasterKeys{}, store, nil)}}
 	to.lease, s.endLease = context.WithCancel(t.Context())
 	if err := errors.Join(err, to.follow(&target)); err != nil {
 		t.Fatal(err)

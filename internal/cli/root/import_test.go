@@ -35,7 +35,7 @@ func TestImport(t *testing.T) {
 		return runNetwork(t, to.OMAddress(), append([]string{"s3", "import", "-e", to.Endpoint(), "--access-key", "theirs", "--secret-key", "any"}, args...)...)
 	}
 	r := imports("--from", from.Endpoint())
-	if r.code != 0 || r.err != "" || !regexp.MustCompile(`^Copied 1 object \(4 B\) in \S+s\.\nThe check has found no other differences\.\n$`).MatchString(r.out) {
+	if r.code != 0 || !regexp.MustCompile(`^Note: ACLs are neither copied .*\n$`).MatchString(r.err) || !regexp.MustCompile(`^Copied 1 object \(4 B\) in \S+s\.\nThe check has found no other differences\.\n$`).MatchString(r.out) {
 		t.Errorf("import: %s", r)
 	}
 	if r := imports("--from", from.Endpoint(), "photos"); r.code != 0 || !strings.Contains(r.out, "Compared 1 object without copying.\n") {

@@ -90,6 +90,10 @@ func (r *importReport) close(err error, dryRun bool) {
 	if err == nil {
 		fmt.Fprintln(r.out, "The check has found no other differences.")
 	}
+	if r.progress.MayHaveACLs.Load() && r.progress.Copied.Load() > 0 {
+		fmt.Fprintln(r.warnings, "Note: ACLs are neither copied nor compared. Objects that an ACL has made public "+
+			"are private here, until a bucket policy grants access.")
+	}
 	if r.progress.MayHide.Load() {
 		fmt.Fprintln(r.warnings, "Warning: while an object x exists, MinIO does not list x/y, so it is not copied. "+
 			"Step 3 of docs/migration.md finds such objects.")

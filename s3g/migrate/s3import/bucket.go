@@ -70,6 +70,9 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if b.minioRules, err = b.hasMinIORules(ctx); err != nil {
 		return fmt.Errorf("read the public access block of the source: %w", err)
 	}
+	if !b.minioRules {
+		b.progress.MayHaveACLs.Store(true)
+	}
 	if b.minioRules && b.from != nil && b.Keys == "" {
 		b.progress.MayHide.Store(true)
 	}
@@ -93,7 +96,7 @@ func (b *bucketImport) create(ctx context.Context) error {
 	if err := b.to.Core.MakeBucket(ctx, b.name, minio.MakeBucketOptions{}); err != nil {
 		return err
 	}
-	b.exists = true
+	b.exists, b.created = true, append(b.created, b)
 	return b.ignoreACLs(ctx)
 }
 

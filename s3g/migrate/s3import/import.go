@@ -74,6 +74,7 @@ type Progress struct {
 	Unchecked             atomic.Int64 // copied versions for which the source has no digest
 	Checking              atomic.Bool  // whether the check has begun
 	MayHide               atomic.Bool  // the source is a MinIO, whose listings can omit objects
+	MayHaveACLs           atomic.Bool  // ACLs have an effect at the source
 }
 
 // importer is a running import.
@@ -85,7 +86,8 @@ type importer struct {
 	slots    *semaphore.Weighted // one for each transfer
 	patience patience
 	progress *Progress
-	checking bool // this pass reports differences, and changes nothing
+	checking bool            // this pass reports differences, and changes nothing
+	created  []*bucketImport // the buckets that this import has created
 
 	mu       sync.Mutex        // for Report, and:
 	failures map[string]string // why the first pass has left differences, by their names
@@ -127,7 +129,11 @@ func Run(ctx context.Context, o Options, p *Progress) error {
 	}
 	stopCounting := ticks.Go(ctx, im.count)
 	defer stopCounting()
-	return im.run(func() error { return im.compareStores(ctx) })
+	err = im.run(func() error { return im.compareStores(ctx) })
+	if o.Restore {
+		return im.restorePolicies(ctx, err)
+	}
+	return err
 }
 
 // run calls compare for the first pass and for the check.

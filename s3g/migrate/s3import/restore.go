@@ -4,7 +4,18 @@
 
 package s3import
 
-import "github.com/mini-ozone/mini-ozone/internal/ozerr"
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+)
 
 // refuseExisting returns the error with which a restore ends if the destination has the bucket.
 func (b *bucketImport) refuseExisting() error {
@@ -14,14 +25,12 @@ func (b *bucketImport) refuseExisting() error {
 
 // restoresSetting reports whether a restore applies a setting that the source has. The check adds a note about each
 // setting that the operator has to look at.
-func (b *bucketImport) restoresSetting(d Difference, doc []byte) (applies bool) {
+func (b *bucketImport) restoresSetting(d Difference, doc []byte) bool {
 	switch d.Setting {
 	case "replication":
 		d.Reason = `not restored, because the targets may be newer; "ozone replicate add" adds a target`
 	case "lifecycle":
 		d.Reason = "not restored, because these rules could delete the restored objects: " + string(doc)
-	case "policy":
-		d.Reason, applies = "check that you still want the access that the restore point grants: "+string(doc), true
 	default:
 		return true
 	}
@@ -29,5 +38,53 @@ func (b *bucketImport) restoresSetting(d Difference, doc []byte) (applies bool) 
 		d.Kind, d.Subject = Note, "on "+d.Subject
 		b.report(d)
 	}
-	return applies
+	return false
+}
+
+// restorePolicies ends a restore with the result outcome. Policies come after the check, because they may deny any
+// request of the restore. They are also set after a failure or an interruption, because they may protect the objects.
+func (im *importer) restorePolicies(ctx context.Context, outcome error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	for _, b := range im.created {
+		err := b.restorePolicy(ctx)
+		if err != nil && (outcome == nil || errors.Is(outcome, Incomplete)) {
+			outcome = fmt.Errorf("bucket %s lacks its policy or its public access block: %w", b.name, err)
+		}
+	}
+	return outcome
+}
+
+func (b *bucketImport) restorePolicy(ctx context.Context) error {
+	want, _, err := b.usableSetting(ctx, "policy")
+	if want == nil {
+		return err
+	}
+	d := b.settingDifference("policy")
+	d.Kind, d.Subject = Note, "on "+d.Subject
+	d.Reason = "check that you still want the access that the restore point grants: " + string(want)
+	b.report(d)
+	if have, err := b.to.setting(ctx, b.name, "policy"); err != nil {
+		return err
+	} else if have != nil && !sameSetting(have, want) {
+		return ozerr.New(ozerr.InvalidRequest, "somebody has set another policy meanwhile, which stays")
+	}
+	block, err := b.to.setting(ctx, b.name, "publicAccessBlock")
+	if err != nil {
+		return err
+	}
+	return b.setPolicyDespite(ctx, want, block)
+}
+
+// setPolicyDespite sets a policy, even a public one that is older than the bucket's public access block. Only the part
+// of the block that refuses new policies is lifted meanwhile, so nobody gains access.
+func (b *bucketImport) setPolicyDespite(ctx context.Context, policy, block []byte) error {
+	set := func(name string, doc []byte) error {
+		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, name, doc) })
+	}
+	lifted := bytes.Replace(block, []byte("<BlockPublicPolicy>true"), []byte("<BlockPublicPolicy>false"), 1)
+	if err := set("policy", policy); s3client.Status(err) != http.StatusForbidden || bytes.Equal(lifted, block) {
+		return err
+	}
+	return cmp.Or(set("publicAccessBlock", lifted), set("policy", policy), set("publicAccessBlock", block))
 }

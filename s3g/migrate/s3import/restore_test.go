@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -101,4 +102,60 @@ func TestRestoreNamesTheSettingsToLookAt(t *testing.T) {
 	if got, err := s.to.GetBucketLifecycle(t.Context(), "docs"); err == nil {
 		t.Errorf("the restored objects expire: %+v", got)
 	}
+}
+
+func TestRestoreSetsThePolicyLast(t *testing.T) {
+	t.Parallel()
+	s := newRestore(t)
+	var hasPolicy atomic.Bool // a policy that demands TLS denies all later requests
+	destination := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.to.EndpointURL().Host})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if hasPolicy.Load() {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		hasPolicy.Store(r.Method == http.MethodPut && r.URL.Query().Has("policy"))
+		destination.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	s.options.To.URL = server.URL
+	s.must()
+	if s.same("docs"); !hasPolicy.Load() {
+		t.Error("the bucket has no policy")
+	}
+}
+
+// answerSettings makes the source answer with these documents, by their query parameters.
+func (s *stores) answerSettings(documents map[string]string) {
+	s.watchSource(func(w http.ResponseWriter, r *http.Request) bool {
+		for name, document := range documents {
+			if r.URL.Query().Has(name) {
+				_, _ = io.WriteString(w, document)
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func TestRestoreKeepsAPublicPolicyThatIsOlderThanItsBlock(t *testing.T) {
+	t.Parallel()
+	s := newRestore(t)
+	s.answerSettings(map[string]string{"publicAccessBlock": "<PublicAccessBlockConfiguration>" +
+		"<BlockPublicPolicy>true</BlockPublicPolicy></PublicAccessBlockConfiguration>"})
+	s.must()
+	s.options.Restore, s.options.DryRun = false, true
+	s.must()
+}
+
+func TestDefaultDocumentsOfCephAreNoSettings(t *testing.T) {
+	t.Parallel()
+	s := newStores(t)
+	s.makeBucket("docs", false)
+	s.answerSettings(map[string]string{
+		"replication": "<ReplicationConfiguration><Role></Role></ReplicationConfiguration>",
+		"publicAccessBlock": "<BlockPublicAccess><BlockPublicAcls>false</BlockPublicAcls>" +
+			"<RestrictPublicBuckets>false</RestrictPublicBuckets></BlockPublicAccess>",
+	})
+	s.must()
 }

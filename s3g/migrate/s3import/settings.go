@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/minio/minio-go/v7"
 
@@ -31,12 +32,19 @@ func (b *bucketImport) compareSettings(ctx context.Context, names []string) erro
 		if (name == "quota" && !b.minio) || (name == "publicAccessBlock" && b.minioRules) {
 			continue
 		}
-		d := Difference{Subject: "setting " + name + " of " + b.name, Bucket: b.name, Setting: name}
+		if name == "policy" && b.Restore { // see restorePolicies
+			continue
+		}
+		d := b.settingDifference(name)
 		if err := b.unchecked(ctx, d, b.compareSetting(ctx, d)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (b *bucketImport) settingDifference(name string) Difference {
+	return Difference{Subject: "setting " + name + " of " + b.name, Bucket: b.name, Setting: name}
 }
 
 // compareSetting compares the setting that d names.
@@ -180,14 +188,16 @@ func configured(name string, doc []byte) ([]byte, error) {
 		}
 		return api.NewQuota(q.Bytes()).JSON(), nil
 	}
-	var root struct {
-		XMLName  xml.Name
-		Elements []struct{} `xml:",any"` // without comments, in which MinIO explains some settings
-	}
+	var root element // without comments, in which MinIO explains some settings
 	if err := xml.Unmarshal(doc, &root); err != nil {
 		return nil, err
 	}
-	if len(root.Elements) == 0 || root.XMLName.Local == "ListBucketResult" { // a store that ignores the parameter
+	if len(root.Children) == 0 || root.XMLName.Local == "ListBucketResult" { // a store that ignores the parameter
+		return nil, nil
+	}
+	// Ceph answers with these documents for a bucket without the settings.
+	hasRule := slices.ContainsFunc(root.Children, func(e element) bool { return e.XMLName.Local == "Rule" })
+	if (name == "replication" && !hasRule) || (name == "publicAccessBlock" && root.content() == nil) {
 		return nil, nil
 	}
 	return doc, nil
