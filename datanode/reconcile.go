@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -273,7 +274,7 @@ func (r *reconcile) keepRemains(ctx context.Context, local uint64, here bool) er
 		}
 	}
 	kept := here && err == nil
-	onlyLog := len(r.order.GetSources()) == 0 && !r.repair.Missing()
+	onlyLog := !slices.ContainsFunc(r.order.GetSources(), isDatanode) && !r.repair.Missing()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lost = append(r.lost, local)
@@ -337,12 +338,18 @@ func (r *reconcile) hasShards() bool {
 	return r.shard != 0 || slices.ContainsFunc(r.order.GetSourceShards(), func(s uint32) bool { return s != 0 })
 }
 
+// isDatanode reports whether a source is not the backup, which has only some of the blocks that om lists.
+func isDatanode(source *commonpb.Node) bool { return source.GetId() != ompb.BackupNode }
+
 // listSources calls visit with the blocks of the sources with ids in (after, last]. Sources
 // that do not answer are skipped, unless none answers; but see hasShards.
 func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit func(store.Block, dnpb.Shard)) error {
 	var failed error
-	answered := len(r.order.GetSources()) == 0
+	answered := !slices.ContainsFunc(r.order.GetSources(), isDatanode)
 	for i, n := range r.order.GetSources() {
+		if !isDatanode(n) {
+			continue
+		}
 		src, ok := r.nodes.Node(n).(lister)
 		if !ok {
 			failed = ozerr.New(ozerr.Unavailable, "datanode %s does not support listing its blocks", n.GetId())

@@ -45,7 +45,7 @@ type backupNode struct {
 	counted time.Time
 	reports []*dnpb.ContainerReport
 
-	retried time.Time // when missing blocks were last looked for, after the restore
+	retried time.Time // when missing blocks were last looked for
 	pause   time.Duration
 }
 
@@ -92,7 +92,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		}
 		return tx.Err()
 	})
-	if err != nil || out.Restore == nil {
+	if err != nil {
 		return out, err
 	}
 	if out.Restoring && len(b.reports) == 0 {
@@ -102,7 +102,7 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		out.Restoring = false
 	}
 	if !out.Restoring {
-		return out, t.afterRestore(out, req.Address)
+		return out, t.describeMissing(out, req.Address)
 	}
 	if req.Address != "" && (req.Address == b.address || time.Since(b.heard) > backupSilence) {
 		returns := time.Since(b.heard) > backupSilence
@@ -148,9 +148,10 @@ func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry 
 	return b.inquiry
 }
 
-// afterRestore adds what is known of missing blocks. address is that of a gateway that serves the backup, or "".
-func (t *leaderState) afterRestore(out *ompb.BackupState, address string) (err error) {
-	if out.Checking, out.Lacking, err = t.repair.Checking(); err != nil || !t.repair.LacksBlocks() {
+// describeMissing adds what is known of missing blocks. address is that of a gateway that serves the backup, or "".
+func (t *leaderState) describeMissing(out *ompb.BackupState, address string) error {
+	checking, fetching, err := t.repair.Checking()
+	if out.Checking, out.Lacking = checking && out.Restore != nil, fetching; err != nil || !t.repair.LacksBlocks() {
 		return err
 	}
 	if out.Lacking = true; address != "" {
@@ -159,8 +160,8 @@ func (t *leaderState) afterRestore(out *ompb.BackupState, address string) (err e
 	return nil
 }
 
-// retryBackup looks for missing blocks in the backup again, because somebody may have put back a good copy of a damaged
-// file. The delay between attempts grows to an hour, and is reset when a gateway starts serving the backup again.
+// retryBackup looks for missing blocks in the backup. It repeats that, since somebody may put back a good copy of a
+// damaged file. The delay between attempts grows to an hour, and is reset when a gateway starts serving the backup.
 func (t *leaderState) retryBackup(address string) error {
 	b := &t.backup
 	if time.Since(b.heard) > backupSilence {

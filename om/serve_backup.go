@@ -49,7 +49,7 @@ func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Resp
 // backupPart returns a part of a base, or the changes that continue the caller's backup.
 func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.BackupPart, error) {
 	if own := s.node.Identity(); req.WithBlocks && (own.Cluster != req.Cluster || own.Recovery != req.Recovery) {
-		req = &ompb.GetBackup{WithBlocks: true, Id: req.Id, Offset: req.Offset}
+		req = &ompb.GetBackup{WithBlocks: true, Id: req.Id, Offset: req.Offset, ExcludedBuckets: req.ExcludedBuckets}
 	}
 	if req.Term == 0 || req.WithBlocks {
 		return s.spool.Read(ctx, req, s.node.Stats().Applied)
@@ -108,14 +108,30 @@ func (s *Server) makeBackup(req *ompb.GetBackup, write func(ombackup.Header, fun
 		}
 		// The log is kept from here on, for the changes after this backup.
 		_, _, _, _ = s.node.ChangesUpTo(storeBackup+" next", h.Index, h.Term, h.Index, h.Term)
-		h.WithBlocks = true
+		excluded := state.ExcludedBuckets(tx, req.ExcludedBuckets)
+		h.WithBlocks, h.Excluded, h.Churn = true, excluded.Hash(), largestChurn(tx, excluded)
 		return write(h, func(w io.Writer) error {
-			if err := cmp.Or(ombackup.WriteBlocks(w, state.BlocksSince(tx, h.After)), tx.Err()); err != nil {
+			if err := cmp.Or(ombackup.WriteBlocks(w, excluded.OtherBlocksSince(tx, h.After)), tx.Err()); err != nil {
 				return err
 			}
 			return metadata(w)
 		})
 	})
+}
+
+// largestChurn finds the included bucket with the largest history.
+func largestChurn(tx *table.Txn, excluded state.Excluded) (churn ombackup.Churn) {
+	for _, b := range table.Buckets.Scan(tx, nil, nil) {
+		if excluded[b.Id] != nil {
+			continue
+		}
+		churn.LiveBytes += state.BucketUsage(tx, b).Bytes
+		if h := table.Histories.Get(tx, table.U64(b.Id)); h.GetBytes() > churn.Bytes {
+			churn.Bucket, churn.Bytes = state.NameInBackup(b), h.Bytes
+			churn.Window = state.Window(table.ClusterHistory.Get(tx, nil), h)
+		}
+	}
+	return churn
 }
 
 // storeBackup names the backup of the whole store as a reader of the log.

@@ -65,7 +65,8 @@ type run struct {
 // located is a piece with its position in a pack.
 type located struct {
 	piece
-	run    int // among those of the container
+	runs   []run // of the container
+	run    int   // among those
 	pack   *backuppb.Pack
 	offset uint64
 	crc    *uint32 // of the block; nil if the run has no checksums
@@ -105,11 +106,12 @@ func (c *Catalog) without(drop func(*backuppb.Pack) bool) *Catalog {
 // pieces returns the pieces of the blocks of a container with ids from first to last.
 func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
 	return func(yield func(located) bool) {
-		for i, r := range c.runs[container] {
+		runs := c.runs[container]
+		for i, r := range runs {
 			if r.First > last {
 				return
 			}
-			at := located{piece{container: container, local: r.First}, i, r.pack, r.Offset, nil}
+			at := located{piece{container: container, local: r.First}, runs, i, r.pack, r.Offset, nil}
 			crcs := r.Crcs
 			for rest := r.Pieces; len(rest) > 0 && r.Last >= first; at.offset += at.stored() {
 				var v [3]uint64

@@ -24,7 +24,9 @@ type Config struct {
 	// KeepIsDefault means that the user has not set Keep. If the backup was last written with a longer
 	// retention, that retention then applies.
 	KeepIsDefault bool
-	// Address is where the blocks of the backup are served during a restore.
+	// Exclude names the buckets whose objects are left out, as in S3 or as /volume/bucket.
+	Exclude []string `conf:"mini.backup.exclude"`
+	// Address is where the blocks of the backup are served during a restore, and while the store lacks blocks.
 	Address string `conf:"mini.backup.address"`
 
 	Memory      memory.Budget // of the gateway; 0 is ample

@@ -32,7 +32,7 @@ const (
 type datanode struct {
 	ctx     context.Context // of the downloads
 	at      *place.Place
-	catalog *Catalog
+	catalog atomic.Pointer[Catalog]
 	ahead   int                   // how many segments after a read are fetched too
 	failure atomic.Pointer[error] // of the last download, unless the file was only damaged
 
@@ -59,7 +59,9 @@ type segment struct {
 func newDatanode(ctx context.Context, at *place.Place, catalog *Catalog, cacheSize int64) *datanode {
 	segments := int(cacheSize / place.Segment)
 	cache, _ := lru.New[segmentID, *segment](segments) // fails only for a size of 0
-	return &datanode{ctx: ctx, at: at, catalog: catalog, cache: cache, ahead: segments / aheadShare}
+	d := &datanode{ctx: ctx, at: at, cache: cache, ahead: segments / aheadShare}
+	d.catalog.Store(catalog)
+	return d
 }
 
 // wait blocks until the datanode's context is done and all downloads have finished.
@@ -74,7 +76,7 @@ func (d *datanode) wait() {
 // because that error makes om treat the block as lost.
 func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	id, from := req.GetBlock(), req.Offset/unit*unit
-	at, found := d.catalog.find(id.GetContainer(), id.GetLocal(), from/pieceSize)
+	at, found := d.catalog.Load().find(id.GetContainer(), id.GetLocal(), from/pieceSize)
 	if !found || req.Shard != 0 {
 		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks block %d/%d", id.GetContainer(),
 			id.GetLocal())
@@ -89,7 +91,7 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 	data := buf[:0]
 	for from < to && err == nil {
 		if from/pieceSize != at.number {
-			if at, found = d.catalog.find(at.container, at.local, from/pieceSize); !found {
+			if at, found = d.catalog.Load().find(at.container, at.local, from/pieceSize); !found {
 				return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks a piece of a block")
 			}
 		}
@@ -131,7 +133,7 @@ func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n 
 // isScanned reports whether the container is being read sequentially, that is, whether the preceding segment was
 // read recently. Small blocks trigger read-ahead only then, so that one small GET does not fetch many megabytes.
 func (d *datanode) isScanned(at located, offset uint64) bool {
-	runs := d.catalog.runs[at.container]
+	runs := at.runs
 	id := segmentID{at.pack, int64(offset/place.Segment) - 1}
 	if before := runs[max(at.run-1, 0)]; offset/place.Segment == runs[at.run].Offset/place.Segment {
 		id = segmentID{before.pack, int64((before.Offset + before.Size - 1) / place.Segment)}
@@ -143,7 +145,7 @@ func (d *datanode) isScanned(at located, offset uint64) bool {
 // readAhead begins to fetch the segments of the container that follow an offset in the pack of a piece.
 func (d *datanode) readAhead(at located, offset uint64) {
 	left, last := d.ahead, segmentID{}
-	for i, r := range d.catalog.runs[at.container][at.run:] {
+	for i, r := range at.runs[at.run:] {
 		if i > 0 {
 			offset = r.Offset
 		}

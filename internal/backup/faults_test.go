@@ -127,3 +127,13 @@ func TestDamagedMetadataIsFoundAndReplaced(t *testing.T) {
 		t.Errorf("after the next round, %v are intact", f.intact())
 	}
 }
+
+// An excluded bucket gets another name, or a fork, so the next point needs its old blocks.
+func TestBucketThatIsNoLongerExcludedIsSent(t *testing.T) {
+	f := newFixture(t)
+	f.excluded = "cache"
+	must(t, f.round(1))
+	f.excluded, f.blocks[2] = "", f.index
+	must(t, f.round(3))
+	f.wantBlocks(1, 2, 3)
+}

@@ -122,7 +122,8 @@ func (b *memoryBucket) serveFile(w http.ResponseWriter, r *http.Request, name st
 		file.lockedUntil, _, _ = strings.Cut(date, "<")
 		b.files[name] = file
 	case retention:
-		fmt.Fprintf(w, "<Retention><RetainUntilDate>%s</RetainUntilDate></Retention>", file.lockedUntil)
+		fmt.Fprintf(w, "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>",
+			file.lockedUntil)
 	case r.Method == http.MethodDelete && file.lockedUntil != "":
 		w.WriteHeader(http.StatusForbidden)
 	case r.Method == http.MethodDelete:
@@ -152,6 +153,7 @@ type fixture struct {
 	gateways           []*ompb.AnnounceGateway
 	dataKeys           []*ompb.DataKey
 	recovery           uint64
+	excluded           string // see ombackup.Header
 	abandoned          uint64 // a block that has other content than restoreBlock expects
 
 	keysWritten uint64 // the index at which dataKeys were written
@@ -210,6 +212,9 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 		resp.Result = &ompb.Response_BackupState{BackupState: &ompb.BackupState{Cluster: "c", KeptNs: int64(time.Hour),
 			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways, Recovery: f.recovery,
 			DataKeys: page}}
+		if f.lacking {
+			resp.GetBackupState().Restore = &ompb.RestoreInfo{}
+		}
 	case req.GetGetStatus() != nil:
 		report := &ompb.JobReport{Heartbeat: uint64(time.Now().UnixNano()), Error: f.otherError}
 		resp.Result = &ompb.Response_Status{Status: &ompb.ClusterStatus{
@@ -235,7 +240,7 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 
 func (f *fixture) writeChanges(to io.Writer, after uint64) error {
 	h := ombackup.Header{Cluster: "c", Index: f.index, Term: 1, After: after, Time: time.Now(), WithBlocks: true,
-		Recovery: f.recovery}
+		Recovery: f.recovery, Excluded: f.excluded}
 	return ombackup.Write(to, h, func(w io.Writer) error {
 		listed := ombackup.WriteBlocks(w, func(yield func(uint64, *ompb.ContainerBlock) bool) {
 			for _, id := range slices.Sorted(maps.Keys(f.blocks)) {

@@ -101,7 +101,7 @@ func (w *Writer) noticeSuccessor(ctx context.Context) error {
 	if place.UnlessHidden(err) != nil {
 		return err
 	}
-	if _, err := w.checkOwner(ctx, points); err != nil {
+	if _, err := w.store.checkOwner(ctx, w.at, points); err != nil {
 		return err
 	}
 	for _, name := range younger {

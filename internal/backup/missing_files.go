@@ -42,7 +42,7 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	w.listed, w.sinceListing = len(files), 0
+	w.listed, w.listedBytes, w.sinceListing = len(files), bytesOf(files), 0
 	points := pointsAmong(files)
 	if len(points) > 0 && !sameLineage(points[len(points)-1], w.last) {
 		if err := w.noticeSuccessor(ctx); err != nil {

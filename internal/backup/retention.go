@@ -50,55 +50,6 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 	return retired
 }
 
-// lockUntil returns until when a new file is locked, or the zero time.
-func (w *Writer) lockUntil() time.Time {
-	if !w.locks {
-		return time.Time{}
-	}
-	return time.Now().Add(2 * w.keep)
-}
-
-// forgetForeignLocks forgets the recorded locks of the packs if the backup was copied from another
-// bucket, because the copies do not have those locks.
-func (w *Writer) forgetForeignLocks(ctx context.Context) error {
-	versions, err := w.at.KeyVersions(ctx)
-	if err != nil || slices.Contains(versions, w.keyVersion) {
-		return err
-	}
-	for _, p := range w.catalog.packs {
-		p.LockedUntilNs = 0
-	}
-	if len(versions) > 0 {
-		w.keyVersion = versions[0]
-	}
-	return nil
-}
-
-// renewLocks makes sure that the key and the packs of a new base stay locked while the points of its chain are kept.
-func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
-	if !w.locks {
-		return nil
-	}
-	if err := w.forgetForeignLocks(ctx); err != nil {
-		return err
-	}
-	until := w.lockUntil()
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallel)
-	g.Go(func() error { return w.at.LockKey(ctx, until) })
-	for _, p := range packs {
-		if p.LockedUntilNs < until.Add(-w.keep/2).UnixNano() {
-			g.Go(func() (err error) {
-				if err = w.at.Lock(ctx, p.Name, until); err == nil {
-					p.LockedUntilNs = until.UnixNano()
-				}
-				return err
-			})
-		}
-	}
-	return g.Wait()
-}
-
 // prune deletes the chains that were superseded longer ago than the retention period, and the packs that
 // only those chains needed. files is a listing of the packs, which must have been taken before points was
 // listed. prune returns the remaining points, and reduces files to the packs that it has deleted.
@@ -106,18 +57,18 @@ func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
 // Invariant: a chain uses only packs of its parent, and packs that were written for it or after the start of its
 // parent. So a pack from before all remaining chains is needed only if the base of a chain without a remaining parent
 // lists it. Usually that is one base.
-func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) ([]Point, error) {
-	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+func (c *check) prune(ctx context.Context, points []Point, files place.Files) ([]Point, error) {
+	state, err := c.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil || state.Restoring { // the restore may read from any point
 		clear(files)
 		return points, err
 	}
-	oldest, err := w.oldestNeededBase(ctx, points)
+	oldest, err := c.oldestNeededBase(ctx, points)
 	if err != nil {
 		return nil, err
 	}
-	limit := cmp.Or(oldest.chain.start, stampOf(time.Now().Add(-w.keep)))
-	if points, err = w.pruneChains(ctx, points, oldest); err != nil {
+	limit := cmp.Or(oldest.chain.start, stampOf(time.Now().Add(-c.keep)))
+	if points, err = c.pruneChains(ctx, points, oldest); err != nil {
 		return nil, err
 	}
 	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
@@ -125,8 +76,8 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 	remaining := map[stamp]bool{}
 	for _, b := range bases {
 		if limit = min(limit, b.chain.start); !remaining[b.chain.parent] {
-			file, err := readPoint(ctx, w.at, b.Name(), b.size)
-			if errors.Is(err, place.ErrRefused) && w.hasRelative(ctx, b, points) { // the refusal may end
+			file, err := readPoint(ctx, c.at, b.Name(), b.size)
+			if errors.Is(err, place.ErrRefused) && c.hasRelative(ctx, b, points) { // the refusal may end
 				return nil, fmt.Errorf("no packs are pruned: %w", err)
 			} else if errors.Is(err, place.ErrDamaged) {
 				continue
@@ -139,14 +90,14 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 		}
 		remaining[b.chain.start] = true
 	}
-	for _, p := range w.catalog.packs {
+	for _, p := range c.packs {
 		delete(files, p.Name)
 	}
 	maps.DeleteFunc(files, func(name string, _ []int64) bool { return stampIn(name) >= limit })
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for name := range files {
-		g.Go(func() error { _, err := w.at.Remove(ctx, name); return err })
+		g.Go(func() error { _, err := c.at.Remove(ctx, name); return err })
 	}
 	return points, g.Wait()
 }
@@ -154,18 +105,18 @@ func (w *Writer) prune(ctx context.Context, points []Point, files place.Files) (
 // hasRelative reports whether a genuine point continues a base or its chain, or has the same parent, as
 // after "ozone backup run" beside a gateway's backup. Such a base is probably genuine. If it is not, it
 // delays pruning only until the related point has expired.
-func (w *Writer) hasRelative(ctx context.Context, base Point, points []Point) bool {
+func (c *check) hasRelative(ctx context.Context, base Point, points []Point) bool {
 	return slices.ContainsFunc(points, func(p Point) bool {
 		sibling := p.chain.parent == base.chain.parent && p.chain.parent != noParent
-		return (p.chain == base.chain || p.chain.parent == base.chain.start || sibling) && w.decrypts(ctx, p)
+		return (p.chain == base.chain || p.chain.parent == base.chain.start || sibling) && c.decrypts(ctx, p)
 	})
 }
 
 // oldestNeededBase returns the last base that is older than the retention period, or the zero Point.
-func (w *Writer) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
-	points, _, err := Genuine(ctx, w.at, points)
-	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(w.knownSince), w.keep)) {
-		if p.IsBase() && time.Since(p.Time) > w.keep && p.chain.start <= w.last.chain.start && w.decrypts(ctx, p) {
+func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
+	points, _, err := Genuine(ctx, c.at, points)
+	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(c.knownSince), c.keep)) {
+		if p.IsBase() && time.Since(p.Time) > c.keep && p.chain.start <= c.last.chain.start && c.decrypts(ctx, p) {
 			return p, nil
 		}
 	}
@@ -197,8 +148,8 @@ func expired(points []Point, now time.Time, waited, keep time.Duration) []Point 
 
 // pruneChains deletes the chains that end before a base. Each chain is deleted newest point first, so that
 // a partly deleted chain can still be restored.
-func (w *Writer) pruneChains(ctx context.Context, points []Point, base Point) ([]Point, error) {
-	stays := map[chain]bool{w.last.chain: true}
+func (c *check) pruneChains(ctx context.Context, points []Point, base Point) ([]Point, error) {
+	stays := map[chain]bool{c.last.chain: true}
 	for _, p := range points {
 		// A point made by a clone, or by the original of a restored store, may be newer than its sort order suggests.
 		later := comparePoints(p, base) >= 0 || (p.Time.After(base.Time) && !p.InFuture())
@@ -206,7 +157,7 @@ func (w *Writer) pruneChains(ctx context.Context, points []Point, base Point) ([
 	}
 	for _, p := range slices.Backward(points) {
 		if !stays[p.chain] {
-			removed, err := w.at.Remove(ctx, p.Name())
+			removed, err := c.at.Remove(ctx, p.Name())
 			if err != nil {
 				return nil, err
 			}

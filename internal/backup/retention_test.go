@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/backup/place"
@@ -141,4 +142,18 @@ func TestRefusedBaseThatNothingContinuesKeepsItsPacks(t *testing.T) {
 	if f.failure = nil; !slices.Equal(f.intact(), all) {
 		t.Errorf("%d of %d points are intact: %v", len(f.intact()), len(all), err)
 	}
+}
+
+func TestLockOfTheKeyIsRenewedOnlyWhenDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, locks := newFixture(t), map[string]bool{}
+		for range 10 {
+			must(t, f.round())
+			locks[f.files["key"].lockedUntil] = true
+			time.Sleep(2 * day)
+		}
+		if len(locks) != 2 {
+			t.Errorf("within 20 days, the key was locked until %v", locks)
+		}
+	})
 }

@@ -23,7 +23,7 @@ const (
 	offerEvery = time.Second
 	// reopenAfter is the pause after the backup could not be opened.
 	reopenAfter = 3 * time.Second
-	// watchEvery is how often a gateway asks om, after a restore has finished, whether any blocks are missing.
+	// watchEvery is how often a gateway asks om, outside of a restore, whether any blocks are missing.
 	watchEvery = 10 * time.Second
 )
 
@@ -38,8 +38,15 @@ func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (
 	if err := await(ctx, s.tried); err != nil {
 		return nil, nil, err
 	}
-	if d := s.node.Load(); d != nil {
-		return d.read(ctx, req, buf)
+	restored, newest := s.node.Load(), s.newest.Load()
+	if newest != nil {
+		resp, data, err := newest.read(ctx, req, buf)
+		if restored == nil || err == nil || errors.Is(err, ozerr.InProgress) {
+			return resp, data, err
+		}
+	}
+	if restored != nil {
+		return restored.read(ctx, req, buf)
 	}
 	return nil, nil, ozerr.New(ozerr.Unavailable, `the backup is not open; "ozone admin status" says why`)
 }
@@ -63,8 +70,7 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 	return ozerr.New(ozerr.NotSupported, "a backup is only read")
 }
 
-// serveRestore serves the blocks of the point from which the store was restored, for as long as om needs them. om may
-// need them again after the restore has finished, so serveRestore keeps watching until the retention period has passed.
+// serveRestore serves the blocks of the backup whenever om needs them: during a restore, and while blocks are missing.
 func (s *Service) serveRestore(ctx context.Context) {
 	request, tried := &ompb.GetBackupState{}, sync.OnceFunc(func() { close(s.tried) })
 	defer tried()
@@ -78,14 +84,12 @@ func (s *Service) serveRestore(ctx context.Context) {
 			continue
 		}
 		if !state.Restoring {
-			if state.Restore == nil || time.Since(time.UnixMicro(int64(state.Recovery))) > s.cfg.Keep {
-				return
+			tried()
+			s.noteOffered()
+			if pause = watchEvery; state.Lacking {
+				s.serveMissing(ctx, state)
 			}
-			if pause = watchEvery; !state.Lacking {
-				tried()
-				s.noteOffered()
-				continue
-			}
+			continue
 		}
 		if request.Error != "" && !ticks.Sleep(ctx, max(pause, reopenAfter)) { // om has been told by now
 			return
@@ -163,7 +167,7 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 	return nil
 }
 
-// offer tells om periodically where the backup is served, until om does not need it any more.
+// offer tells om periodically where the backup is served, until the restore has ended.
 func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
 	var folder *ompb.BackupFolder
 	if place.IsFolder(s.cfg.From) {
@@ -179,7 +183,7 @@ func (s *Service) offer(ctx context.Context, address string, trouble func() erro
 		if err != nil {
 			continue
 		}
-		if s.noteOffered(); !state.Restoring && !state.Lacking {
+		if s.noteOffered(); !state.Restoring {
 			return
 		}
 	}

@@ -29,7 +29,7 @@ const lastRoundTimeout = 15 * time.Second
 // slowDrain is how long a stopping gateway waits for its clients before it makes an additional restore point.
 const slowDrain = 2 * time.Second
 
-// Service is the part of a gateway that makes the backup, and serves it during a restore.
+// Service is the part of a gateway that makes the backup, and serves it during a restore or a repair.
 type Service struct {
 	cfg     Config
 	store   Store
@@ -49,17 +49,20 @@ type Service struct {
 
 	tried  chan struct{}            // closed after the first attempt to serve a restore
 	node   atomic.Pointer[datanode] // nil unless a restore is served
+	newest atomic.Pointer[datanode] // nil unless the packs of the Writer are served
 	writer atomic.Pointer[Writer]   // nil without the lease
 
-	// Only backUp uses these three.
-	checked error     // of the last check
-	failing time.Time // since when rounds have been failing
-	keys    keySearch
+	// Only backUp uses these four.
+	checking *backgroundCheck // nil between checks
+	checked  error            // of the last check
+	failing  time.Time        // since when rounds have been failing
+	keys     keySearch
 
 	mu       sync.Mutex
 	complete time.Time // everything before it is in a point
 	verified time.Time
 	oldest   time.Time
+	size     string // describes the size of the repository
 	failure  error
 	damage   string // what the last check has found, and the round after it has replaced
 }
@@ -172,6 +175,7 @@ func (s *Service) Close() error {
 func (s *Service) backUp(ctx context.Context) error {
 	s.leased.Store(true)
 	defer s.writer.Store(nil)
+	defer s.stopCheck()
 	defer s.startHeartbeats(ctx)()
 	regular, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -196,16 +200,14 @@ func (s *Service) backUp(ctx context.Context) error {
 	return s.step(ctx, regular)
 }
 
-// step checks the backup if a check is due, and makes a restore point. Once the context regular is
+// step begins a check if one is due, and makes a restore point. Once the context regular is
 // done, the check is skipped.
 func (s *Service) step(ctx, regular context.Context) error {
 	w, err := s.open(ctx)
 	if err != nil {
 		return err
 	}
-	if regular.Err() == nil && w.CheckDue() {
-		s.checked = s.check(regular, w)
-	}
+	s.advanceCheck(regular, w)
 	if w.interval, w.stopped = s.cfg.Interval, regular.Err() != nil; w.stopped {
 		s.checked = nil
 	}
@@ -217,6 +219,7 @@ func (s *Service) step(ctx, regular context.Context) error {
 	}
 	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
 		s.writer.Store(nil) // the next step opens whatever is there now
+		s.stopCheck()
 		s.checked = nil
 		if errors.Is(err, place.ErrSwapped) && !w.at.OnDisk() { // removable disks may be rotated on purpose
 			s.noteDamage()
@@ -267,6 +270,7 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 		return err
 	}
 	err := w.confirmFiles(ctx)
+	s.note(func() { s.size = w.describeSize() })
 	if errors.Is(err, place.ErrDamaged) {
 		s.noteDamage()
 	}
@@ -274,22 +278,6 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 		s.log.Warn().Msg(`the backup is too large to be listed at a stop; "ozone backup verify" checks its older files`)
 	}
 	return cmp.Or(err, w.confirmNewest())
-}
-
-func (s *Service) check(ctx context.Context, w *Writer) error {
-	c, err := w.Check(ctx)
-	if err != nil {
-		return err
-	}
-	if len(c.MendedKeys) > 0 {
-		s.log.Error().Strs("files", c.MendedKeys).Msg("key files of the backup were damaged, and are written again")
-	}
-	if len(c.Damage) == 0 {
-		s.note(func() { s.verified, s.oldest = w.verified, cmp.Or(c.Oldest, s.oldest) })
-		return nil
-	}
-	s.noteDamage()
-	return damageFound(c.Damage[0], len(c.Damage))
 }
 
 func (s *Service) noteDamage() {
@@ -336,6 +324,12 @@ func (s *Service) report() client.JobReport {
 		if sent, needed := w.Progress(); sent < needed {
 			text = append(text, fmt.Sprintf("%s of %s sent", humanize.IBytes(sent), humanize.IBytes(needed)))
 		}
+	}
+	if s.size != "" {
+		text = append(text, s.size)
+	}
+	if len(s.cfg.Exclude) > 0 {
+		text = append(text, "leaves out "+strings.Join(s.cfg.Exclude, ", "))
 	}
 	if !s.oldest.IsZero() {
 		text = append(text, "restore points back to "+s.oldest.UTC().Format(time.DateOnly))

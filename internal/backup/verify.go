@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -18,92 +16,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
-
-// Each check reads one in checkedShare packs, but at least leastChecked.
-const (
-	checkedShare = 100
-	leastChecked = 8
-)
-
-// Checked is the result of a check.
-type Checked struct {
-	Damage     []error   // of the newest point; the next round replaces what is damaged
-	MendedKeys []string  // key files that were damaged, and have been written again
-	Pruned     int       // files
-	Oldest     time.Time // of the points that remain
-}
-
-// CheckDue reports whether Check should run before the next round. A check is due once a day, or four times
-// per retention period if that is more often, and before a chain is replaced because of its age. A check is
-// also due while rounds fail, because the repository may be full and need pruning.
-func (w *Writer) CheckDue() bool {
-	period := min(day, w.keep/4)
-	ends := time.Since(w.chainBegan()) >= period && w.verified.Before(w.last.Time) && !w.last.InFuture()
-	rested := time.Since(w.checked).Abs() >= min(w.checkPause, period/24)
-	due := w.header.Index > 0 && (ends || time.Since(w.verified).Abs() > period)
-	return rested && (due || w.verified.Before(w.checked) || (w.failed && !w.last.Time.IsZero()))
-}
-
-// Check verifies the newest point: that all its files exist, that its metadata can be
-// read, and a sample of its packs. If nothing is damaged or hidden, it prunes the backup.
-func (w *Writer) Check(ctx context.Context) (c Checked, err error) {
-	if w.last.Time.IsZero() {
-		return c, nil
-	}
-	w.checked, w.checkPause = time.Now(), min(max(2*w.checkPause, 30*time.Second), day)
-	if c.MendedKeys, err = w.at.MendKey(ctx, w.last.Name()); err != nil {
-		return c, err
-	}
-	files, ofPacks := w.at.List(ctx, packsFolder)
-	points, ofPoints := Points(ctx, w.at)
-	if err := cmp.Or(place.UnlessHidden(ofPacks), place.UnlessHidden(ofPoints)); err != nil {
-		return c, err
-	}
-	newest, err := w.checkOwner(ctx, points)
-	if err != nil {
-		return c, err
-	}
-	if newest == nil || newest.Name() != w.last.Name() { // it is damaged, or somebody has run "ozone backup run"
-		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == w.last.Name() })
-		if newest, err = nil, fmt.Errorf("%s/%s is %w", w.at, w.last.Name(), place.ErrDamaged); own >= 0 {
-			newest, err = load(ctx, w.at, points, points[own])
-		}
-		if errors.Is(err, place.ErrDamaged) {
-			c.Damage = append(c.Damage, err)
-		} else if err != nil {
-			return c, err
-		}
-	}
-	sample := slices.Clone(w.catalog.packs)
-	rand.Shuffle(len(sample), func(i, j int) { sample[i], sample[j] = sample[j], sample[i] })
-	read := sample[:min(len(sample), max(len(sample)/checkedShare, leastChecked))]
-	read = append(slices.Clip(read), slices.DeleteFunc(sample[len(read):], func(p *backuppb.Pack) bool {
-		return files.Has(p.Name, p.Size)
-	})...)
-	if newest != nil {
-		read = append(read, newest.Metadata()...)
-	}
-	damaged, err := verifyFiles(ctx, w.at, read, func(int) {})
-	if err != nil {
-		return c, err
-	}
-	if c.Damage = append(c.Damage, sortedErrors(damaged)...); len(c.Damage) > 0 {
-		w.doWithout(damaged)
-	}
-	if hidden := cmp.Or(ofPoints, ofPacks); w.damaged || hidden != nil { // older points may be the last intact ones
-		return c, hidden
-	}
-	if points, err = w.prune(ctx, points, files); err == nil {
-		w.verified, c.Pruned = time.Now(), len(files)
-		if i := slices.IndexFunc(points, func(p Point) bool { return p.IsBase() && w.decrypts(ctx, p) }); i >= 0 {
-			c.Oldest = points[i].Time
-		}
-		if !w.failed {
-			w.checkPause = 0
-		}
-	}
-	return c, err
-}
 
 // doWithout makes the next point a base that needs none of the damaged files.
 func (w *Writer) doWithout(damaged map[string]error) {
@@ -139,8 +51,8 @@ func (w *Writer) verifyMissing(ctx context.Context) error {
 
 // decrypts reports whether a point's file can be read and decrypted. Its name proves nothing, because
 // anybody with write access to the bucket can create such a file.
-func (w *Writer) decrypts(ctx context.Context, p Point) bool {
-	_, err := w.at.Read(ctx, p.Name(), p.size, 0)
+func (c *check) decrypts(ctx context.Context, p Point) bool {
+	_, err := c.at.Read(ctx, p.Name(), p.size, 0)
 	return err == nil
 }
 

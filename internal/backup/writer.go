@@ -57,6 +57,7 @@ type Writer struct {
 	at       *place.Place
 	keep     time.Duration
 	packSize uint64
+	exclude  []string      // see Config
 	interval time.Duration // until the next round; 0: none is planned
 
 	locks      bool        // the repository has object lock
@@ -73,6 +74,7 @@ type Writer struct {
 
 	chainFiles   []*backuppb.Pack // the points of the current chain, and their files with metadata
 	listed       int              // how many files confirmFiles has last found in the repository
+	listedBytes  uint64           // their size
 	sinceListing int              // rounds since then
 
 	cleared  map[*backuppb.Pack]bool // packs that verifyMissing need not read again
@@ -93,6 +95,7 @@ type Writer struct {
 	rivals     rivals
 
 	sent, needed atomic.Uint64
+	packs        atomic.Pointer[[]*backuppb.Pack] // of the catalog after the last round, for serveMissing
 }
 
 // OpenForWriting is like place.Open, but adds advice to the error if the repository has no backup yet.
@@ -106,7 +109,7 @@ func OpenForWriting(ctx context.Context, where place.Options, create bool) (*pla
 
 // NewWriter returns a Writer that reuses the packs that the backup already has.
 func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
-	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cfg.largestPack()}
+	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cfg.largestPack(), exclude: cfg.Exclude}
 	w.catalog = NewCatalog(nil)
 	w.cleared, w.examined, w.knownSince = map[*backuppb.Pack]bool{}, map[string]bool{}, time.Now()
 	if err := w.refuseOwnBucket(ctx); err != nil {
@@ -119,7 +122,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	if place.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports hidden files
 		return nil, err
 	}
-	newest, err := w.checkOwner(ctx, points)
+	newest, err := w.store.checkOwner(ctx, w.at, points)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +132,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	}
 	if state, err := store.Client.BackupState(ctx, &ompb.GetBackupState{}); err != nil {
 		return nil, err
-	} else if state.Checking || state.Lacking {
+	} else if state.Checking || lacksAfterRestore(state) {
 		w.complete = time.Time{} // the restore may have found damage in that point
 	}
 	if err := w.loadProgress(ctx); err != nil {
@@ -140,6 +143,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	if w.catalog = w.catalog.without(missing); newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
 		w.complete, w.damaged = time.Time{}, true
 	}
+	w.packs.Store(new(w.catalog.packs))
 	return w, place.UnlessHidden(err)
 }
 
@@ -174,23 +178,23 @@ func (w *Writer) refuseOwnBucket(ctx context.Context) error {
 var errOtherWriter = errors.New("has the backup of another store")
 
 // checkOwner returns the newest point, and an error if another store has made it.
-func (w *Writer) checkOwner(ctx context.Context, points []Point) (*Loaded, error) {
-	state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+func (s Store) checkOwner(ctx context.Context, at *place.Place, points []Point) (*Loaded, error) {
+	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil {
 		return nil, err
 	}
 	if state.GetRestore().GetPaused() {
 		return nil, errors.New(`this store was restored, and makes no backups until "ozone backup resume"`)
 	}
-	newest, _, err := Newest(ctx, w.at, points)
+	newest, _, err := Newest(ctx, at, points)
 	switch {
 	case err != nil || newest == nil:
 		return nil, err
 	case newest.Files[0].Cluster != state.Cluster:
-		return nil, fmt.Errorf("%s %w: restore it, or choose an empty backup repository", w.at, errOtherWriter)
+		return nil, fmt.Errorf("%s %w: restore it, or choose an empty backup repository", at, errOtherWriter)
 	case newest.chain.recovery > state.Recovery:
 		return nil, fmt.Errorf("%s %w: a copy of this one that was restored on %s, and resumed. Stop this store, "+
-			"or give it an empty backup repository", w.at, errOtherWriter,
+			"or give it an empty backup repository", at, errOtherWriter,
 			newest.Recovery().UTC().Format(time.RFC3339))
 	}
 	return newest, nil
@@ -209,7 +213,10 @@ func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.need
 // Invariant: a point is written only after all other blocks that have a reference at its index are in its packs. om
 // lists them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
 func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
-	defer func() { w.failed = err != nil }()
+	defer func() {
+		w.failed = err != nil
+		w.packs.Store(new(w.catalog.packs))
+	}()
 	state, err := w.awaitState(ctx)
 	if err != nil {
 		return err
@@ -219,7 +226,7 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 			return err
 		}
 	}
-	if state.Restoring || state.Lacking {
+	if state.Restoring || lacksAfterRestore(state) {
 		if err := w.verifyMissing(ctx); err != nil {
 			return err
 		}
@@ -260,6 +267,9 @@ func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
 		"and not all of its disks and datanodes have said yet which blocks they have: " +
 		"start those that are down, or try again in a few minutes")
 }
+
+// lacksAfterRestore reports whether a restored store lacks blocks, which suggests that their packs are damaged.
+func lacksAfterRestore(state *ompb.BackupState) bool { return state.Lacking && state.Restore != nil }
 
 // round holds the state that the steps of a round share.
 type round struct {
@@ -328,7 +338,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 		if err := w.renewLocks(ctx, catalog.packs); err != nil {
 			return err
 		}
-		file.KeepNs, file.KeyVersion = int64(w.keep), w.keyVersion
+		file.KeepNs, file.KeyVersion, file.ExcludedBuckets = int64(w.keep), w.keyVersion, w.exclude
 	}
 	if err := w.commit(ctx, point, file); err != nil {
 		return err
@@ -382,7 +392,7 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 	if !led {
 		return h, nil, errors.New("no metadata server leads")
 	}
-	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged}
+	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged, ExcludedBuckets: w.exclude}
 	age, changed := time.Since(w.chainBegan()), acknowledged != w.header.Index
 	// Even an idle store needs a base from time to time, because that renews the locks.
 	if age < w.keep/4 && (!changed || (age < day && (w.excess <= 0 || age < shortestChain))) {
@@ -393,6 +403,12 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 		if h, stream, err = ombackup.Stream(ctx, om, want); err == nil {
 			break
 		}
+	}
+	if stream != nil && h.After != 0 && h.Excluded != w.header.Excluded {
+		_, _ = io.Copy(io.Discard, stream) // so that om frees its file
+		_ = stream.Close()
+		w.header = ombackup.Header{} // only a base lists the old blocks of a bucket that is no longer left out
+		return w.fetch(ctx)
 	}
 	return h, stream, err
 }

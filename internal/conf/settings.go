@@ -84,7 +84,11 @@ var keys = []Key{
 	{Name: "hdds.secret.key.rotate.duration", Kind: KindDuration, Default: "1d", Unstable: true,
 		Doc: "Secure mode: how often the metadata server creates a new key that signs block tokens."},
 	{Name: "mini.backup.address", Kind: KindAddress, Default: "0.0.0.0:9860",
-		Doc: "Address at which a gateway serves the backup to the other servers, only while the store is restored."},
+		Doc: "Address at which a gateway serves the backup to the other servers, only while the store is restored " +
+			"or has lost data."},
+	{Name: "mini.backup.exclude", Kind: KindList, Default: "", Env: "OZONE_BACKUP_EXCLUDE",
+		Doc: "Buckets whose objects the backup leaves out, by their names in S3 or as /volume/bucket. " +
+			"They are empty after a restore."},
 	{Name: "mini.backup.from", Kind: KindString, Default: "", Env: "OZONE_BACKUP_FROM", Secret: true,
 		Doc: "The backup from which a restored store reads its objects, if that is not mini.backup.to."},
 	{Name: "mini.backup.interval", Kind: KindDuration, Default: "1m", Min: "1s",

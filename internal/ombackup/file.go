@@ -57,6 +57,17 @@ type Header struct {
 	Secure   bool   // its secrets are encrypted with a key that the backup does not contain
 	// The stream begins with a list of blocks (see BlockWriter). Such a backup is never stored as it is.
 	WithBlocks bool `json:",omitempty"`
+	// Excluded is a hash of the ids of the buckets whose blocks the list omits, or "" if there are none.
+	Excluded string `json:",omitempty"`
+	Churn    Churn  `json:",omitzero"` // only with a list of blocks
+}
+
+// Churn describes the bucket with the largest history, among the buckets that a backup includes.
+type Churn struct {
+	Bucket    string
+	Bytes     uint64        // of its history
+	Window    time.Duration // its undo window
+	LiveBytes uint64        // of the objects of all included buckets
 }
 
 // Write writes a backup. export writes its stream.

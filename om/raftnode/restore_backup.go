@@ -27,6 +27,9 @@ func CheckNotRestoring(dir string) error {
 	return nil
 }
 
+// ErrEditAgain is returned by an edit that is too large for one transaction. Restore commits, and calls the edit again.
+var ErrEditAgain = errors.New("the edit is not finished")
+
 // Restore creates the directory of a node that is the only member of its group, from a
 // backup (see Unpack). dir must have no state; other files in it are kept. Each of the edits may change the tables, or
 // refuse them with an error.
@@ -55,8 +58,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 		return err
 	}
 	for _, edit := range edits {
-		index++
-		if err := editTables(filepath.Join(building, "table"), index, term, edit); err != nil {
+		if index, err = editTables(filepath.Join(building, "table"), index, term, edit); err != nil {
 			return err
 		}
 	}
@@ -79,18 +81,22 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 	return nil
 }
 
-// editTables changes the tables in dir, as the entry with this index and term would.
-func editTables(dir string, index, term uint64, edit func(*table.Txn) error) error {
+// editTables changes the tables in dir, as entries of this term after index would. It returns the last index.
+func editTables(dir string, index, term uint64, edit func(*table.Txn) error) (uint64, error) {
 	db, err := table.Open(dir, table.Options{})
 	if err != nil {
-		return err
+		return 0, err
 	}
-	tx := db.Update()
-	if err = edit(tx); err == nil {
-		err = tx.Commit(index, term)
+	for again := true; again && err == nil; {
+		tx := db.Update()
+		err = edit(tx)
+		if again = errors.Is(err, ErrEditAgain); again || err == nil {
+			index++
+			err = tx.Commit(index, term)
+		}
+		tx.Discard()
 	}
-	tx.Discard()
-	return errors.Join(err, db.Close())
+	return index, errors.Join(err, db.Close())
 }
 
 // newCheckpoint writes the other files for an imported table: checkpoint, term and id.

@@ -90,7 +90,7 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 		Container: s.container,
 		Shard:     uint32(s.subject().id),
 		Locals:    s.locals,
-		Verify:    s.locals != nil,
+		Verify:    s.locals != nil || (s.check != nil && s.check.backup != nil), // lost blocks may only be damaged
 	}
 	for _, from := range s.sources {
 		what.Sources, what.SourceShards = append(what.Sources, from.Node), append(what.SourceShards, uint32(from.shard))

@@ -394,8 +394,8 @@ func (p *plan) check(c evaluation.Container, running *check) {
 	p.checks = append(p.checks, now)
 }
 
-// fetchAgain plans to read a container from the backup a second time, because the datanodes to which it was restored
-// have died. It returns false if that has to wait for other orders.
+// fetchAgain plans to read a container from the backup, because its datanodes have died. It returns false if that has
+// to wait for other orders. Before the fence, a writer may still commit a block that only the dead datanodes have.
 func (p *plan) fetchAgain(c evaluation.Container, running *check) bool {
 	if !c.Info.Fenced || c.Arriving > 0 || evaluation.Evaluate(c).Health != evaluation.Missing {
 		return true // a restore fences all of its containers

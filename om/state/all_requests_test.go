@@ -143,6 +143,7 @@ func (t *trial) run() {
 	if found, _ := t.m.findings(nil); len(found) > 0 {
 		t.Fatalf("the check of the store finds %v", found)
 	}
+	t.checkExclusion()
 }
 
 // step sends requests, and then checks the whole store.

@@ -6,6 +6,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 
@@ -117,6 +118,19 @@ func (u BlockUse) listed(tx *table.Txn) *ompb.ContainerBlock {
 		return b.Length == 0
 	})
 	return b
+}
+
+// isUsedOnlyBy reports whether both facts say that a block has no references but those that owns accepts.
+func isUsedOnlyBy(tx *table.Txn, references *table.Iter, id blockID, owns func(reference) bool) bool {
+	u, prefix := BlockUse{Container: id.container, Local: id.local}, id.row()
+	for ok := references.Seek(prefix); ok && bytes.HasPrefix(references.Key(), prefix); ok = references.Next() {
+		if !owns(references.Key()[len(prefix):]) {
+			return false
+		}
+		u.References++
+	}
+	u.readRow(tx)
+	return u.Count() == u.References
 }
 
 // hasBlockRows reports whether a container has a block row or a reference row.

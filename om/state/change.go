@@ -83,6 +83,8 @@ func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
 // checkLocks returns an error if the edit removes a locked version, changes its bytes or weakens its retention.
 func (c *call) checkLocks(why cause, e *edit) error {
 	switch {
+	case why.discards:
+		return nil
 	case !e.inPlace() || e.appended != nil:
 		return locked(e.old, c.earliest(), e.bypass)
 	case why.releases, proto.Equal(e.old.Retention, e.new.Retention):

@@ -11,6 +11,7 @@ type cause struct {
 	undo       bool // the change restores earlier data, and must not lose any current data
 	inherits   bool // the change only stores a version that clients of a fork already see
 	releases   bool // the change may weaken any retention
+	discards   bool // the content of the removed versions is gone, so neither locks nor the history keep them
 }
 
 // Copies from another store are not replicated, so two sites cannot send a change back and forth. As in AWS, neither
@@ -23,6 +24,7 @@ var (
 	byUndo      = cause{quota: true, replicates: true, listed: true, undo: true}
 	byAdminUndo = cause{replicates: true, undo: true}
 	byFork      = cause{inherits: true}
+	byExclusion = cause{discards: true}
 	byRelease   = cause{releases: true} // not replicated, because a target would refuse the change
 )
 

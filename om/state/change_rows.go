@@ -56,7 +56,7 @@ func (c *call) removeVersion(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInf
 	if !isCurrent(v) {
 		c.unindexVersionID(b, v)
 	}
-	if !c.moveToPast(b, why, v, next) {
+	if why.discards || !c.moveToPast(b, why, v, next) {
 		rows, row := rowOf(b, v)
 		c.freeLayout(rows.Detach(c.tx, row))
 		c.removeReference(referenceOf(b, v), v.Blocks, nil)

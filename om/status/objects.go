@@ -24,7 +24,7 @@ func missingObjects(f *Facts) *ompb.Problem {
 		advice = "Restore the objects from a copy, or delete them. If a disk was taken away, bring it back instead. " +
 			`"ozone admin container report" lists all of the objects.`
 	}
-	if f.Backup.GetLacking() {
+	if f.Backup.GetLacking() && f.Backup.Restore != nil {
 		advice += " If the restore has met damaged files, put good copies of them into the backup " +
 			"(docs/backup-repositories.md)."
 	}

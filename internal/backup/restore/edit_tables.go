@@ -1,11 +1,13 @@
 package restore
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/backup"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -22,6 +24,24 @@ type edit struct {
 	catalog *backup.Catalog
 	last    []backup.Point // of each lineage
 	small   bool           // the original had too few datanodes for three copies, so a single copy was not a choice
+
+	emptying *state.Emptying
+}
+
+// emptyExcluded returns raftnode.ErrEditAgain until the buckets that the backup has left out are empty.
+func (e *edit) emptyExcluded(tx *table.Txn) error {
+	if e.emptying == nil {
+		excluded := state.ExcludedBuckets(tx, e.point.Files[0].ExcludedBuckets)
+		for _, b := range excluded {
+			e.Excluded = append(e.Excluded, state.NameInBackup(b))
+		}
+		slices.Sort(e.Excluded)
+		e.Excluded, e.emptying = slices.Compact(e.Excluded), excluded.Emptying()
+	}
+	if e.emptying.Done() {
+		return nil
+	}
+	return cmp.Or(e.emptying.Step(tx, e.point.Time), raftnode.ErrEditAgain)
 }
 
 func (e *edit) apply(tx *table.Txn) {

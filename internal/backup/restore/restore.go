@@ -41,6 +41,7 @@ type Result struct {
 	Lacking        uint64   // blocks that the backup does not have
 	MissingKeys    []string // ids of encryption keys that objects need, and that no keyring has
 	Changed        []string // buckets whose redundancy does not fit on the disks, and has become the default
+	Excluded       []string // buckets that the backup has left out, and that are empty
 	SingleCopies   bool     // some data have one copy, and will not get more by themselves
 	Load           float64  // the share of the free space that the data will take; 0 for a cluster
 }
@@ -73,6 +74,9 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 	defer z.Close()
 	e := &edit{Options: o, point: point, last: last, now: beginning(last), catalog: backup.NewCatalog(present)}
 	err = raftnode.Restore(o.Dir, o.ID, z, e.now, func(tx *table.Txn) error {
+		if err := e.emptyExcluded(tx); err != nil {
+			return err
+		}
 		switch e.apply(tx); {
 		case tx.Err() != nil:
 			return tx.Err()

@@ -299,6 +299,10 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 	var b strings.Builder
 	fmt.Fprintf(&b, "Restored the metadata of %s: %s, and %s of data in the backup.\n", timeOf(point.Point),
 		english.Plural(int(result.Objects), "version", ""), humanize.IBytes(result.Bytes))
+	if len(result.Excluded) > 0 {
+		fmt.Fprintf(&b, "These buckets are empty, because the backup has left them out (mini.backup.exclude): %s\n",
+			strings.Join(result.Excluded, ", "))
+	}
 	if result.Lacking > 0 {
 		fmt.Fprintf(&b, "%s missing. \"ozone admin container report\" will list the objects.\n",
 			english.Plural(int(result.Lacking), "block is", "blocks are"))

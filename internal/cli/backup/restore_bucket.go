@@ -39,8 +39,11 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *place
 	defer func() { err = cmp.Or(err, os.RemoveAll(dir)) }()
 	// The import fails for each object of this bucket that cannot be read, and other buckets do not matter.
 	r.folders, r.ID, r.Incomplete = []string{dir}, conf.Default().String("ozone.om.node.id"), true
-	if _, err := r.restore(ctx, at, point); err != nil {
+	if result, err := r.restore(ctx, at, point); err != nil {
 		return err
+	} else if slices.Contains(result.Excluded, r.bucket) {
+		return fmt.Errorf("the restore point of %s has no objects of bucket %s, because the backup has left the "+
+			"bucket out (mini.backup.exclude)", timeOf(point.Point), r.bucket)
 	}
 	if err := r.addConfiguredKeys(point.Files[0].EncryptionKeys); err != nil {
 		return err
@@ -180,8 +183,7 @@ func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, po
 		return 0, err
 	case differences > 0:
 		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the restore point as listed above. "+
-			"To start again, delete the bucket and repeat the command. If the bucket's policy denies the writes, "+
-			"restore the whole store as a trial, and copy the objects from there")
+			"To start again, delete the bucket and repeat the command")
 	}
 	return progress.Copied.Load(), nil
 }

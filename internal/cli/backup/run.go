@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -164,7 +165,9 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Plac
 		}
 		switch {
 		case err == nil:
-			bar.Close()
+			if bar.Close(); len(cfg.Exclude) > 0 {
+				fmt.Fprintf(s.Err, "Note: the backup leaves out %s.\n", strings.Join(cfg.Exclude, ", "))
+			}
 			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), at,
 				humanize.IBytes(total))
 		case !again || attempt == attempts:

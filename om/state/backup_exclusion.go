@@ -1,0 +1,86 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Excluded has the buckets whose objects a backup leaves out, by id.
+//
+// Invariant: the backup and its restore find these buckets from the same names and the same state. So a restore removes
+// every reference to a block that the backup has left out.
+type Excluded map[uint64]*ompb.BucketInfo
+
+// NameInBackup returns the shortest name by which a bucket can be excluded.
+func NameInBackup(b *ompb.BucketInfo) string {
+	if b.S3 {
+		return b.S3Name()
+	}
+	return "/" + b.Volume + "/" + b.Name
+}
+
+// ExcludedBuckets returns the buckets, also deleted ones, that have one of the names in S3 or as /volume/bucket. A fork
+// that is being copied needs blocks to which only its source refers, so both are included until the copy is complete.
+func ExcludedBuckets(tx *table.Txn, names []string) Excluded {
+	if len(names) == 0 {
+		return nil
+	}
+	excluded, c := Excluded{}, &call{tx: tx}
+	for id, b := range AllBuckets(tx) {
+		named := slices.Contains(names, NameInBackup(b)) || slices.Contains(names, "/"+b.Volume+"/"+b.Name) ||
+			(b.S3 && slices.Contains(names, "/s3v/"+b.S3Name()))
+		if named && b.Fork == nil && copyingForks(c.history(b)) == 0 {
+			excluded[id] = b
+		}
+	}
+	return excluded
+}
+
+// Hash identifies the set of buckets. It is "" for none.
+func (e Excluded) Hash() string {
+	if len(e) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, slices.Sorted(maps.Keys(e)))))
+}
+
+// OtherBlocksSince is BlocksSince without the blocks that only the excluded buckets need. A copy into another bucket
+// changes the row of a block, so the block is listed then.
+func (e Excluded) OtherBlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerBlock] {
+	if len(e) == 0 {
+		return BlocksSince(tx, index)
+	}
+	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
+		owns, references := e.owner(tx), table.References.Iter(tx, nil)
+		defer references.Close()
+		for container, b := range BlocksSince(tx, index) {
+			if !isUsedOnlyBy(tx, references, blockID{container, b.Local}, owns) && !yield(container, b) {
+				return
+			}
+		}
+	}
+}
+
+// owner returns a function that reports whether a reference belongs to an excluded bucket.
+func (e Excluded) owner(tx *table.Txn) func(reference) bool {
+	uploads := map[string]bool{}
+	for bucket := range e {
+		for row := range table.Uploads.Scan(tx, table.U64(bucket), nil) {
+			_, id := splitUploadRow(row)
+			uploads[string(id)] = true
+		}
+	}
+	return func(r reference) bool {
+		if r[0] == partReferenceKind {
+			return uploads[string(r[1:1+table.UploadIDSize])]
+		}
+		return e[binary.BigEndian.Uint64(r[1:])] != nil
+	}
+}

@@ -1,0 +1,63 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+)
+
+// checkExclusion leaves a bucket out of a backup of the trial's store, and empties the bucket as a restore does. The
+// store must then be sound, and need exactly the blocks of the backup.
+func (t *trial) checkExclusion() {
+	buckets := t.seen.existing()
+	if len(buckets) == 0 {
+		return
+	}
+	tx, end := t.m.view()
+	excluded := ExcludedBuckets(tx, []string{"/vol/" + oneOf(t, buckets...).info.Name})
+	inBackup := listedBlocks(tx, excluded)
+	end()
+	t.m.empty(excluded)
+	if found, _ := t.m.findings(nil); len(found) > 0 {
+		t.Fatalf("without %v, the check of the store finds %v", excluded, found)
+	}
+	t.checkMetadataUsage()
+	tx, end = t.m.view()
+	defer end()
+	if needed := listedBlocks(tx, nil); !slices.Equal(needed, inBackup) {
+		t.Fatalf("without %v, the store needs the blocks %v, and the backup has %v", excluded, needed, inBackup)
+	}
+}
+
+func listedBlocks(tx *table.Txn, excluded Excluded) (locals []uint64) {
+	for _, b := range excluded.OtherBlocksSince(tx, 0) {
+		locals = append(locals, b.Local)
+	}
+	return locals
+}
+
+func (m *machine) empty(excluded Excluded) {
+	for e := excluded.Emptying(); !e.Done(); {
+		m.index++
+		tx := m.db.Update()
+		if err := errors.Join(e.Step(tx, time.Unix(0, m.now)), tx.Commit(m.index, 1)); err != nil {
+			m.t.Fatalf("%v", err)
+		}
+	}
+}
+
+func TestExcludedBucketIsEmptiedPageByPage(t *testing.T) {
+	m := testMachine(t)
+	for i := range uint64(dropPage + 1) {
+		m.must(commit("bkt", fmt.Sprint(i), nil, block(i+1, 1)))
+	}
+	tx, end := m.view()
+	excluded := ExcludedBuckets(tx, []string{"/vol/bkt"})
+	end()
+	m.empty(excluded)
+	m.must(deleteBucket(ref("bkt")))
+}

@@ -1,0 +1,106 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Emptying removes the uploads, versions and past versions of the excluded buckets from restored tables, because their
+// content is not in the backup. The buckets keep their settings. No request can do this, since it ignores locks.
+type Emptying struct {
+	sweeps []sweep // that are not finished
+}
+
+// sweep removes the rows of one bucket from one table.
+type sweep struct {
+	bucket *ompb.BucketInfo
+	rows   func(tx *table.Txn, prefix []byte) *table.Iter
+	remove func(c *call, b *ompb.BucketInfo, row []byte) error
+	from   []byte
+}
+
+// Emptying plans to empty the buckets. Removing a delete marker makes a version current, so table.Keys comes later.
+func (e Excluded) Emptying() *Emptying {
+	var sweeps []sweep
+	for _, b := range e {
+		sweeps = append(sweeps,
+			sweep{bucket: b, rows: table.Uploads.Iter, remove: (*call).discardUpload},
+			sweep{bucket: b, rows: table.Versions.Iter, remove: (*call).discardNoncurrent},
+			sweep{bucket: b, rows: table.Keys.Iter, remove: (*call).discardCurrent},
+			sweep{bucket: b, rows: table.Removals.Iter, remove: (*call).discardPast})
+	}
+	return &Emptying{sweeps}
+}
+
+// Done reports whether the buckets are empty.
+func (e *Emptying) Done() bool { return len(e.sweeps) == 0 }
+
+// Step removes a page of rows. The caller commits tx with the next index.
+func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
+	c, s := &call{tx: tx, index: tx.Index() + 1, req: &ompb.Request{TimeNs: now.UnixNano()}}, &e.sweeps[0]
+	b := s.bucket
+	rows := s.nextRows(tx)
+	if len(rows) == 0 {
+		e.sweeps = e.sweeps[1:]
+		return tx.Err()
+	}
+	h := c.history(b)
+	loseStates(h, c.index, c.now())
+	c.putHistory(b.Id, h)
+	c.markIncomplete(b, Snapshots(tx, b.Id))
+	for i, row := range rows {
+		s.from, c.moved = row, 0
+		if err := s.remove(c, b, row); errors.Is(err, ozerr.Unavailable) && i > 0 { // see MaxMoved
+			break
+		} else if err != nil {
+			return cmp.Or(tx.Err(), err)
+		}
+		s.from = append(row, 0)
+	}
+	return tx.Err()
+}
+
+func (s *sweep) nextRows(tx *table.Txn) (rows [][]byte) {
+	it := s.rows(tx, table.U64(s.bucket.Id))
+	defer it.Close()
+	for ok := it.Seek(s.from); ok && len(rows) < dropPage; ok = it.Next() {
+		rows = append(rows, bytes.Clone(it.Key()))
+	}
+	return rows
+}
+
+func (c *call) discardUpload(b *ompb.BucketInfo, row []byte) error {
+	key, id := splitUploadRow(row)
+	_, err := c.abortUpload(&upload{bucket: b, key: key, id: id, info: table.Uploads.Get(c.tx, row)}, nil)
+	return err
+}
+
+func (c *call) discardNoncurrent(b *ompb.BucketInfo, row []byte) error {
+	return c.discard(b, table.Versions.Get(c.tx, row))
+}
+
+func (c *call) discardCurrent(b *ompb.BucketInfo, row []byte) error {
+	return c.discard(b, latest(table.Keys.Get(c.tx, row)))
+}
+
+func (c *call) discard(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
+	if v == nil { // the version has become current
+		return nil
+	}
+	return c.change(b, byExclusion, edit{old: v})
+}
+
+func (c *call) discardPast(b *ompb.BucketInfo, row []byte) error {
+	h, p := c.history(b), pastVersion{b.Id, table.Removals.Get(c.tx, row).GetKey(), lastPosition(row)}
+	if !c.drop(h, p, &ompb.Dropped{}) {
+		return ozerr.New(ozerr.Unavailable, "too many references to blocks change at once")
+	}
+	c.putOrForget(b.Id, h)
+	return nil
+}
