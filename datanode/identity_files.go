@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
 // copySuffix names the copy of an id file. The file itself is plain text. The copy ends in a checksum, so it reveals a
@@ -37,17 +38,17 @@ func IDOf(dir string) (string, error) {
 }
 
 // read returns the trimmed content of an id file, "" if neither it nor its copy exists. A file that
-// is missing or differs from its copy is restored. An empty file without a copy is an
+// is missing, unreadable or differs from its copy is restored. An empty file without a copy is an
 // error: files are replaced atomically, so a crash cannot leave one. Only the list of
 // directories may be empty.
 func (id *identity) read(dir, name string) (string, error) {
 	b, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
-	missing := isNotExist(err)
-	if err != nil && !missing {
+	missing, saved := isNotExist(err), id.readCopy(dir, name)
+	replaceable := saved != "" || name == dirsFile
+	if err != nil && !missing && !(replaceable && id.hasBadSector(dir, name)) {
 		return "", err
 	}
-	text := strings.TrimSpace(string(b))
-	saved := id.readCopy(dir, name)
+	text := strings.TrimSpace(strings.Trim(string(b), "\x00"))
 	switch {
 	case saved != "" && saved != text:
 		err := id.put(dir, name, saved+"\n")
@@ -59,6 +60,15 @@ func (id *identity) read(dir, name string) (string, error) {
 		return "", refused(dir, "%s is empty; %s", name, remedy)
 	}
 	return text, nil
+}
+
+func (id *identity) hasBadSector(dir, name string) bool {
+	f, err := id.fs.Open(path.Join(dir, name))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return sectors.IsBad(f, 0)
 }
 
 // readCopy returns the content of the copy of an id file, "" if it is missing, unreadable

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
+	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -209,7 +210,9 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 			}
 			continue
 		}
-		r.repair.EndQuarantine(b.GetLocal())
+		if !r.repair.HasRemains(b.GetLocal()) {
+			r.repair.EndQuarantine(b.GetLocal())
+		}
 		g.Go(func() error { return r.reconcileBlock(gctx, fromList(b), own, here, verify) })
 	}
 	unknown, err := r.unlistedBlocks(ctx, after, last, page, stored, fenced)
@@ -237,24 +240,26 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 		switch {
 		case r.repair.WritesNewLog():
 			err = r.repair.Keep(ctx, w.Local)
-		case verify:
+		case verify, r.repair.HasRemains(w.Local):
 			err = r.repair.Verify(ctx, w.Local)
 		}
 		if err == nil {
+			r.repair.EndQuarantine(w.Local)
 			return nil
 		}
 		if ctx.Err() != nil || !isUnreadable(err) {
 			return err
 		}
 	}
-	err := r.fetch(ctx, w, here)
+	err := r.fetch(ctx, w, here, r.put)
 	switch {
 	case err == nil:
+		r.repair.EndQuarantine(w.Local)
 		return nil
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err
 	case isLost(err):
-		return r.keepRemains(ctx, w.Local, here)
+		return r.keepRemains(ctx, w, here)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -263,10 +268,11 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 }
 
 // keepRemains records that a block cannot be fully repaired. If a new log is being written, the
-// remains of the block are copied from the old log.
+// remains of the block are copied from the old log, or else from the sources.
 //
 // Invariant: a unit of a listed block that could be read here before a repair can be read after it.
-func (r *reconcile) keepRemains(ctx context.Context, local uint64, here bool) error {
+func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, here bool) error {
+	local := w.Local
 	var err error
 	if here && r.repair.WritesNewLog() {
 		if err = r.repair.KeepDamaged(ctx, local); err != nil && !isUnreadable(err) {
@@ -274,6 +280,11 @@ func (r *reconcile) keepRemains(ctx context.Context, local uint64, here bool) er
 		}
 	}
 	kept := here && err == nil
+	if !kept && r.repair.WritesNewLog() && w.Length > format.Unit {
+		if err := r.fetch(ctx, w, false, r.putRemains); err != nil && !isLost(err) {
+			return err
+		}
+	}
 	onlyLog := !slices.ContainsFunc(r.order.GetSources(), isDatanode) && !r.repair.Missing()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -408,7 +419,7 @@ func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[
 			return err
 		}
 	}
-	err := r.fetch(ctx, w, here)
+	err := r.fetch(ctx, w, here, r.put)
 	mayReturn := r.hasShards() && (errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout))
 	if err != nil && (ctx.Err() != nil || errors.Is(err, errLocalStore) || mayReturn) {
 		return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -68,7 +69,7 @@ func TestTheOnlyLogStaysWhileItHidesABlock(t *testing.T) {
 	putBig(t, r.dn[0], 1, data)
 	r.closeContainer(0)
 	r.stop(0)
-	flip(t, r.cfg[0], []byte("mOzR"))
+	flip(t, r.cfg[0], r.logContent(0)[format.NewLogSize:][:8])
 	if err := os.Remove((&shardRig{rig: r}).files(0, "*.idx")[0]); err != nil {
 		t.Fatal(err)
 	}

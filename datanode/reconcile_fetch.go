@@ -31,10 +31,13 @@ type blockSource interface {
 	ReadAt(ctx context.Context, dst []byte, off uint64) error
 }
 
+// putter is put or putRemains.
+type putter func(context.Context, blockSource, *store.Block) error
+
 // fetch assembles a block from the intact units of its replicas or, failing that, from its shards. If
 // here is set, this datanode's damaged copy is one of the sources. If all sources fail, fetch returns
 // a transient error in preference to a permanent one.
-func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool) error {
+func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool, put putter) error {
 	var best error
 	done := func(err error) bool {
 		final := err == nil || ctx.Err() != nil || errors.Is(err, errLocalStore)
@@ -46,19 +49,20 @@ func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool) error {
 	replicas, shards := r.sources(here)
 	if len(replicas) > 0 {
 		src := r.readReplicas(w, replicas)
-		if done(r.put(ctx, src, &src.w.Block)) {
+		if done(put(ctx, src, &src.w.Block)) {
 			return best
 		}
 	}
 	for scheme, holders := range shards {
-		if done(r.fetchPieces(ctx, w, scheme, holders)) {
+		if done(r.fetchPieces(ctx, w, scheme, holders, put)) {
 			return best
 		}
 	}
 	return cmp.Or(best, error(ozerr.New(ozerr.BlockNotFound, "no source for block %d", w.Local)))
 }
 
-func (r *reconcile) fetchPieces(ctx context.Context, w wantedBlock, s ompb.Scheme, holders []client.Holder) error {
+func (r *reconcile) fetchPieces(ctx context.Context, w wantedBlock, s ompb.Scheme, holders []client.Holder,
+	put putter) error {
 	b := &commonpb.Block{Id: &commonpb.BlockID{Container: r.order.GetContainer(), Local: w.Local},
 		BlockLength: w.Length, Crc32C: w.CRC, Token: r.order.GetToken()}
 	src := r.reader.ReadStripes(b, s, holders)
@@ -68,7 +72,7 @@ func (r *reconcile) fetchPieces(ctx context.Context, w wantedBlock, s ompb.Schem
 			return err
 		}
 	}
-	return r.put(ctx, src, &store.Block{Local: w.Local, Length: b.BlockLength, CRC: b.Crc32C})
+	return put(ctx, src, &store.Block{Local: w.Local, Length: b.BlockLength, CRC: b.Crc32C})
 }
 
 // sources returns the sources with replicas, and those with shards by their scheme. Replicas that failed to answer

@@ -2,7 +2,6 @@ package om
 
 import (
 	"fmt"
-	"os"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
@@ -16,7 +15,7 @@ func (s *Server) rememberKeyFile(path string) error {
 	if path == "" || s.cfg.Raft.Journal != nil {
 		return nil
 	}
-	content, err := os.ReadFile(path)
+	content, err := keyfile.Read(path)
 	s.keysInUse = append(s.keysInUse, keyInUse{path, content})
 	return err
 }

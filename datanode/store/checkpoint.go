@@ -125,6 +125,7 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 	if !fine {
 		return false, nil
 	}
+	c.evictCheckpoint()
 	_, err = c.loadCheckpoint()
 	if err == nil || (!errors.Is(err, format.ErrInvalid) && !(closed && notExist(err))) {
 		return false, nil // readable, or the disk fails, which other checks will find
@@ -132,4 +133,11 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 	c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("replacing a damaged checkpoint")
 	err = c.checkpoint(ctx, state)
 	return err == nil, err
+}
+
+// evictCheckpoint makes the next read of the checkpoint come from the disk. It is a hint.
+func (c *container) evictCheckpoint() {
+	if f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".idx")); err == nil {
+		_ = errors.Join(f.DropCache(0, maxIndexFile), f.Close())
+	}
 }

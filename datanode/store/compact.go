@@ -36,7 +36,7 @@ func (c *container) worthCompacting(rule Compaction) bool {
 
 // liveSize estimates the size of the log without dead bytes. c.mu is held.
 func (c *container) liveSize() int64 {
-	n := int64(format.FileHeaderSize)
+	n := int64(format.NewLogSize)
 	for _, r := range c.index.rows {
 		if r.deleted() {
 			n += 8 // in the table of a delete record

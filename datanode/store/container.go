@@ -93,11 +93,11 @@ func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container 
 		appendLock:   make(chan struct{}, 1),
 		rebuildLock:  make(chan struct{}, 1),
 		pending:      map[uint64]*pending{},
-		end:          format.FileHeaderSize,
-		durable:      format.FileHeaderSize,
-		marked:       format.FileHeaderSize,
-		checkpointed: format.FileHeaderSize,
-		flushed:      format.FileHeaderSize,
+		end:          format.NewLogSize,
+		durable:      format.NewLogSize,
+		marked:       format.NewLogSize,
+		checkpointed: format.NewLogSize,
+		flushed:      format.NewLogSize,
 		syncDone:     make(chan struct{}),
 	}
 	c.setHeader(h)

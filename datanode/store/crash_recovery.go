@@ -131,6 +131,7 @@ func (c *container) load(has foundFiles) error {
 		return err
 	}
 	b, from := builder{pieces: c.index.pieces}, int64(format.FileHeaderSize)
+	c.checkpointed = from
 	if has.idx {
 		cp, err := c.loadCheckpoint()
 		switch {

@@ -69,10 +69,10 @@ func (s *Set) createLog(d *disk, suffix string, h format.FileHeader) (*container
 	h.Salt = rand.Uint64()
 	// The file gets its name when the header is complete: a shorter log is always damage.
 	name := fileName(d, logOf(h), suffix)
-	err := vfs.WriteFile(d.FS, name, h.Encode())
+	err := vfs.WriteFile(d.FS, name, h.NewLog())
 	if notExist(err) && d.checkMark() == nil { // the disk is mounted, but another program has deleted the folder
 		if err = vfs.MkdirSynced(d.FS, d.containersDir()); err == nil {
-			err = vfs.WriteFile(d.FS, name, h.Encode())
+			err = vfs.WriteFile(d.FS, name, h.NewLog())
 		}
 	}
 	if err != nil {

@@ -1,10 +1,12 @@
 package store
 
 import (
+	"fmt"
 	"os"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
 // monitored is a disk whose operations are monitored. IsolateHanging finds those that never
@@ -53,7 +55,7 @@ func (w monitored) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return monitoredFile{f, w.d}, nil
+	return WithZerosForBadSectors(monitoredFile{f, w.d}), nil
 }
 
 func (w monitored) Create(name string) (vfs.File, error) {
@@ -118,6 +120,11 @@ func (f monitoredFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, f.d.noteReadError(err)
 }
 
+func (f monitoredFile) ReadUncached(p []byte, off int64) (int, error) {
+	defer f.d.startOp()()
+	return f.File.ReadUncached(p, off) // it follows a failed read, which has requested a check
+}
+
 // slowOp is the duration of a disk operation after which cached reads count as uncached.
 const slowOp = 2 * time.Second
 
@@ -135,7 +142,18 @@ func (f monitoredFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.d.startOp()()
 	n, err := f.File.WriteAt(p, off)
 	f.d.noteTransfer(n)
-	return n, f.d.noteWriteError(err)
+	return n, f.noteChangeError(err, off)
+}
+
+// noteChangeError is noteWriteError for a change that begins or ends at the given offsets. The kernel has to read a
+// sector of which only a part changes. If such a sector is bad, the disk has not failed.
+func (f monitoredFile) noteChangeError(err error, edges ...int64) error {
+	for _, off := range edges {
+		if err != nil && isDiskError(err) && off%sectors.Size != 0 && sectors.IsBad(f, off-off%sectors.Size) {
+			return fmt.Errorf("byte %d: %w", off, sectors.ErrBad)
+		}
+	}
+	return f.d.noteWriteError(err)
 }
 
 func (f monitoredFile) Sync() error {
@@ -157,7 +175,7 @@ func (f monitoredFile) WriteOut(off, n int64) error {
 
 func (f monitoredFile) Truncate(size int64) error {
 	defer f.d.startOp()()
-	return f.d.noteWriteError(f.File.Truncate(size))
+	return f.noteChangeError(f.File.Truncate(size), size)
 }
 
 func (f monitoredFile) Size() (int64, error) {
@@ -174,7 +192,7 @@ func (f monitoredFile) HasName(name string) (bool, error) {
 
 func (f monitoredFile) PunchHole(off, n int64) error {
 	defer f.d.startOp()()
-	return f.d.noteWriteError(f.File.PunchHole(off, n))
+	return f.noteChangeError(f.File.PunchHole(off, n), off, off+n)
 }
 
 func (f monitoredFile) Allocated() (int64, error) {

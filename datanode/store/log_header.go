@@ -16,12 +16,11 @@ func (c *container) readHeader() (format.FileHeader, error) {
 	return h, err
 }
 
-// loadHeader reads the header at a start. If the header is lost, loadHeader recovers the salt, which is all that reads
-// and deletions need. The caller must then treat the log as damaged.
+// loadHeader reads the header at a start. If the first sector is lost, the caller must treat the log as damaged.
 func (c *container) loadHeader() (lost bool, err error) {
 	h, err := c.readHeader()
 	if lost = errors.Is(err, format.ErrHeaderLost); lost {
-		if h.Salt, err = c.recoverSalt(); err != nil {
+		if h, err = c.recoverHeader(); err != nil {
 			err = fmt.Errorf("%w, and so is the first record: %w", format.ErrHeaderLost, err)
 		}
 	}
@@ -29,6 +28,16 @@ func (c *container) loadHeader() (lost bool, err error) {
 		c.setHeader(h)
 	}
 	return lost, err
+}
+
+// recoverHeader reads the copy of the header. Without a copy it recovers only the salt, which is all that reads and
+// deletions need.
+func (c *container) recoverHeader() (format.FileHeader, error) {
+	if h, err := format.ReadHeaderCopy(c.file); err == nil {
+		return h, nil
+	}
+	salt, err := c.recoverSalt()
+	return format.FileHeader{Salt: salt}, err
 }
 
 // recoverSalt prefers the checkpoint's salt, which survives the loss of many sectors. A record must confirm that salt,

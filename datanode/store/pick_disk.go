@@ -52,6 +52,8 @@ func (s *Set) rooms() ([]uint64, error) {
 			rooms[i] = room
 		} else if err == errOldUsage {
 			rooms[i] = min(room, 1) // the last choice
+		} else {
+			last = ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
 	}
 	if slices.Max(rooms) == 0 {

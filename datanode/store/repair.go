@@ -172,6 +172,28 @@ func (r *Repair) PutPiece(ctx context.Context, local, length uint64, read func(n
 	})
 }
 
+// remainsTime is the time of quarantine that marks the remains of a block. It is so far ahead that they never expire.
+const remainsTime = 1 << 40
+
+// PutRemains stores in a new log what is left of a damaged block or piece. read returns the bytes, and the checksums to
+// store for their units. The remains can be read, but stay in quarantine, so om never takes them for a good copy.
+func (r *Repair) PutRemains(ctx context.Context, local, length uint64,
+	read func(off uint64, n int) ([]byte, []uint32, error)) error {
+	r.mu.Lock()
+	r.quarantine[local] = remainsTime
+	r.mu.Unlock()
+	return r.to.disk.do(ctx, func() error {
+		return r.to.importBlock(ctx, Block{Local: local, Length: length}, false, read)
+	})
+}
+
+// HasRemains reports whether a block was stored by PutRemains, and has not left the quarantine since.
+func (r *Repair) HasRemains(local uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.quarantine[local] == remainsTime
+}
+
 // Delete deletes blocks permanently.
 func (r *Repair) Delete(ctx context.Context, locals []uint64) error {
 	if len(locals) == 0 {
@@ -180,11 +202,11 @@ func (r *Repair) Delete(ctx context.Context, locals []uint64) error {
 	return r.to.disk.do(ctx, func() error { return r.to.delete(ctx, locals) })
 }
 
-// Quarantine puts a block in quarantine. The time of a block that is already there does not change.
+// Quarantine puts a block in quarantine, where it expires. A time that is already running does not change.
 func (r *Repair) Quarantine(local uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, was := r.quarantine[local]; !was {
+	if since, was := r.quarantine[local]; !was || since == remainsTime {
 		r.quarantine[local] = r.s.opt.Now().Unix()
 	}
 }

@@ -19,7 +19,6 @@ func (c *container) fail(err error) error {
 	}
 	c.state = dnpb.ContainerState_UNHEALTHY
 	c.mu.Unlock()
-	c.disk.fail(err)
 	if first {
 		c.writeReason(noteFailed, err)
 	}

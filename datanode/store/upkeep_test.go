@@ -193,7 +193,7 @@ func TestScrubOfFiles(t *testing.T) {
 		must(t, errors.Join(err, f.Sync(), f.Close()))
 	}
 	flipAt("/d1/containers/0000000000000001.idx", 50)
-	flipAt("/d1/containers/0000000000000002.log", 4096+68+5000+4+68+5000+4+20) // in the delete record
+	flipAt("/d1/containers/0000000000000002.log", 4160+68+5000+4+68+5000+4+20) // in the delete record
 	must(t, s.Scrubber("/d1", unbounded).Pass(ctx))
 	if got := reportOf(s, 1).State; got != dnpb.ContainerState_CLOSED {
 		t.Fatalf("a damaged checkpoint: %v", got)
@@ -417,8 +417,8 @@ func TestInspectionReadsRecordsAndTheCheckpoint(t *testing.T) {
 		damage, mended bool
 	}{
 		"payload, which the caller reads": {".log", 5000, false, false},
-		"header":                          {".log", 4096 + 20, true, false},
-		"table":                           {".log", 4096 + 65, true, false},
+		"header":                          {".log", 4160 + 20, true, false},
+		"table":                           {".log", 4160 + 65, true, false},
 		"last mark":                       {".log", -20, true, false},
 		"checkpoint":                      {".idx", -1, false, true},
 		"checkpoint of an open container": {".idx", -1, false, true},

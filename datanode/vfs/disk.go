@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/fileid"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
 // Disk is the operating system's file system.
@@ -129,6 +130,11 @@ func (d diskFile) control(op string, f func(fd int) error) error {
 		return &os.PathError{Op: op, Path: d.Name(), Err: inner}
 	}
 	return nil
+}
+
+// ReadUncached implements File.
+func (d diskFile) ReadUncached(p []byte, off int64) (int, error) {
+	return uncached.ReadAt(d.File, p, off)
 }
 
 // Size seeks to the end, which is harmless because all reads and writes name their offsets. fstat would cost more:

@@ -55,6 +55,8 @@ type File interface {
 	// ReadCached is ReadAt for bytes that are in memory. If they are not, it returns
 	// ErrNotCached and does not wait for the disk.
 	ReadCached(p []byte, off int64) (int, error)
+	// ReadUncached is ReadAt from the disk itself, where the system allows that.
+	ReadUncached(p []byte, off int64) (int, error)
 	// Sync returns when all bytes written before the call and the file's length are on stable
 	// storage (fdatasync). After an error, all bytes written since the last success may be lost,
 	// even if a later Sync succeeds.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,11 +18,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
 )
 
-// flip stands in the place of a kind of call, for a bit that flips at the end of a step.
-const flip = "flip"
+// These stand in the place of a kind of call, for damage to a file at the end of a step.
+const (
+	flip       = "flip"       // a bit
+	zeroed     = "zeroed"     // a sector
+	unreadable = "unreadable" // a sector
+)
 
-// flipPlaces is the number of places in a file at which a bit flips, from its first byte to its last.
-const flipPlaces = 8
+func kindsOfDamage() []string { return []string{flip, zeroed, unreadable} }
+
+func (s site) isDamage() bool { return slices.Contains(kindsOfDamage(), s.call) }
+
+// damagePlaces is the number of places at which a file is damaged, from its first byte to its last.
+const damagePlaces = 8
 
 // site is a kind of call on a kind of file, in one step of the workload.
 type site struct{ step, file, call string }
@@ -29,7 +38,7 @@ type site struct{ step, file, call string }
 // fault is the one thing that goes wrong in a trial. The zero fault never strikes.
 type fault struct {
 	site
-	n       int // the number of the call at this site on one disk, or the place of the flip; from 1
+	n       int // the number of the call at this site on one disk, or the place of the damage; from 1
 	errno   unix.Errno
 	forGood bool // all later calls on the same disk fail too, if they can get this error
 }
@@ -37,7 +46,7 @@ type fault struct {
 func (f fault) String() string {
 	name := fmt.Sprintf("%s,%s,%s,%d", f.step, strings.ReplaceAll(f.file, "/", ":"), f.call, f.n)
 	switch {
-	case f.call == flip:
+	case f.isDamage():
 		return name
 	case f.forGood:
 		return name + "," + unix.ErrnoName(f.errno) + ",for-good"
@@ -61,6 +70,9 @@ func parseFault(name string) (f fault, err error) {
 
 // concerns reports whether the injector has to see calls of this kind and effect. Without a fault it counts all calls.
 func (f fault) concerns(call intercept.Call) bool {
+	if f.call == unreadable {
+		return slices.Contains([]string{"read", "write", "rename", "remove"}, call.Kind)
+	}
 	return f == fault{} || call.Kind == f.call || (f.forGood && call.CanGet(f.errno))
 }
 
@@ -81,6 +93,7 @@ type injector struct {
 	seen   map[site]usage
 	struck string // the path at which the fault has struck
 	broken string // the disk that fails for good
+	sector badSector
 }
 
 func newInjector(root string, f fault) *injector {
@@ -122,6 +135,9 @@ func (in *injector) judge(call intercept.Call) unix.Errno {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	if in.sector.fails(call) {
+		return unix.EIO
+	}
 	if in.note(site{in.step, file, call.Kind}, disk, call.Effect) {
 		if in.struck = call.Path; in.fault.forGood {
 			in.broken = disk
@@ -154,10 +170,10 @@ func (in *injector) repair() {
 	in.broken = ""
 }
 
-// offerFlips notes the kinds of files on the disks that match a pattern. If the fault is a flip in this step, it strikes
+// offerDamage notes the kinds of files on the disks that match a pattern. If the fault is damage in this step, it strikes
 // the file of its kind that has the most bytes on the disk.
-func (in *injector) offerFlips(pattern string) error {
-	if in.fault != (fault{}) && (in.fault.call != flip || in.fault.step != in.step) {
+func (in *injector) offerDamage(pattern string) error {
+	if in.fault != (fault{}) && (!in.fault.isDamage() || in.fault.step != in.step) {
 		return nil
 	}
 	in.mu.Lock()
@@ -167,12 +183,13 @@ func (in *injector) offerFlips(pattern string) error {
 		var info unix.Stat_t
 		disk, file := in.classify(path)
 		if matches, _ := filepath.Match(pattern, disk); !matches || strings.HasSuffix(file, ".tmp") ||
-			unix.Stat(path, &info) != nil || info.Mode&unix.S_IFREG == 0 || len(flippable(path)) == 0 {
+			unix.Stat(path, &info) != nil || info.Mode&unix.S_IFREG == 0 || len(damageable(path)) == 0 {
 			return nil
 		}
-		at := site{in.step, file, flip}
-		in.seen[at] = usage{calls: map[string]int{disk: flipPlaces}}
-		if at == in.fault.site && info.Blocks > most {
+		for _, kind := range kindsOfDamage() {
+			in.seen[site{in.step, file, kind}] = usage{calls: map[string]int{disk: damagePlaces}}
+		}
+		if file == in.fault.file && info.Blocks > most {
 			victim, most = path, info.Blocks
 		}
 		return nil
@@ -180,15 +197,15 @@ func (in *injector) offerFlips(pattern string) error {
 	if victim == "" {
 		return nil
 	}
-	flipped, err := flipBit(victim, in.fault.n)
-	if flipped {
+	struck, err := in.damage(victim)
+	if struck {
 		in.struck = victim
 	}
 	return err
 }
 
-// flippable returns the start of a file without the zeros at its end, which may be gone. It is empty if the file is.
-func flippable(path string) []byte {
+// damageable returns the start of a file without the zeros at its end, which may be gone. It is empty if the file is.
+func damageable(path string) []byte {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil
@@ -196,22 +213,4 @@ func flippable(path string) []byte {
 	defer f.Close()
 	content, _ := io.ReadAll(io.LimitReader(f, 4<<20)) // most files are shorter
 	return bytes.TrimRight(content, "\x00")
-}
-
-// flipBit flips a bit at one of flipPlaces.
-func flipBit(path string, place int) (flipped bool, err error) {
-	content := flippable(path)
-	if len(content) == 0 {
-		return false, nil
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if os.IsNotExist(err) {
-		return false, nil
-	} else if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	at := (len(content) - 1) * (place - 1) / (flipPlaces - 1)
-	_, err = f.WriteAt([]byte{content[at] ^ 1<<(place%8)}, int64(at))
-	return err == nil, err
 }

@@ -172,7 +172,7 @@ func (in *injector) faults() (all []fault) {
 		for n := range slices.Max(slices.Collect(maps.Values(used.calls))) + 1 {
 			switch {
 			case n == 0 || at.step == unharmed:
-			case at.call == flip:
+			case at.isDamage():
 				all = append(all, fault{site: at, n: n})
 			case n <= 4 || n&(n-1) == 0:
 				for _, errno := range []unix.Errno{unix.EIO, unix.ENOSPC, unix.EROFS} {

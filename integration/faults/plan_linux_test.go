@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kind is a kind of call, or a flip, on a kind of file, with its faults in all steps.
+// kind is a kind of call, or damage, on a kind of file, with its faults in all steps.
 type kind struct {
 	name          string
 	left          []fault
@@ -54,7 +54,7 @@ func (f fault) rank() int {
 	switch {
 	case f.step == "create":
 		return 3
-	case f.n > 1 && f.call != flip:
+	case f.n > 1 && !f.isDamage():
 		return 2
 	case f.step == "churn" || f.step == "rebuild" || f.step == "send":
 		return 1

@@ -17,6 +17,9 @@ func sample() map[string]string {
 	return map[string]string{
 		"one-disk/churn,om:table:N.sst,truncate,2,ENOSPC,once":      "create churn crash",
 		"one-disk/fill,datanode-N:containers:N.log,flip,4":          "create fill restart",
+		"one-disk/fill,datanode-N:containers:N.log,unreadable,4":    "create fill crash",
+		"one-disk/create,om:log:N-N.wal,unreadable,1":               "create crash",
+		"six-disks/create,label,unreadable,1":                       "create crash",
 		"six-disks/churn,tables:table:N.sst,truncate,2,ENOSPC,once": "create fill churn crash",
 		"three-oms/churn,log:N-N.wal,sync,8,EIO,once":               "create lead churn",
 	}

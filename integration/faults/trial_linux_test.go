@@ -37,7 +37,7 @@ type trial struct {
 	client   *client
 	adminKey []byte // nil in open mode
 	changes  int    // made so far
-	givenUp  bool   // a flip has destroyed the only copy of something, so the store may refuse requests for good
+	givenUp  bool   // damage has destroyed the only copy of something, so the store may refuse requests for good
 }
 
 // newTrial prepares the store of a trial, and removes it at the end of the test.
@@ -81,7 +81,7 @@ func (t *trial) run() bool {
 	for i, s := range t.layout.steps {
 		t.injector.begin(s.name)
 		s.run(t)
-		t.must(t.injector.offerFlips(t.layout.victims))
+		t.must(t.injector.offerDamage(t.layout.victims))
 		t.readAll()
 		struck, broken := t.injector.state()
 		if broken == "" && (i == len(t.layout.steps)-1 || (s.name == t.injector.fault.step && struck != "")) {
@@ -98,6 +98,9 @@ func (t *trial) run() bool {
 	}
 	t.checkStore()
 	t.readAll()
+	if t.givenUp {
+		t.checkCost()
+	}
 	return true
 }
 
@@ -136,7 +139,7 @@ func (t *trial) insist(request func() error) {
 func starting(err error) bool { return strings.Contains(err.Error(), "connection refused") }
 
 // help does what the operator of a store without redundancy does after a refusal, for the n-th time: restart the store,
-// then repair its disk and restart it again. Afterwards only a flipped bit is a reason to refuse a request.
+// then repair its disk and restart it again. Afterwards only damage is a reason to refuse a request.
 func (t *trial) help(n int, refusal error) {
 	for _, read := range t.client.reads() {
 		if err := read(); !errors.Is(err, errRefused) {
@@ -148,7 +151,7 @@ func (t *trial) help(n int, refusal error) {
 		t.whileStopped(func() {})
 	case n == 2:
 		t.whileStopped(t.injector.repair)
-	case t.injector.fault.call == flip:
+	case t.injector.fault.isDamage():
 		t.givenUp = true
 	default:
 		t.must(fmt.Errorf("after a repair of the disk and a restart: %w", refusal))
@@ -242,10 +245,10 @@ func (t *trial) problems() error {
 	return err
 }
 
-// checkStore repeats `ozone admin check --read-data` until it passes: the check may be the first to read a flipped bit,
-// which is repaired afterwards. A store on one disk has nothing from which to repair a flipped bit.
+// checkStore repeats `ozone admin check --read-data` until it passes: the check may be the first to read damage,
+// which is repaired afterwards. A store on one disk has nothing from which to repair damage.
 func (t *trial) checkStore() {
-	if t.layout.redundant || t.injector.fault.call != flip {
+	if t.layout.redundant || !t.injector.fault.isDamage() {
 		t.await("the check does not pass", t.findings)
 	}
 }

@@ -29,7 +29,7 @@ var layers = [][]string{
 // includes the packages below it. Unless direct is set, indirect imports count too.
 type rule struct {
 	from, to []string
-	except   string
+	except   []string
 	direct   bool
 	why      string
 }
@@ -55,7 +55,7 @@ var rules = []rule{
 		direct: true, why: "GET and PUT need no optional parts"},
 	{from: []string{"internal/conf", "internal/system/fileid", "s3g/s3err", "internal/version", "internal/system/dirlock", "internal/crc32c"}, to: []string{"..."},
 		why: "the lowest packages import nothing of ours"},
-	{from: []string{"datanode/vfs"}, to: []string{"..."}, except: "internal/system/fileid",
+	{from: []string{"datanode/vfs"}, to: []string{"..."}, except: []string{"internal/system/fileid", "internal/system/uncached"},
 		why: "the file system needs only system calls"},
 	{from: []string{"s3g/sigv4", "s3g/s3xml"}, to: []string{"internal/...", "proto/...", "s3g/payload/..."},
 		why: "parsers of S3's formats know only its errors"},
@@ -170,7 +170,7 @@ func TestImportRules(t *testing.T) {
 			}
 			for _, dep := range reached {
 				// A test helper may import the package in whose folder it is.
-				if named(dep, r.to) && dep != r.except && !under(pkg, []string{dep}) {
+				if named(dep, r.to) && !slices.Contains(r.except, dep) && !under(pkg, []string{dep}) {
 					t.Errorf("%s must not reach %s: %s", pkg, dep, r.why)
 				}
 			}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
 // File is a backup in a directory. Without a valid header, it holds only the path.
@@ -70,11 +72,11 @@ func Prune(dir string, n int) error {
 	return nil
 }
 
-// isCorrupt reports whether a file has wrong content. A read that fails may succeed later, so it does not count.
+// isCorrupt reports whether a file has wrong content or a bad sector. Any other failed read may succeed later.
 func isCorrupt(path string) bool {
 	_, err := Verify(path)
 	_, unreadable := errors.AsType[*os.PathError](err)
-	return errors.Is(err, ErrDamaged) && !unreadable
+	return errors.Is(err, ErrDamaged) && (!unreadable || sectors.FindBad(path) != nil)
 }
 
 // Find returns the newest complete backup at path, which is a file or a directory. That may be a file of changes.

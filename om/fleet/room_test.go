@@ -31,3 +31,11 @@ func TestRoomOn(t *testing.T) {
 		}
 	}
 }
+
+func TestDiskThatDoesNotRespondIsNotFull(t *testing.T) {
+	for reason, want := range map[string]bool{"": false, dnpb.NoInodes: false, "disk /d1 does not answer": true} {
+		if got := AllFailed([]*dnpb.Disk{{Failed: true}, {Reason: reason}}); got != want {
+			t.Errorf("with the reason %q, AllFailed is %t", reason, got)
+		}
+	}
+}

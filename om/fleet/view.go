@@ -405,9 +405,12 @@ func (v *View) works(id string) bool {
 	return v.healthOf(id) == Healthy && !v.barred[id] && !AllFailed(v.nodes[id].last.Disks)
 }
 
-// AllFailed reports whether a datanode has lost all its disks. It still sends heartbeats, but must not pass for full.
+// AllFailed reports whether all disks of a datanode have failed or do not respond. Such a datanode still sends
+// heartbeats, without free space, but must not pass for full.
 func AllFailed(disks []*dnpb.Disk) bool {
-	return len(disks) > 0 && !slices.ContainsFunc(disks, func(d *dnpb.Disk) bool { return !d.Failed })
+	return len(disks) > 0 && !slices.ContainsFunc(disks, func(d *dnpb.Disk) bool {
+		return !d.Failed && (d.Reason == "" || d.Reason == dnpb.NoInodes)
+	})
 }
 
 // hasRoom reports whether the node has room bytes left, or on small disks LeastRoom.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
@@ -35,6 +36,19 @@ func damage(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
+}
+
+// blameBadSector adds ErrDamaged to an I/O error if the state has a bad sector.
+func (n *Node) blameBadSector(err error) error {
+	if err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), syscall.EIO.Error()) {
+		return err
+	}
+	for _, part := range stateParts {
+		if bad := sectors.FindBad(filepath.Join(n.cfg.Dir, part)); bad != nil {
+			return fmt.Errorf("%w: %w", ErrDamaged, bad)
+		}
+	}
+	return err
 }
 
 // recoverFaults calls read and turns panics into ErrDamaged. bbolt and raft-wal panic on invalid bytes, and

@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
@@ -32,7 +33,9 @@ func writeID(dir, id string) error {
 // readID returns the id of the node to which a directory belongs.
 func readID(dir string) (string, error) {
 	stored, err := uncached.ReadFile(filepath.Join(dir, idFile))
-	if err != nil {
+	if err != nil && sectors.FindBad(filepath.Join(dir, idFile)) != nil {
+		return "", errDamagedID
+	} else if err != nil {
 		return "", err
 	}
 	text := string(stored[:max(len(stored)-len(checksumLine("")), 0)])

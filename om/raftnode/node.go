@@ -104,7 +104,7 @@ func Open(cfg Config) (*Node, error) {
 	n.stop = n.ctx.Done()
 	if err := n.open(); err != nil {
 		n.cancel()
-		return nil, errors.Join(err, n.closeStores())
+		return nil, errors.Join(n.blameBadSector(err), n.closeStores())
 	}
 	workers := inFlight
 	if len(cfg.Peers) == 1 {

@@ -78,7 +78,7 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	if n.logs.dropped.Load() != dropped {
 		add(ompb.Finding_NOTE, "the log had a damaged entry, which the metadata database no longer needs")
 	}
-	switch {
+	switch err = n.blameBadSector(err); {
 	case n.hasOnlyCopy() && (errors.Is(err, ErrDamaged) || errors.Is(err, ErrCorruptLog)):
 		add(ompb.Finding_WARNING, "the next start may fail: "+err.Error())
 	case errors.Is(err, ErrDamaged):

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -17,9 +18,14 @@ const (
 	soonFull = 14 * 24 * time.Hour
 )
 
+// diskSpace returns the size and the free space of the disks that are in service. A replaced disk is not.
+func (f *Facts) diskSpace() (capacity, free uint64) {
+	return fleet.Space(slices.DeleteFunc(slices.Clone(f.Datanodes), func(n fleet.Status) bool { return f.OutOf[n.ID] }))
+}
+
 // fullAt returns when the disks will be full at the present rate, in Unix nanoseconds; 0: not within ten years.
 func (f *Facts) fullAt() int64 {
-	capacity, free := fleet.Space(f.Datanodes)
+	capacity, free := f.diskSpace()
 	if capacity == 0 || f.Growth <= 0 {
 		return 0
 	}
@@ -31,7 +37,7 @@ func (f *Facts) fullAt() int64 {
 }
 
 func space(f *Facts) *ompb.Problem {
-	capacity, free := fleet.Space(f.Datanodes)
+	capacity, free := f.diskSpace()
 	full := f.fullAt()
 	soon := full != 0 && time.Duration(full-f.Now.UnixNano()) < soonFull
 	if capacity == 0 || (!soon && float64(free) > lowSpace*float64(capacity)) {

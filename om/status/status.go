@@ -86,7 +86,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 			s.UsedBytes += n.Used
 		}
 	}
-	s.CapacityBytes, s.FreeBytes = fleet.Space(f.Datanodes)
+	s.CapacityBytes, s.FreeBytes = f.diskSpace()
 	s.FullNs = f.fullAt()
 	if f.Unused != nil { // everything else would be judged without the datanodes
 		s.Problems, s.Safety = []*ompb.Problem{unadoptedDatanodes(f)}, safety.Unknown()

@@ -44,6 +44,14 @@ func TestProblemsOfEncoding(t *testing.T) {
 	}
 }
 
+func TestReplacedDiskIsNotCounted(t *testing.T) {
+	f := healthy()
+	f.OutOf["1"] = true
+	if s := Assess(f); s.CapacityBytes != 300<<30 || s.FreeBytes != 180<<30 {
+		t.Errorf("%d of %d bytes are free, want those of three disks", s.FreeBytes, s.CapacityBytes)
+	}
+}
+
 func TestSlowDiskIsNamed(t *testing.T) {
 	f := healthy()
 	for _, n := range f.Datanodes {
@@ -135,7 +143,7 @@ func TestAssess(t *testing.T) {
 			f.Datanodes[1].Disks[0].Reason = "no answer"
 		}, "1 disk not responding", "/d1 on dn2: no answer", false},
 		"lost disk": {func(f *Facts) {
-			f.Datanodes[1].Disks[0].Reason = "no such file or directory"
+			f.Datanodes[0].Disks = append(f.Datanodes[0].Disks, &dnpb.Disk{Path: "/d2", Reason: "no such file or directory"})
 			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.DisksNamed = true, false, true
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}
 		}, "1 disk lost", "/disk2", false},

@@ -7,7 +7,9 @@
 // A log is a 4096 byte file header followed by records, each starting at a multiple
 // of 8. The file header holds the same 64 bytes at offsets 0 and 2048; one good copy
 // is enough. It is synced before the first record is written. If its whole sector is lost, the
-// file's name has the container and the shard, and the next sector has the salt: see RecoverSalt.
+// file's name has the container and the shard, and the next sector has a copy of the other fields:
+// the first record is a mark with the salt as block offset, born as block length and the state as
+// block crc. For older logs, which lack this mark, see RecoverSalt.
 //
 //	 0  magic      8  "mOzCont\n"
 //	 8  version    4  1

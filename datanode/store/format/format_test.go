@@ -363,3 +363,16 @@ func TestGolden(t *testing.T) {
 		t.Fatalf("%v %+v %v", types, res, err)
 	}
 }
+
+func TestHeaderHasACopyInAnotherSector(t *testing.T) {
+	want := format.FileHeader{Salt: 0x1122334455667788, State: 3, Born: 99}
+	log := want.NewLog()
+	clear(log[:4096])
+	if got, err := format.ReadHeaderCopy(bytes.NewReader(log)); got != want || err != nil {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+	log[4096+24]++
+	if _, err := format.ReadHeaderCopy(bytes.NewReader(log)); !errors.Is(err, format.ErrInvalid) {
+		t.Errorf("a damaged copy: %v", err)
+	}
+}

@@ -2,23 +2,18 @@ package format
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
-	"syscall"
 )
 
-// ErrHeaderLost means that the first sector of a log is unreadable or damaged. It wraps ErrInvalid.
+// ErrHeaderLost means that the first sector of a log is damaged. It wraps ErrInvalid.
 var ErrHeaderLost = fmt.Errorf("%w: the file header is lost", ErrInvalid)
 
-// ReadFileHeader reads the header of a log. After ErrHeaderLost, RecoverSalt makes the records readable.
+// ReadFileHeader reads the header of a log. After ErrHeaderLost, see ReadHeaderCopy and RecoverSalt.
 func ReadFileHeader(f io.ReaderAt) (FileHeader, error) {
 	b := make([]byte, FileHeaderSize)
 	n, err := f.ReadAt(b, 0)
-	if errors.Is(err, syscall.EIO) { // not wrapped, because one bad sector is no failure of the disk
-		return FileHeader{}, fmt.Errorf("%w: %v", ErrHeaderLost, err)
-	}
 	if err != nil && err != io.EOF {
 		return FileHeader{}, err
 	}
@@ -34,6 +29,24 @@ func isOtherFormat(b []byte) bool {
 	first, preamble := b[:fileHeaderLen], logPreamble
 	preamble.Version = binary.LittleEndian.Uint32(first[8:])
 	return preamble.Check(first) == nil
+}
+
+// NewLog returns the content of a log without blocks: the file header, and the mark with its copy.
+func (h FileHeader) NewLog() []byte {
+	mark := Record{Type: Mark, Durable: FileHeaderSize, BlockOffset: h.Salt, BlockLength: h.Born, BlockCRC: h.State}
+	return mark.Append(h.Encode(), h.Salt, FileHeaderSize)
+}
+
+// ReadHeaderCopy reads the copy of the header in the second sector. The copy lacks the container and the shard, which
+// are in the file's name. The error wraps ErrInvalid if the log has no copy.
+func ReadHeaderCopy(f io.ReaderAt) (FileHeader, error) {
+	b := make([]byte, RecordHeaderSize)
+	if _, err := f.ReadAt(b, FileHeaderSize); err != nil && err != io.EOF {
+		return FileHeader{}, err
+	}
+	salt := binary.LittleEndian.Uint64(b[24:])
+	mark, err := ParseRecord(b, salt, FileHeaderSize)
+	return FileHeader{Salt: salt, Born: mark.BlockLength, State: mark.BlockCRC}, err
 }
 
 // RecoverSalt computes a salt from the checksum of the first record. The result may differ from the original salt, but

@@ -12,7 +12,8 @@ import (
 const (
 	FileHeaderSize   = 4096
 	RecordHeaderSize = 64
-	Unit             = 256 << 10 // bytes of a block with one checksum
+	NewLogSize       = FileHeaderSize + RecordHeaderSize // see NewLog
+	Unit             = 256 << 10                         // bytes of a block with one checksum
 	MaxPayload       = 4 << 20
 	MaxTable         = 1 << 20
 	MaxBlock         = 1 << 31 // keeps a commit's table below MaxTable

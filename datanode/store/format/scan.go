@@ -45,7 +45,8 @@ type Result struct {
 // keeps the bytes of an object from being taken for a record.
 //
 // Damage within the very last synced records looks like a torn tail if no later record vouches for them. The replica
-// then lacks those blocks, which om notices when it compares the replica with its list of blocks.
+// then lacks those blocks, which om notices when it compares the replica with its list of blocks. But if f reports a
+// bad sector (see package sectors), the damage is no torn write, and nothing is cut off.
 //
 // The rejected alternative is to truncate at the first invalid record, as most write-ahead logs do. One flipped bit
 // would then silently drop all acknowledged blocks behind it.
@@ -129,6 +130,9 @@ func (s *scanner) finish(from int64) (Result, error) {
 	cut, err := s.cutTail(cut)
 	if err != nil {
 		return res, err
+	}
+	if f, ok := s.f.(interface{ FoundBadSector() bool }); ok && f.FoundBadSector() && cut < s.size {
+		res.Corrupt, cut = append(res.Corrupt, Gap{cut, s.size}), s.size
 	}
 	for _, r := range s.tail {
 		if r.Off < cut {

@@ -2,7 +2,10 @@ package vfstest
 
 import (
 	"io"
+	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 )
@@ -41,7 +44,7 @@ type Op struct {
 	Kind Kind
 	Name string
 	Off  int64
-	Len  int64  // of a prefetch
+	Len  int64  // of a prefetch, or of a read that has no Data yet
 	Data []byte // the bytes to write, or the bytes that a read has returned
 }
 
@@ -97,6 +100,24 @@ func FailKind(kind Kind, err error) func(Op) error {
 	return func(op Op) error {
 		if op.Kind == kind {
 			return err
+		}
+		return nil
+	}
+}
+
+// BadSector returns a hook that makes the sector of 4 KiB with a byte of a file unreadable, until the file is replaced.
+// Writes and holes that begin inside the sector fail too, because the kernel has to read the rest of the sector.
+func BadSector(name string, off int64) func(Op) error {
+	start := off / vfs.PageSize * vfs.PageSize
+	var replaced atomic.Bool
+	return func(op Op) error {
+		if op.Kind == OpRename && (op.Name == name+".tmp" || op.Name == strings.TrimSuffix(name, ".log")+".new") {
+			replaced.Store(true)
+		}
+		reads := op.Kind == OpRead && op.Off+op.Len > start
+		changes := (op.Kind == OpWrite || op.Kind == OpPunch || op.Kind == OpTruncate) && op.Off > start
+		if op.Name == name && !replaced.Load() && op.Off < start+vfs.PageSize && (reads || changes) {
+			return syscall.EIO
 		}
 		return nil
 	}
@@ -196,8 +217,10 @@ type faultFile struct {
 // ReadCached treats all bytes as uncached, so that reads can fail.
 func (*faultFile) ReadCached([]byte, int64) (int, error) { return 0, vfs.ErrNotCached }
 
+func (f *faultFile) ReadUncached(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
+
 func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
-	op := Op{Kind: OpRead, Name: f.name, Off: off}
+	op := Op{Kind: OpRead, Name: f.name, Off: off, Len: int64(len(p))}
 	if err := f.fs.ask(op); err != nil {
 		return 0, err
 	}
@@ -206,7 +229,7 @@ func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
 	after := f.fs.after
 	f.fs.mu.Unlock()
 	if after != nil {
-		op.Data = p[:n]
+		op.Data, op.Len = p[:n], 0
 		after(op)
 	}
 	return n, err

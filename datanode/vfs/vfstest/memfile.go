@@ -61,6 +61,8 @@ func (f *memFile) HasName(name string) (bool, error) {
 // ReadCached treats all bytes as uncached, so that reads wait for the simulated disk.
 func (*memFile) ReadCached([]byte, int64) (int, error) { return 0, vfs.ErrNotCached }
 
+func (f *memFile) ReadUncached(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
+
 // WriteAt stores as many bytes as there is room for.
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.check("write", true); err != nil {

@@ -3,6 +3,7 @@ package intercept
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,8 @@ type Call struct {
 	Effect Effect
 	From   string // the present path of a file that is renamed or linked to Path
 	Flags  int    // with which a file is opened
+	// Offset and Length are the bytes of a read or a write. A call with a list of buffers counts as very long.
+	Offset, Length int64
 }
 
 // Effect says what a call does to its file system, and so which errors it can get.
@@ -97,6 +100,10 @@ func (n *notification) decode(known systemCall) Call {
 	switch known.kind {
 	case "open":
 		call.Flags = int(n.args[2])
+	case "read", "write":
+		if filepath.IsAbs(call.Path) {
+			call.Offset, call.Length = n.extent()
+		}
 	case "rename", "link":
 		call.From = n.pathAt(0)
 	}
@@ -106,6 +113,19 @@ func (n *notification) decode(known systemCall) Call {
 		call.Kind, call.Effect = "open-to-write", Changes
 	}
 	return call
+}
+
+// extent returns the offset and the length of a read or a write.
+func (n *notification) extent() (offset, length int64) {
+	switch n.number {
+	case unix.SYS_PREAD64, unix.SYS_PWRITE64:
+		return int64(n.args[3]), int64(n.args[2])
+	case unix.SYS_PREADV2, unix.SYS_PWRITEV:
+		return int64(n.args[3]), math.MaxInt32
+	}
+	info, _ := os.ReadFile(fmt.Sprintf("/proc/%d/fdinfo/%d", n.thread, int32(n.args[0])))
+	_, _ = fmt.Sscanf(string(info), "pos: %d", &offset) // the process may have ended
+	return offset, int64(n.args[2])
 }
 
 // descriptor returns the path of the open file in an argument, "" if there is none.

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
 // folder is the absolute path of a backup on a file system. Each file has one version.
@@ -83,18 +85,32 @@ func (f folder) get(ctx context.Context, name, _ string, off, n int64) ([]byte, 
 	return unlessHanging(ctx, func() ([]byte, error) { return f.read(name, off, n) })
 }
 
+// read returns zeros in place of bad sectors, so that their segments fail to decrypt.
 func (f folder) read(name string, off, n int64) ([]byte, error) {
 	file, err := os.Open(f.path(name))
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	data := make([]byte, n)
-	got, err := file.ReadAt(data, off)
+	data, reader := make([]byte, n), sectors.NewReader(sectors.OSFile{File: file})
+	got, err := reader.ReadAt(data, off)
 	if err == io.EOF {
 		err = nil
 	}
+	if err == nil && reader.FoundBadSector() {
+		err = f.checkAnswers()
+	}
 	return data[:got], err
+}
+
+// checkAnswers returns an error if the disk can read neither key file. Otherwise every restore point of one sector
+// would count as damaged while the disk is away.
+func (f folder) checkAnswers() error {
+	_, err := uncached.ReadStart(f.path(keyFile), maxKeyFile)
+	if err != nil {
+		_, err = uncached.ReadStart(f.path(keyCopy), maxKeyFile)
+	}
+	return err
 }
 
 func (f folder) list(ctx context.Context, prefix string) ([]version, error) {

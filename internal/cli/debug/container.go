@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/cli"
@@ -70,6 +71,7 @@ func runContainer(path string, s *cli.Session) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	f = store.WithZerosForBadSectors(f)
 	h, err := format.ReadFileHeader(f)
 	headerLost := errors.Is(err, format.ErrHeaderLost)
 	if headerLost {

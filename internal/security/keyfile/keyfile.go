@@ -3,6 +3,7 @@
 package keyfile
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
 // Size is the size of a key in bytes.
@@ -38,7 +40,12 @@ func Read(path string) ([]byte, error) {
 		return nil, fmt.Errorf("every user of this machine has access to the key in %s (mode %04o): chmod o= %[1]s",
 			path, mode)
 	}
-	return os.ReadFile(path)
+	content, err := os.ReadFile(path)
+	if (err != nil && sectors.FindBad(path) != nil) || bytes.HasPrefix(content, make([]byte, Size)) {
+		return nil, fmt.Errorf("the disk has lost the content of %s: replace the file with your copy of the key. "+
+			"If there is no copy, move the file aside and start again", path)
+	}
+	return content, err
 }
 
 // Load reads the key in the file path, see Read.

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
 // Names in a folder, besides the label, the journal and the keys.
@@ -159,7 +160,7 @@ func (d *Disk) notePlace() {
 
 func (d *Disk) read() (err error) {
 	read := func(name string) ([]byte, bool) {
-		content, failed := os.ReadFile(filepath.Join(d.Path, name))
+		content, failed := sectors.ReadFile(filepath.Join(d.Path, name))
 		if failed != nil && !errors.Is(failed, fs.ErrNotExist) {
 			err = failed
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
 // checkNoneAdded refuses to create a new store in blank folders if they belonged to an earlier store whose added disks
@@ -75,7 +76,7 @@ func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	dirs, err := filepath.Glob(pattern.Path)
 	for _, dir := range dirs {
 		if info, err := os.Stat(filepath.Join(dir, labelFile)); err == nil && info.Size() == 2*labelBytes {
-			content, _ := os.ReadFile(filepath.Join(dir, labelFile))
+			content, _ := sectors.ReadFile(filepath.Join(dir, labelFile))
 			l, ok := parseLabel(content)
 			isAdded := func(m Member) bool { return m.ID == l.Disk && m.Added }
 			if ok && slices.ContainsFunc(l.Members, isNamed) && slices.ContainsFunc(l.Members, isAdded) {

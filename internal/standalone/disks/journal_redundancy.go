@@ -33,6 +33,7 @@ func (s *Set) spares(now state) []*Disk {
 // to a single copy while another disk has room, because disks that only stall would leave everything on one disk. Only
 // the copies that these rules require are made here. The rest are left to addCopies, which copies in the background.
 func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*Disk, error) {
+	working := s.working(next.voters())
 	named := s.working(common(next.Journal, s.auth.state.Journal)) // a working disk that is not in kept is full
 	needed := max(s.fewestCopies(next), min(len(named), wantedCopies(len(next.Members), s.o.Parity)))
 	spares := slices.DeleteFunc(s.spares(next), func(d *Disk) bool { return !s.journal.fitsOn(d) })
@@ -49,6 +50,9 @@ func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*D
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	} else if len(kept) < needed {
+		if len(s.working(next.voters())) < len(working) { // a disk that has dropped out meanwhile is not full
+			return nil, errNoAnswer // the next step decides anew
+		}
 		return nil, ErrFull
 	}
 	return kept, nil

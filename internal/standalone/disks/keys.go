@@ -56,10 +56,13 @@ func (s *Set) chooseKeys(disks []*Disk) error {
 // chooseKey returns the copy of a key whose checksum matches the label. If no copy matches, the operator has changed
 // the key or the store has no labels yet. chooseKey then returns the content that a majority of the copies have.
 func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, err error) {
-	votes, paths := map[string]int{}, []string{}
+	votes := map[string]int{}
+	var paths, lost []string
 	for _, d := range disks {
 		if key, ok := d.keys[name]; ok && checksum(key) == labelled {
 			return key, true, nil
+		} else if len(key) > 0 && key[0] == 0 { // a bad sector has no vote
+			lost = append(lost, filepath.Join(d.Path, name))
 		} else if ok {
 			votes[checksum(key)]++
 			paths = append(paths, filepath.Join(d.Path, name))
@@ -70,7 +73,10 @@ func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, er
 			return key, true, nil
 		}
 	}
-	if len(paths) == 0 {
+	if len(paths) == 0 && len(lost) > 0 {
+		return nil, false, ozerr.New(ozerr.InvalidRequest, "every copy of a key is damaged: %s. Mount a disk that has "+
+			"the key, or replace these files with your copy of the key; then start again", strings.Join(lost, " "))
+	} else if len(paths) == 0 {
 		return nil, false, nil
 	}
 	return nil, false, ozerr.New(ozerr.InvalidRequest, "%s differ, but each disk needs the same keys. Copy the right "+

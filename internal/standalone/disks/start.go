@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -215,6 +217,9 @@ func (s *Set) resumeJournal(ctx context.Context) error {
 
 // explain extends a startup error with the list of missing disks and with advice on how to recover.
 func (s *Set) explain(err error) error {
+	if denied := s.explainPermission(err); denied != nil {
+		return denied
+	}
 	var present, missing []string
 	for _, m := range s.auth.state.Members {
 		if d := s.working([]string{m.ID}); len(d) > 0 {
@@ -244,6 +249,22 @@ func (s *Set) explain(err error) error {
 			err, cmp.Or(strings.Join(missing, ", "), "none"), command)
 	}
 	return err
+}
+
+// explainPermission returns the remedy if a start has failed with err, and a file could not be opened for lack of
+// permission. Otherwise it returns nil.
+func (s *Set) explainPermission(err error) error {
+	causes, folders := []error{err}, []string{}
+	for _, d := range s.all() {
+		causes, folders = append(causes, d.Trouble()), append(folders, d.Path)
+	}
+	i := slices.IndexFunc(causes, func(cause error) bool { return errors.Is(cause, fs.ErrPermission) })
+	if err == nil || i < 0 {
+		return nil
+	}
+	return ozerr.New(ozerr.Unavailable, "%v. The server may have run as another user before. Give the files to its "+
+		"present user, then start again: chown -R %d:%d %s",
+		causes[i], os.Geteuid(), os.Getegid(), strings.Join(folders, " "))
 }
 
 // Recover lets a stopped store continue with the disks in o.Paths, although the others may have newer data. It returns

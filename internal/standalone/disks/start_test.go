@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -263,5 +264,27 @@ func TestMissingMountPoint(t *testing.T) {
 		if got := missingMountPoint(dir, mountPoints(fstab), mountPoints(mounted)); got != want {
 			t.Errorf("%s: %q, want %q", dir, got, want)
 		}
+	}
+}
+
+func TestLostKeyHasNoVote(t *testing.T) {
+	s := newShelf(t, 2)
+	s.stop()
+	for disk := 1; disk <= 2; disk++ {
+		s.write(s.path(disk, SSEKey), string(make([]byte, 8)))
+	}
+	s.refuses("every copy of a key is damaged")
+	s.write(s.path(2, SSEKey), "the key\n")
+	s.starts()
+	if got := s.read(s.path(1, SSEKey)); got != "the key\n" {
+		t.Errorf("the key is %q", got)
+	}
+}
+
+func TestFilesOfAnotherUserAreNoLostDisks(t *testing.T) {
+	s := newShelf(t, 2)
+	advice := s.set.explain(errors.Join(errNoJournal, os.ErrPermission)).Error()
+	if !strings.Contains(advice, "chown -R") || !strings.Contains(advice, s.path(2)) || strings.Contains(advice, "disk recover") {
+		t.Error(advice)
 	}
 }

@@ -1,6 +1,8 @@
 package uncached
 
 import (
+	"cmp"
+	"fmt"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -16,4 +18,21 @@ func setDirect(f *os.File, direct bool) {
 
 func evict(f *os.File) {
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // a hint
+}
+
+// readDirect reads through a second descriptor. The file may have another name by now, or none.
+func readDirect(f *os.File, buffer []byte, off int64) (int, error) {
+	raw, err := f.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	var direct int
+	closed := raw.Control(func(fd uintptr) {
+		direct, err = unix.Open(fmt.Sprintf("/proc/self/fd/%d", fd), unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+	})
+	if err := cmp.Or(closed, err); err != nil {
+		return 0, err
+	}
+	defer unix.Close(direct)
+	return unix.Pread(direct, buffer, off)
 }

@@ -25,6 +25,19 @@ func ReadFileIn(root *os.Root, name string) ([]byte, error) {
 	return read(root.Open, name, math.MaxInt64)
 }
 
+// ReadAt is like f.ReadAt. It leaves the mode of f unchanged, so others can use the file meanwhile.
+func ReadAt(f *os.File, p []byte, off int64) (int, error) {
+	skip := int(off % alignment)
+	buffer := alignedBuffer(skip + len(p))
+	n, err := readDirect(f, buffer, off-int64(skip))
+	if errors.Is(err, syscall.EIO) {
+		return 0, &os.PathError{Op: "read", Path: f.Name(), Err: err}
+	} else if err != nil || n < skip+len(p) { // there is no direct I/O, or the file ends
+		return f.ReadAt(p, off)
+	}
+	return copy(p, buffer[skip:]), nil
+}
+
 // Evict removes a file from the page cache, so that a library that has the file open reads from the disk. Evict is a
 // hint, and has no effect on pages that are mapped or not yet written.
 func Evict(path string) {

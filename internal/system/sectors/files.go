@@ -1,0 +1,61 @@
+package sectors
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
+)
+
+// ErrBad is wrapped by the errors that report a bad sector.
+var ErrBad = errors.New("a sector of the disk is unreadable")
+
+// OSFile is a File of the operating system.
+type OSFile struct{ *os.File }
+
+// ReadUncached implements File.
+func (f OSFile) ReadUncached(p []byte, off int64) (int, error) {
+	return uncached.ReadAt(f.File, p, off)
+}
+
+// Size implements File.
+func (f OSFile) Size() (int64, error) { return f.Seek(0, io.SeekEnd) }
+
+// ReadFile is like os.ReadFile, with zeros in place of bad sectors.
+func ReadFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.NewSectionReader(NewReader(OSFile{f}), 0, math.MaxInt64))
+}
+
+// FindBad reads the files at or below a path, and returns ErrBad for the first one with a bad sector, or else nil.
+// It explains the failure of a library that does not read through a Reader.
+func FindBad(top string) error {
+	return filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() && hasBadSector(path) {
+			return fmt.Errorf("%s: %w", path, ErrBad)
+		}
+		return nil
+	})
+}
+
+func hasBadSector(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	r, buffer := NewReader(OSFile{f}), make([]byte, 1<<20)
+	for off := int64(0); err == nil && !r.FoundBadSector(); off += int64(len(buffer)) {
+		_, err = r.ReadAt(buffer, off)
+	}
+	return r.FoundBadSector()
+}
