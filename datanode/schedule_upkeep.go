@@ -65,10 +65,14 @@ func (s *Server) scrub(ctx context.Context, x *scrubbing) {
 	}
 }
 
-// compact regularly compacts containers with many dead bytes.
+// compact compacts containers with many dead bytes at each interval, and every second while the disk is short of room.
 func (s *Server) compact(ctx context.Context, dir string) {
-	for ticks.Sleep(ctx, s.cfg.CompactInterval) {
-		freed, err := s.set.Compact(ctx, dir, s.cfg.Compact, s.orders.throttle)
+	for last := time.Now(); ticks.Sleep(ctx, min(time.Second, s.cfg.CompactInterval)); {
+		compact := s.set.CompactIfShort
+		if time.Since(last) >= s.cfg.CompactInterval {
+			compact, last = s.set.Compact, time.Now()
+		}
+		freed, err := compact(ctx, dir, s.cfg.Compact, s.orders.throttle)
 		s.metrics.compacted.Add(float64(max(freed, 0)))
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn().Err(err).Str("dir", dir).Msg("compaction failed, will retry")

@@ -1,8 +1,10 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
@@ -19,44 +21,99 @@ type Compaction struct {
 	Ratio float64 `conf:"mini.datanode.compact.dead.ratio"`
 }
 
-// worthCompacting reports whether the container is closed, healthy, and holds enough dead
-// bytes.
-func (c *container) worthCompacting(rule Compaction) bool {
+const (
+	// leastDead and leastRatio are the lowest values to which forDisk lowers a rule.
+	leastDead  = 64 << 10
+	leastRatio = 0.05
+	// shortOfRoom is the free fraction of a disk below which a compaction does not wait for its interval.
+	shortOfRoom = 0.15
+)
+
+// forDisk returns the rule for a disk with so much room above its reserve. The less room is left, the more copying a
+// freed byte is worth. Small disks have small containers, so fewer dead bytes count there.
+func (r Compaction) forDisk(capacity, room uint64) Compaction {
+	return Compaction{
+		MinDead: min(r.MinDead, max(int64(room/500), leastDead)),
+		Ratio:   min(r.Ratio, max(2*float64(room)/float64(max(capacity, 1)), leastRatio)),
+	}
+}
+
+// worthCompacting reports whether the container is closed, healthy, and holds enough dead bytes. It also returns the
+// fraction of the log that is dead.
+func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if c.state != dnpb.ContainerState_CLOSED || c.writeErr != nil || c.building {
-		return false
+		return 0, false
 	}
-	if c.allocated-int64(c.index.bytes) < rule.MinDead {
-		return false // saves a pass over all blocks
-	}
-	dead := c.allocated - c.liveSize()
-	return dead >= rule.MinDead && float64(dead) >= rule.Ratio*float64(c.allocated)
+	dead := c.deadSize()
+	ratio = float64(dead) / float64(max(c.allocated, 1))
+	return ratio, dead >= rule.MinDead && ratio >= rule.Ratio
 }
 
-// liveSize estimates the size of the log without dead bytes. c.mu is held.
+// liveSize estimates the size of the log without dead bytes. The estimate is not too low, so that a new log is never
+// worth another compaction. c.mu is held.
 func (c *container) liveSize() int64 {
-	n := int64(format.NewLogSize)
-	for _, r := range c.index.rows {
-		if r.deleted() {
-			n += 8 // in the table of a delete record
-			continue
-		}
-		units := (int64(r.length) + format.Unit - 1) / format.Unit
-		n += format.RecordHeaderSize + int64(r.length) + 8*units + 8
+	bytes, blocks := int64(c.index.bytes), int64(c.index.blocks)+int64(len(c.index.quarantined))
+	for local := range c.index.quarantined {
+		r, _ := c.index.get(local)
+		bytes += int64(r.length)
 	}
-	return n
+	for _, p := range c.pending {
+		bytes += int64(p.length)
+	}
+	const perRecord = format.RecordHeaderSize + 16 // with a checksum and the alignment
+	deleted := int64(len(c.index.rows)) - blocks   // each has 8 bytes in a delete record
+	return format.NewLogSize + bytes + perRecord*(blocks+bytes/format.Unit) + 8*deleted
 }
+
+// deadSize estimates how many bytes of the disk a compaction would free. c.mu is held.
+func (c *container) deadSize() int64 { return max(min(c.allocated, c.end)-c.liveSize(), 0) }
 
 // Compact rewrites the containers of a disk that hold enough dead bytes, one at a time. It
 // returns how many bytes of the disk it freed. throttle is called before bytes are copied. A
 // container with a bad block is left unchanged, and the block is reported.
 func (s *Set) Compact(ctx context.Context, dir string, rule Compaction,
 	throttle func(context.Context, int) error) (freed int64, err error) {
-	var errs []error
+	return s.compactAll(ctx, s.dueForCompaction(dir, rule, false), throttle)
+}
+
+// CompactIfShort is Compact for a disk that is short of room, and does nothing on other disks. It can be called every
+// second, because it leaves the containers whose compaction has failed to Compact.
+func (s *Set) CompactIfShort(ctx context.Context, dir string, rule Compaction,
+	throttle func(context.Context, int) error) (freed int64, err error) {
+	return s.compactAll(ctx, s.dueForCompaction(dir, rule, true), throttle)
+}
+
+// dueForCompaction returns the containers to compact. The emptiest come first, because they make room for the others.
+func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (due []*container) {
+	i := slices.IndexFunc(s.disks, func(d *disk) bool { return d.Dir == dir && d.usable() == nil })
+	if i < 0 {
+		return nil
+	}
+	capacity, room := s.disks[i].lastSpace()
+	if onlyIfShort && float64(room) >= shortOfRoom*float64(capacity) {
+		return nil
+	}
+	rule, ratios := rule.forDisk(capacity, room), map[*container]float64{}
 	for _, c := range s.containers() {
-		if c.disk.Dir != dir || c.disk.usable() != nil || !c.worthCompacting(rule) {
+		if c.disk != s.disks[i] || (onlyIfShort && c.compactionFailed.Load()) {
 			continue
+		}
+		if ratio, worth := c.worthCompacting(rule); worth {
+			due, ratios[c] = append(due, c), ratio
+		}
+	}
+	slices.SortStableFunc(due, func(a, b *container) int { return cmp.Compare(ratios[b], ratios[a]) })
+	return due
+}
+
+func (s *Set) compactAll(ctx context.Context, due []*container,
+	throttle func(context.Context, int) error) (freed int64, err error) {
+	var errs []error
+	for _, c := range due {
+		if now, _ := s.findOrBuilding(c.name); now != c || c.disk.usable() != nil {
+			continue // it was removed or replaced during the compaction of the others
 		}
 		start := time.Now()
 		var n int64
@@ -68,6 +125,7 @@ func (s *Set) Compact(ctx context.Context, dir string, rule Compaction,
 			break
 		}
 		if err != nil {
+			c.compactionFailed.Store(true)
 			errs = append(errs, err)
 			continue
 		}
@@ -87,13 +145,14 @@ func (s *Set) compact(ctx context.Context, c *container,
 	c.mu.RLock()
 	need, before := c.liveSize(), c.allocated
 	c.mu.RUnlock()
-	if _, room, err := c.disk.space(true); err != nil || room < uint64(need) {
+	if u, _, err := c.disk.space(true); err != nil || u.Free < c.disk.keptFrom(compaction, u)+uint64(need) {
 		return 0, errors.Join(err, ozerr.New(ozerr.DiskFull, "no room to compact container %d", c.id))
 	}
 	to, err := s.startRewrite(ctx, c.name, s.nextBorn(c), c.disk)
 	if err != nil {
 		return 0, err
 	}
+	to.compacted = true
 	if err = s.copyLive(ctx, to, c, throttle); err == nil {
 		if err = to.setQuarantine(ctx, c.quarantine()); err == nil {
 			err = s.install(ctx, to, c)

@@ -39,6 +39,9 @@ type container struct {
 	sizeStale   atomic.Bool   // allocated may be out of date
 	retiring    atomic.Bool   // this datanode is replacing or removing the file, perhaps during a sync
 
+	compacted        bool        // a compaction has created the log
+	compactionFailed atomic.Bool // a compaction of this log has failed
+
 	clock   *atomic.Uint64 // of the set
 	changed atomic.Uint64  // the clock at the last change to report
 

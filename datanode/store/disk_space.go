@@ -47,6 +47,41 @@ func (d *disk) space(fresh bool) (u vfs.Usage, room uint64, err error) {
 // leave must be more than the twentieth that om needs if it shares the disk.
 func (d *disk) reserveOf(u vfs.Usage) uint64 { return min(d.minFree, u.Capacity/12) }
 
+// lastSpace returns the size of the disk and its room above the reserve, without asking the disk.
+func (d *disk) lastSpace() (capacity, room uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.usage.Capacity, d.usage.Free - min(d.usage.Free, d.reserveOf(d.usage))
+}
+
+// purpose is why bytes are written. Its value is the number of quarters of the reserve that the bytes may use.
+type purpose uint64
+
+const (
+	ordinary purpose = 0
+	// A writer cannot take back a piece that other datanodes have committed, so its end must find room. And so must
+	// the shards of a full disk on its replacement.
+	urgent purpose = 1
+	// A compaction only borrows space, and is the only way to free that of small blocks. om closes containers before
+	// they outgrow this share (om/blocks/when_to_close.go).
+	compaction purpose = 3
+)
+
+func (c *container) purposeOf(p *pending, in *incoming) purpose {
+	switch {
+	case c.compacted && c.isBuilding():
+		return compaction
+	case c.name.Shard != 0 && (c.isBuilding() || (in.commit && p.length > 0)):
+		return urgent
+	}
+	return ordinary
+}
+
+// keptFrom returns how many bytes of the disk a write with a purpose must leave free.
+func (d *disk) keptFrom(why purpose, u vfs.Usage) uint64 {
+	return d.reserveOf(u) - d.reserveOf(u)/4*uint64(why)
+}
+
 // queryUsage asks the disk for its space, and waits up to usageWait. Concurrent callers
 // share one call. d.mu is held, but released while waiting.
 func (d *disk) queryUsage() error {
@@ -86,9 +121,8 @@ func (d *disk) readUsage(l *usageQuery) {
 	close(l.done)
 }
 
-// reserve subtracts n bytes from the free space, or fails if that would use the reserve. Urgent bytes
-// may use a quarter of it.
-func (d *disk) reserve(n int64, urgent bool) error {
+// reserve subtracts n bytes from the free space, or fails if that would use more of the reserve than is allowed.
+func (d *disk) reserve(n int64, why purpose) error {
 	if err := d.usable(); err != nil {
 		return err
 	}
@@ -98,10 +132,7 @@ func (d *disk) reserve(n int64, urgent bool) error {
 		if err != nil && err != errOldUsage {
 			return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
-		if reserve = d.reserveOf(u); urgent {
-			reserve -= reserve / 4
-		}
-		if u.Free >= reserve+uint64(n) {
+		if reserve = d.keptFrom(why, u); u.Free >= reserve+uint64(n) {
 			d.mu.Lock()
 			d.usage.Free -= min(d.usage.Free, uint64(n))
 			if d.query != nil {

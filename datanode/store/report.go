@@ -29,6 +29,7 @@ func (c *container) report() *dnpb.ContainerReport {
 		Id: c.id, Shard: uint32(c.name.Shard), State: c.state,
 		UsedBytes: c.index.bytes, FileBytes: uint64(c.end), Blocks: c.index.blocks,
 		Content: c.index.content, DiskBytes: uint64(c.allocated), Quarantined: uint64(len(c.index.quarantined)),
+		DeadBytes: uint64(c.deadSize()),
 	}
 	if c.disk.usable() != nil {
 		r.State = dnpb.ContainerState_UNHEALTHY

@@ -177,10 +177,7 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 			return nil, false, err
 		}
 	}
-	// A writer cannot take back a piece that other datanodes have committed, so its end must find room. And so must
-	// the shards of a full disk on its replacement.
-	urgent := c.name.Shard != 0 && (c.isBuilding() || (in.commit && p.length > 0))
-	err = c.disk.reserve(int64(len(in.data))+format.RecordHeaderSize, urgent)
+	err = c.disk.reserve(int64(len(in.data))+format.RecordHeaderSize, c.purposeOf(p, in))
 	if err != nil && (len(in.data) > 0 || !errors.Is(err, ozerr.DiskFull)) { // a begun block can still be committed
 		return nil, false, err
 	}

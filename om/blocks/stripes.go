@@ -103,24 +103,3 @@ func (a *allocator) pickShards(r allocRequest) ([]*commonpb.Node, error) {
 	}
 	return nil, ozerr.Wrap(ozerr.Unavailable, errChanged, "could not create a container")
 }
-
-// A shard takes at most a share of its disk, so that disks fill evenly, and a conversion or a move finds room.
-const (
-	shardsPerDisk = 50
-	leastShard    = 8 << 20 // bytes
-)
-
-// size returns how many bytes of blocks a container is to hold.
-func (a *allocator) size(c *openContainer) uint64 {
-	size := a.cfg.ContainerSize
-	if c.info.Encoding == nil {
-		return size
-	}
-	for _, id := range c.info.Nodes {
-		if st := a.view.Status(id); st.Capacity > 0 {
-			disk := st.Capacity / uint64(max(len(st.Disks), 1))
-			size = min(size, max(disk/shardsPerDisk, leastShard)*uint64(c.info.Encoding.Data))
-		}
-	}
-	return size
-}

@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// due returns the open containers that should close: those that are full or old, those with
+// due returns the open containers that should close: those that are full, old or largely dead, those with
 // fewer replicas or less parity than is possible now, and those on a node that gets no new blocks.
 func (a *allocator) due(now time.Time) []uint64 {
 	healthy := a.view.Usable(nil, a.cfg.MinFree)
@@ -25,8 +25,8 @@ func (a *allocator) due(now time.Time) []uint64 {
 	}
 	for id, c := range a.open {
 		factor, err := fleet.ReplicationFactor(c.info.Replication, a.cfg.Replication)
-		if err == nil && (a.isFull(c) || a.isOld(c, now) || len(c.info.Nodes) < min(factor, healthy) ||
-			a.view.AnyBarred(c.info.Nodes) || lacksParity(c.info)) {
+		if err == nil && (a.isFull(c) || a.isOld(c, now) || a.needsCompaction(c) ||
+			len(c.info.Nodes) < min(factor, healthy) || a.view.AnyBarred(c.info.Nodes) || lacksParity(c.info)) {
 			out = append(out, id)
 		}
 	}
@@ -54,6 +54,58 @@ const maxBlocks = 1 << 17
 func (a *allocator) isFull(c *openContainer) bool {
 	_, blocks := a.view.Usage(c.info.Id, c.info.Nodes)
 	return blocks >= maxBlocks || float64(a.used(c)) >= a.cfg.CloseThreshold*float64(a.size(c))
+}
+
+// A replica or a shard takes at most a share of its disk, so that disks fill evenly, and a compaction, a conversion or
+// a move finds room.
+const (
+	logsPerDisk = 50
+	leastLog    = 8 << 20 // bytes
+)
+
+// size returns how many bytes of blocks a container is to hold.
+func (a *allocator) size(c *openContainer) uint64 {
+	size := a.cfg.ContainerSize
+	for _, id := range c.info.Nodes {
+		if st := a.view.Status(id); st.Capacity > 0 {
+			size = min(size, largestLog(st)*uint64(max(c.info.Encoding.GetData(), 1)))
+		}
+	}
+	return size
+}
+
+func largestLog(n fleet.Status) uint64 {
+	return max(n.Capacity/uint64(max(len(n.Disks), 1))/logsPerDisk, leastLog)
+}
+
+// Sizes of one replica or shard, in bytes.
+const (
+	deadPerBlock = 4 << 10   // what a deletion leaves, because it frees only whole pages
+	leastDead    = 256 << 10 // for which a container is closed
+	emptiedDead  = 16 << 20  // for which a container without blocks is closed on any disk
+	// A log that is larger than fitsReserve may find no room for its compaction on a full disk. So it closes before
+	// more than trappedDead of its bytes can ever be dead.
+	fitsReserve = 512 << 20
+	trappedDead = 64 << 20
+)
+
+// needsCompaction reports whether a container should close because of its dead bytes. Datanodes compact only closed
+// containers. While there is much room, the threshold is high, because each closing may leave a small file for good.
+func (a *allocator) needsCompaction(c *openContainer) bool {
+	for i, id := range c.info.Nodes {
+		r, _ := a.view.Report(id, c.info.Id, c.info.Stripes().Shard(i))
+		node, dead := a.view.Status(id), r.GetDeadBytes()
+		switch {
+		case r.GetUsedBytes() >= fitsReserve && dead+r.Blocks*deadPerBlock >= trappedDead:
+			return true
+		case dead < leastDead:
+		case dead >= node.Remaining/4,
+			dead >= emptiedDead && r.Blocks == 0,
+			dead >= min(largestLog(node), a.cfg.ContainerSize)/8 && dead >= r.DiskBytes/3:
+			return true
+		}
+	}
+	return false
 }
 
 func (a *allocator) used(c *openContainer) uint64 {
