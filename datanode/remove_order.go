@@ -4,6 +4,7 @@ package datanode
 
 import (
 	"context"
+	"errors"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -40,12 +41,16 @@ func (o *orders) remove(ctx context.Context, order uint64, id store.LogID) error
 	return err
 }
 
-// beforeRemoval asks om what a container consists of now.
+// beforeRemoval asks om what a container consists of now. The result is nil for a container that om has retired,
+// but a container that om merely does not know is an error.
 func (o *orders) beforeRemoval(ctx context.Context, container uint64) (*ompb.ContainerInfo, error) {
 	if o.s.cfg.Leader == nil {
 		return nil, ozerr.New(ozerr.NotSupported,
 			"removing container %d needs a connection to the metadata server", container)
 	}
 	page, err := listBlocksAtOM(ctx, o.s.cfg.Leader, container, 0, 1)
+	if e, ok := errors.AsType[*ozerr.Error](err); ok && e.Code == ozerr.ContainerNotFound && e.Detail == ozerr.Retired {
+		return nil, nil
+	}
 	return page.GetContainer(), err
 }

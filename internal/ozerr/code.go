@@ -83,3 +83,6 @@ const (
 // Busy is the Detail of an Unavailable that means overload. The request has certainly not been
 // started, and callers should slow down.
 const Busy = "busy"
+
+// Retired is the Detail of om's ContainerNotFound for a container of which om knows that nothing is needed any more.
+const Retired = "retired"

@@ -150,7 +150,9 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 	complete := d.store.AllHaveReported()
 	severity, reported := ompb.Finding_ERROR, d.store.Reported()
 	err := d.store.View(ctx, func(rows Rows) error {
-		unknown = slices.DeleteFunc(reported, func(id uint64) bool { return loadContainer(rows, id) != nil })
+		unknown = slices.DeleteFunc(reported, func(id uint64) bool {
+			return loadContainer(rows, id) != nil || isRetired(rows, id)
+		})
 		if rows.StoredRow(rowKey(idTable, []byte("recovery"))) != nil {
 			severity = ompb.Finding_NOTE
 		}
@@ -167,6 +169,12 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 		d.repeatUnknownContainers()
 	}
 	return err
+}
+
+// isRetired reports whether om has emptied and forgotten a container. om has the remains of such a container erased.
+func isRetired(rows Rows, id uint64) bool {
+	bits := storedValue(rows, rowKey(retiredTable, numberBytes(id/64)))
+	return len(bits) == 8 && number(bits)>>(id%64)&1 == 1
 }
 
 // repeatUnknownContainers takes over those findings of the last check, because their datanode may only be away.

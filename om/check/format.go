@@ -43,6 +43,7 @@ const (
 	referenceTable   = 'O'
 	deletedTable     = 'D'
 	containerTable   = 'C'
+	retiredTable     = 'd'
 	missingTable     = 'l'
 	nodeTable        = 'N'
 	idTable          = 'I'

@@ -71,7 +71,7 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 	for id := range changed {
 		if l.clean[id].share == nil && !l.dirty[id] && s.view.IsHeld(id) {
 			l.dirty[id] = true
-			a.unknown++
+			a.noteWithoutRow(s, id)
 		}
 	}
 	l.last, l.index, s.resultCache = s, index, l

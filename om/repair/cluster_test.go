@@ -36,6 +36,7 @@ type cluster struct {
 	choices map[uint64]choice
 	states  map[string]ompb.NodeState
 	ids     uint64
+	retired []uint64
 
 	reg    *fleet.Registry
 	view   *fleet.View
@@ -149,6 +150,8 @@ func (c *cluster) free(container uint64, blocks blockSet) {
 
 func (c *cluster) buckets() (map[uint64]choice, error) { return maps.Clone(c.choices), nil }
 
+func (c *cluster) isRetired(id uint64) (bool, error) { return slices.Contains(c.retired, id), nil }
+
 func (c *cluster) bucketsOf(id uint64) ([]uint64, int, error) { return c.inside[id], 12, nil }
 
 func (c *cluster) load(f func(*ompb.ContainerInfo, func() bool)) error {
@@ -184,6 +187,7 @@ func (c *cluster) propose(_ context.Context, req *ompb.Request) (*ompb.Response,
 				c.Fatalf("container %d is forgotten too early\n%s", id, c.describe())
 			}
 			delete(c.log, id)
+			c.retired = append(c.retired, id)
 		}
 	case *ompb.Request_SetContainerReplicas:
 		r := op.SetContainerReplicas

@@ -39,8 +39,7 @@ func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 // maxForgotten limits the containers that one log entry removes, because om scans the deleted rows of each container.
 const maxForgotten = 20
 
-// isOver reports whether nothing is left of a container, and no registered datanode can bring anything back. Data that
-// came back after the container was forgotten would be kept forever, as an unknown container.
+// isOver reports whether nothing is left of a container, and no registered datanode can bring anything back.
 func (s *survey) isOver(c *evaluation.Container, v evaluation.Verdict) bool {
 	return v.Health == evaluation.Empty && c.Info.Fenced && len(v.Actions) == 0 && !s.busy[c.Info.Id] && s.ready &&
 		!s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0

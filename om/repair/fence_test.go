@@ -30,3 +30,13 @@ func TestAnEmptyContainerIsForgotten(t *testing.T) {
 		t.Error(c.describe())
 	}
 }
+
+func TestShardsOfARetiredContainerAreErased(t *testing.T) {
+	c := encoded(t, "abcd", rs22, 1)
+	delete(c.log, 1)
+	c.listed[1], c.retired = 0, []uint64{1}
+	c.elect()
+	if c.pass(time.Minute); c.view.IsHeld(1) || c.repl.UnknownContainers() != 0 {
+		t.Errorf("orders %v, %d unknown containers", c.given, c.repl.UnknownContainers())
+	}
+}

@@ -18,6 +18,8 @@ type catalog interface {
 	// changedContainers returns the containers whose rows have changed after a log index, or nil if they are unknown.
 	// It also returns the index to pass to the next call.
 	changedContainers(after uint64) (ids map[uint64]bool, index uint64, err error)
+	// isRetired reports whether the metadata records that a container was emptied and forgotten.
+	isRetired(container uint64) (bool, error)
 }
 
 // tables implements catalog by reading this om's local tables.
@@ -53,6 +55,10 @@ func (t tables) changedContainers(after uint64) (ids map[uint64]bool, index uint
 		return nil
 	})
 	return ids, index, err
+}
+
+func (t tables) isRetired(container uint64) (bool, error) {
+	return raftnode.Read(t.node, func(tx *table.Txn) bool { return state.IsRetired(tx, container) })
 }
 
 // loadAll calls f for each container in this om's local tables.

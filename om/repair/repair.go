@@ -160,7 +160,7 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 		return errors.Join(append(errs, err)...)
 	}
 	errs = append(errs, m.carryOut(ctx, p), m.fenceOld(ctx, a.fence), m.forgetOver(ctx, a.over),
-		m.moveStates(ctx, s, a))
+		s.eraseRetired(ctx, a.retired), m.moveStates(ctx, s, a))
 	news, err := m.wishes.readBucketsOf(m.catalog, a.unread, now, m.cfg.Interval)
 	m.assessing.Lock()
 	defer m.assessing.Unlock()

@@ -24,6 +24,7 @@ type assessment struct {
 	due      []uint64              // containers whose regular check begins now
 	fence    []uint64              // containers to fence
 	over     []uint64              // containers to forget
+	retired  []uint64              // forgotten containers that a datanode has brought back
 	unread   []uint64              // containers whose buckets have to be looked up
 	work     []finding
 	offers   offers // for the balancer

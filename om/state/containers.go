@@ -18,7 +18,7 @@ func Container(tx *table.Txn, id uint64) *ompb.ContainerInfo {
 
 func (c *call) putContainer(m *ompb.ContainerInfo) { table.Containers.Put(c.tx, table.U64(m.Id), m) }
 
-func noContainer(id uint64) error {
+func noContainer(id uint64) *ozerr.Error {
 	return ozerr.New(ozerr.ContainerNotFound, "container %d does not exist", id)
 }
 
@@ -149,6 +149,7 @@ func (c *call) forgetContainers(r *ompb.ForgetContainers) (*ompb.Response, error
 	for _, id := range r.Containers {
 		if Container(c.tx, id).GetFenced() && !hasBlockRows(c.tx, id) {
 			table.Containers.Delete(c.tx, table.U64(id))
+			c.retire(id)
 		}
 	}
 	return nil, nil

@@ -235,7 +235,16 @@ func TestOnlyContainersThatCannotHaveBlocksAreForgotten(t *testing.T) {
 		t.Helper()
 		m.must(ompb.New(&ompb.ForgetContainers{Containers: []uint64{1, 77}}))
 		m.wants(ompb.New(&ompb.GetContainer{Container: 1}), want)
+		tx := m.db.View()
+		defer tx.Discard()
+		for id := range uint64(200) {
+			if got := IsRetired(tx, id); got != (id == 1 && want != "") {
+				t.Errorf("container %d is retired: %v", id, got)
+			}
+		}
 	}
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: retiredLevel}))
+	m.must(ompb.New(&ompb.SkipIDs{To: 100})) // as a recovery does
 	m.must(ompb.New(&ompb.SetContainerState{Container: 1, State: dnpb.ContainerState_CLOSED}))
 	forget("")
 	m.must(commit("bkt", "k", nil, block(7, 10)))

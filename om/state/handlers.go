@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -215,6 +216,10 @@ func inContainer[R interface{ GetContainer() uint64 }](
 		if m := Container(c.tx, r.GetContainer()); m != nil {
 			return f(c, m, r)
 		}
-		return nil, noContainer(r.GetContainer())
+		err := noContainer(r.GetContainer())
+		if IsRetired(c.tx, r.GetContainer()) {
+			err.Detail = ozerr.Retired
+		}
+		return nil, err
 	})
 }

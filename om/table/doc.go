@@ -28,6 +28,7 @@
 //	'O' refrnce container u64, local u64, reference        empty
 //	'D' deleted index u64, ordinal u32                     DeletedBlock
 //	'C' contnr  container u64                              ContainerInfo
+//	'd' retired container/64 u64                           u64 with the bit container%64 of each retired container
 //	'l' missing container u64                              SetMissingBlocks
 //	'J' bad     container u64, node id                     SetBadBlocks
 //	'N' node    node id                                    NodeInfo, without the fields from heartbeats

@@ -15,6 +15,7 @@ var (
 	References = Raw{'O'}
 	Deleted    = rowsOf[ompb.DeletedBlock]('D')
 	Containers = rowsOf[ompb.ContainerInfo]('C')
+	Retired    = Raw{'d'}
 	Missing    = decodedOf[ompb.SetMissingBlocks]('l')
 	BadBlocks  = rowsOf[ompb.SetBadBlocks]('J')
 	Nodes      = rowsOf[ompb.NodeInfo]('N')

@@ -1,0 +1,51 @@
+// A datanode that was away for so long that om has forgotten it may return with containers that om has retired since.
+
+package repair
+
+import (
+	"context"
+	"errors"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// maxErased limits the retired replicas and shards whose removal one round orders.
+const maxErased = 20
+
+// noteWithoutRow notes a container that datanodes report and the metadata does not have. Without the proof that om has
+// retired the container, it is an unknown one, and is kept.
+func (a *assessment) noteWithoutRow(s *survey, container uint64) {
+	if retired, err := s.catalog.isRetired(container); retired && err == nil {
+		a.retired = append(a.retired, container)
+	} else {
+		a.unknown++
+	}
+}
+
+// eraseRetired orders the removal of the replicas and shards of retired containers. A datanode asks om once more before
+// it obeys.
+func (s *survey) eraseRetired(ctx context.Context, containers []uint64) error {
+	if s.stopped.Load() {
+		return nil
+	}
+	var results []error
+	erase := func(container uint64, action evaluation.Action) {
+		n, st := s.datanode(action.Node), &step{Action: action, container: container}
+		works := n.Health == fleet.Healthy && n.State == ompb.InService
+		if works && !s.taken[st.replica()] && len(results) < maxErased {
+			results = append(results, s.remove(ctx, s.at, st))
+		}
+	}
+	for _, id := range containers {
+		for _, node := range s.view.Holders(id) {
+			erase(id, evaluation.Action{Kind: evaluation.Delete, Node: node})
+		}
+		for _, sh := range s.view.Shards(id) {
+			erase(id,
+				evaluation.Action{Kind: evaluation.Discard, Node: sh.Node, Encoding: sh.Encoding, Shard: sh.Number})
+		}
+	}
+	return errors.Join(results...)
+}
