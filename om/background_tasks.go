@@ -115,7 +115,7 @@ func (s *Server) deletionIsUrgent(time.Time) bool {
 }
 
 func (s *Server) deleteFreed(ctx context.Context, t *leaderState) error {
-	if t.deletionsStopped.Load() {
+	if t.lastCheck.Load().GetDeletionsStopped() {
 		return nil
 	}
 	t.blocks.SetShort(s.freeSpace().Short())

@@ -96,10 +96,9 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 		response.RebuildWaitsFor = t.repair.RebuildWaitsFor(hb.Node.Id)
 		response.Rebuilt = response.RebuildWaitsFor == ""
 	}
-	response.Orders = t.orders.Pending(hb.Node.Id, time.Now(), maxOrders)
-	if response.DeletionsStopped = t.deletionsStopped.Load(); response.DeletionsStopped {
-		response.Orders = withoutDeletions(response.Orders)
-	}
+	checked := t.lastCheck.Load()
+	response.Orders = withoutDoubtful(t.orders.Pending(hb.Node.Id, time.Now(), maxOrders), checked)
+	response.DeletionsStopped = checked.GetDeletionsStopped()
 	t.tokens.SignOrders(response.Orders)
 	response.TokenKeys, err = s.tokenKeys.Valid()
 	return response, err

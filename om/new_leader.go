@@ -33,9 +33,9 @@ type leaderState struct {
 	began    uint64   // index at which the log ended when the term began
 	met      sync.Map // ids of the datanodes that have sent a heartbeat in this term
 
-	since            time.Time // when the term began
-	checks           check.Queue
-	deletionsStopped atomic.Bool // the last check has found a contradiction
+	since     time.Time // when the term began
+	checks    check.Queue
+	lastCheck atomic.Pointer[ompb.CheckReport] // decides which deletions are held back
 
 	backup backupNode
 	nodes  *fleet.Registry
@@ -141,7 +141,7 @@ func (s *Server) loadTerm(t *leaderState) error {
 	t.repair = repair.New(cfg, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
 		t.blocks.ReplicasChanged)
 	return s.node.View(func(tx *table.Txn) error {
-		t.deletionsStopped.Store(table.Check.Get(tx, nil).GetLast().GetDeletionsStopped())
+		t.lastCheck.Store(table.Check.Get(tx, nil).GetLast())
 		t.repair.LoadMissing(tx)
 		t.repair.LoadBadBlocks(tx)
 		for _, n := range table.Nodes.Scan(tx, nil, nil) {

@@ -104,7 +104,7 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	report.StartedNs, report.FinishedNs, report.Progress = began.UnixNano(), time.Now().UnixNano(), 1
 	report.DeletionsStopped = report.DeletionsStopped && !req.ResumeDeletions &&
 		!isAccepted(before.GetLast(), report, req)
-	t.deletionsStopped.Store(report.DeletionsStopped)
+	t.lastCheck.Store(shorten(report))
 	s.recordCheck(ctx, report)
 	return report, nil
 }
@@ -114,13 +114,14 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 func isAccepted(last, now *ompb.CheckReport, req *ompb.CheckStore) bool {
 	errorsOf := func(r *ompb.CheckReport) (texts []string) {
 		for _, f := range shorten(r).Findings {
-			if f.Severity == ompb.Finding_ERROR {
+			if check.DoubtsMetadata(f) {
 				texts = append(texts, f.Text)
 			}
 		}
 		return texts
 	}
-	return req.Id == "" && last != nil && !last.DeletionsStopped && slices.Equal(errorsOf(last), errorsOf(now))
+	return req.Id == "" && len(errorsOf(now)) > 0 && last != nil && !last.DeletionsStopped &&
+		slices.Equal(errorsOf(last), errorsOf(now))
 }
 
 // recordCheck logs a result and stores it in the metadata. A failure to store it is only logged, so
@@ -172,9 +173,14 @@ func (s *Server) replaceWrongRows(ctx context.Context, report *ompb.CheckReport)
 	return s.node.View(func(tx *table.Txn) error { return tx.Export(io.Discard) })
 }
 
-// withoutDeletions removes the orders that delete bytes. They stay pending, and are sent when the deletions resume.
-func withoutDeletions(orders []*dnpb.Order) []*dnpb.Order {
+// withoutDoubtful removes the orders that delete bytes on which the last check casts doubt. They stay pending. If the
+// metadata is in doubt, nothing is deleted. A damaged container only keeps its surplus replicas and shards, because
+// they may have the last good copy of a block.
+func withoutDoubtful(orders []*dnpb.Order, last *ompb.CheckReport) []*dnpb.Order {
 	return slices.DeleteFunc(orders, func(o *dnpb.Order) bool {
-		return o.GetDeleteBlocks() != nil || o.GetDeleteContainer() != nil
+		if removal := o.GetDeleteContainer(); removal != nil {
+			return last.GetDeletionsStopped() || check.FoundDamage(last, removal.Container)
+		}
+		return last.GetDeletionsStopped() && o.GetDeleteBlocks() != nil
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/table/tabletest"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -85,4 +86,23 @@ func TestCheckReadsTheFilesOfFollowers(t *testing.T) {
 			t.Error("om3 goes on with tables that it cannot open again")
 		}
 	})
+}
+
+func TestAFindingHoldsBackOnlyWhatItCastsDoubtOn(t *testing.T) {
+	for last, want := range map[*ompb.CheckReport][]uint64{
+		nil: {1, 2, 3, 4}, {DamagedContainers: []uint64{7}}: {2, 3, 4}, {DeletionsStopped: true}: {4},
+	} {
+		var sent []uint64
+		for _, order := range withoutDoubtful([]*dnpb.Order{
+			{Id: 1, What: &dnpb.Order_DeleteContainer{DeleteContainer: &dnpb.DeleteContainer{Container: 7}}},
+			{Id: 2, What: &dnpb.Order_DeleteContainer{DeleteContainer: &dnpb.DeleteContainer{Container: 8}}},
+			{Id: 3, What: &dnpb.Order_DeleteBlocks{DeleteBlocks: &dnpb.DeleteBlocks{}}},
+			{Id: 4, What: &dnpb.Order_CloseContainer{CloseContainer: &dnpb.CloseContainer{Container: 7}}},
+		}, last) {
+			sent = append(sent, order.Id)
+		}
+		if !slices.Equal(sent, want) {
+			t.Errorf("after %v: orders %v, want %v", last, sent, want)
+		}
+	}
 }

@@ -78,11 +78,8 @@ func TestTheOnlyLogIsWrittenAgain(t *testing.T) {
 
 func TestAnIncompleteCheckDoesNotResumeDeletions(t *testing.T) {
 	t.Parallel()
-	c, logs := startWithVictim(t, 3, "none", randomBody(1, format.Unit))
-	for _, path := range logs {
-		flipUnits(t, path, 0)
-	}
-	wantFinding(t, runCheck(t, c, client.CheckOptions{ReadData: true}), check.KindLostBlocks, "victim")
+	c, _ := startWithVictim(t, 3, "none", randomBody(1, format.Unit))
+	plantUnknownContainer(t, c)
 	if err := errors.Join(c.Close(), os.RemoveAll(filepath.Join(c.DataDir(), datanodeName(3)))); err != nil {
 		t.Fatal(err)
 	}

@@ -142,6 +142,7 @@ func TestNothingIsDeletedAfterAContradiction(t *testing.T) {
 	t.Parallel()
 	o := Options{DataDir: t.TempDir(), Conf: set(t, map[string]string{
 		"ozone.om.block.deleting.grace": "1ms", "ozone.block.deleting.service.interval": "100ms",
+		"hdds.heartbeat.interval": "100ms",
 	})}
 	c, off := start(t, o), time.Duration(0)
 	bucket := openBucket(t, c)
@@ -154,6 +155,15 @@ func TestNothingIsDeletedAfterAContradiction(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantFinding(t, runCheck(t, c, client.CheckOptions{ReadData: true}), check.KindLostBlocks, "victim")
+	do(t, "PUT", c.Endpoint()+"/bucket/early", randomBody(3, 1000))
+	id := block(t, c, "early")
+	isStored := func() bool {
+		_, _, err := c.nodes.all()[0].Read(t.Context(), &dnpb.ReadRequest{Block: id, Length: 1}, nil)
+		return err == nil
+	}
+	do(t, "DELETE", c.Endpoint()+"/bucket/early", nil)
+	testenv.Eventually(t, "a lost block holds back no other block", func() bool { return !isStored() })
+	plantUnknownContainer(t, c)
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -163,11 +173,7 @@ func TestNothingIsDeletedAfterAContradiction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id := block(t, c, "other")
-	isStored := func() bool {
-		_, _, err := c.nodes.all()[0].Read(t.Context(), &dnpb.ReadRequest{Block: id, Length: 1}, nil)
-		return err == nil
-	}
+	id = block(t, c, "other")
 	do(t, "DELETE", c.Endpoint()+"/bucket/other", nil)
 	for range 4 { // each takes a round of om's tasks, and reads the damaged container although it is not asked to
 		wantFinding(t, runCheck(t, c, client.CheckOptions{}), check.KindLostBlocks, "victim")
@@ -182,7 +188,9 @@ func TestNothingIsDeletedAfterAContradiction(t *testing.T) {
 	}
 	testenv.Eventually(t, "the deleted block is gone", func() bool { return !isStored() })
 	do(t, "DELETE", c.Endpoint()+"/bucket/victim", nil)
-	mustPassCheck(t, c)
+	if r := runCheck(t, c, client.CheckOptions{ReadData: true}); len(r.Findings) != 1 {
+		t.Errorf("only the unknown container is left, but the check finds %v", r)
+	}
 }
 
 func TestCheckRunsByItself(t *testing.T) {
@@ -238,11 +246,11 @@ func TestCheckFindsADamagedManifest(t *testing.T) {
 	backUp(t, c, t.TempDir())
 }
 
-func TestCheckFindsAnUnknownContainer(t *testing.T) {
-	t.Parallel()
-	c := start(t, Options{DataDir: t.TempDir(), Conf: set(t, map[string]string{"hdds.heartbeat.interval": "100ms"})})
+// plantUnknownContainer gives the last datanode a block that is newer than the metadata, and has a check find it.
+func plantUnknownContainer(t *testing.T, c *Cluster) (*commonpb.BlockID, *ompb.CheckReport) {
+	t.Helper()
 	id, body := &commonpb.BlockID{Container: 999, Local: 1}, []byte("unknown")
-	sum, node := crc32c.Sum(body), c.nodes.all()[0]
+	sum, node := crc32c.Sum(body), c.nodes.all()[len(c.nodes.all())-1]
 	req := &dnpb.WriteRequest{Block: id, Crc32C: sum, Commit: true, BlockLength: uint64(len(body)), BlockCrc32C: sum}
 	if err := node.Write(t.Context(), req, body); err != nil {
 		t.Fatal(err)
@@ -250,12 +258,19 @@ func TestCheckFindsAnUnknownContainer(t *testing.T) {
 	var r *ompb.CheckReport
 	testenv.Eventually(t, "the check fails", func() bool {
 		r = runCheck(t, c, client.CheckOptions{})
-		return !r.Passed
+		return !r.Passed && r.Findings[0].Kind == check.KindUnknownContainer
 	})
+	return id, r
+}
+
+func TestCheckFindsAnUnknownContainer(t *testing.T) {
+	t.Parallel()
+	c := start(t, Options{DataDir: t.TempDir(), Conf: set(t, map[string]string{"hdds.heartbeat.interval": "100ms"})})
+	id, r := plantUnknownContainer(t, c)
 	if len(r.Findings) != 1 || r.Findings[0].Kind != check.KindUnknownContainer || !r.DeletionsStopped {
 		t.Errorf("the check finds %v", r)
 	}
-	if _, _, err := node.Read(t.Context(), &dnpb.ReadRequest{Block: id, Length: 1}, nil); err != nil {
+	if _, _, err := c.nodes.all()[0].Read(t.Context(), &dnpb.ReadRequest{Block: id, Length: 1}, nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -77,25 +77,21 @@ func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error)
 	if err := d.checkBackups(ctx); err != nil {
 		return nil, err
 	}
-	if o.Last.GetDeletionsStopped() && m.count[ompb.Finding_ERROR] == 0 && d.mayHaveMissedErrors() {
+	if o.Last.GetDeletionsStopped() && !m.contradicted && m.incomplete {
 		m.add(ompb.Finding_ERROR, KindUnchecked, "an earlier check has found an ERROR that this one cannot rule out")
 	}
 	report.Findings, report.OmittedFindings = append(m.list, mended...), m.omitted
-	slices.SortStableFunc(report.Findings, func(a, b *ompb.Finding) int { return cmp.Compare(b.Severity, a.Severity) })
-	report.DeletionsStopped = m.count[ompb.Finding_ERROR] > 0
-	report.Passed = !report.DeletionsStopped && m.count[ompb.Finding_WARNING] == 0
+	slices.SortStableFunc(report.Findings, func(a, b *ompb.Finding) int { return cmp.Compare(rank(b), rank(a)) })
+	report.DeletionsStopped = m.contradicted
+	report.Passed = m.count[ompb.Finding_ERROR]+m.count[ompb.Finding_WARNING] == 0
 	return report, nil
 }
 
-// mayHaveMissedErrors reports whether an ERROR of an earlier check may be hidden from this one: a server has not
-// answered, or a container that was damaged has flaws still. Shards are compared with om only if all can be read.
-func (d *data) mayHaveMissedErrors() bool {
-	return d.incomplete || slices.ContainsFunc(d.report.DamagedContainers, d.wasDamaged)
-}
+func (d *data) wasDamaged(container uint64) bool { return FoundDamage(d.options.Last, container) }
 
-// wasDamaged reports whether the last check has found damage in a container, or more damage than it could record.
-func (d *data) wasDamaged(container uint64) bool {
-	damaged := d.options.Last.GetDamagedContainers()
+// FoundDamage reports whether a check has found damage in a container, or more damage than it could record.
+func FoundDamage(report *ompb.CheckReport, container uint64) bool {
+	damaged := report.GetDamagedContainers()
 	return len(damaged) == maxDamagedContainers || slices.Contains(damaged, container)
 }
 

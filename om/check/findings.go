@@ -33,19 +33,35 @@ const (
 	maxNameBytes = 256 << 10
 )
 
+// DoubtsMetadata reports whether a finding means that om may be wrong about which bytes are unused. Lost bytes say
+// nothing about the references to other blocks.
+func DoubtsMetadata(f *ompb.Finding) bool {
+	return f.Severity == ompb.Finding_ERROR && f.Kind != KindLostBlocks
+}
+
+// rank is highest for the findings that a report lists first.
+func rank(f *ompb.Finding) int {
+	if DoubtsMetadata(f) {
+		return int(f.Severity) + 1
+	}
+	return int(f.Severity)
+}
+
 // findings collects the findings of a check.
 type findings struct {
-	list       []*ompb.Finding
-	omitted    uint64
-	incomplete bool // something could not be checked
-	count      [ompb.Finding_ERROR + 1]int
-	nameBytes  [ompb.Finding_ERROR + 1]int
+	list         []*ompb.Finding
+	omitted      uint64
+	incomplete   bool // something could not be checked
+	contradicted bool // a finding casts doubt on the metadata
+	count        [ompb.Finding_ERROR + 1]int
+	nameBytes    [ompb.Finding_ERROR + 1]int
 }
 
 // add adds a finding, and returns it even if the report has no room for it.
 func (f *findings) add(severity ompb.Finding_Severity, kind, format string, args ...any) *ompb.Finding {
 	finding := &ompb.Finding{Severity: severity, Kind: kind, Text: printable(fmt.Sprintf(format, args...))}
 	f.incomplete = f.incomplete || kind == KindUnchecked
+	f.contradicted = f.contradicted || DoubtsMetadata(finding)
 	if f.count[severity]++; f.count[severity] > maxFindings {
 		f.omitted++
 		finding.MoreObjects = true

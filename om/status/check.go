@@ -30,9 +30,10 @@ func failedCheck(f *Facts) *ompb.Problem {
 				`To check again now, run "ozone admin check".`, items)
 	}
 	meaning := "The metadata contradicts itself or the " + f.holder() + "s."
+	action := `"ozone admin check" names the affected objects, and docs/check.md says what to do.`
 	if last.DeletionsStopped {
 		meaning += " No bytes are deleted, so deleted objects free no space."
+		action += ` If you have understood the cause and need the space, run "ozone admin check --resume-deletions".`
 	}
-	return problem("check-failed", ompb.Problem_ERROR, title, meaning,
-		`"ozone admin check" names the affected objects, and docs/check.md says what to do.`, items)
+	return problem("check-failed", ompb.Problem_ERROR, title, meaning, action, items)
 }

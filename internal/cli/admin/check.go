@@ -30,8 +30,8 @@ func newCheckCommand(s *cli.Session) *cobra.Command {
 redundancy. The store keeps serving. The check names the affected objects, mends what follows from
 other records, and deletes nothing. It also runs by itself once a week.
 
-The command fails if there is an ERROR or a WARNING. After an ERROR, the store deletes no bytes
-until a check finds none.
+The command fails if there is an ERROR or a WARNING. After an ERROR other than lost-blocks, the
+store deletes no bytes until a check finds none.
 
   ozone admin check
   ozone admin check --read-data --json`,
