@@ -188,7 +188,7 @@ func TestFireOnOneMachine(t *testing.T) {
 		}
 		return strings.Contains(err.Error(), "some objects cannot be read")
 	})
-	if out, _ := admin.try("admin check"); !containsAll(out, []string{"ERROR lost-blocks", "/s3alice/photos/"}) {
+	if out, _ := admin.try("admin check"); !containsAll(out, []string{"ERROR lost-blocks", "/s3v/photos/"}) {
 		t.Errorf("the check finds:\n%s", out)
 	}
 }

@@ -40,7 +40,7 @@ func (o operator) awaitPassedCheck() {
 		if strings.Contains(out, "ERROR") || strings.Contains(out, "MENDED") {
 			o.t.Fatalf("the check finds:\n%s", out)
 		}
-		return err == nil
+		return err == nil && !strings.Contains(out, "NOTE repairing")
 	})
 }
 

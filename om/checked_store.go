@@ -114,6 +114,8 @@ func (c *checkedStore) Replicas(info *ompb.ContainerInfo) int {
 	return c.s.view.Copies(factor)
 }
 
+func (c *checkedStore) IsCompleting(container uint64) bool { return c.t.repair.IsCompleting(container) }
+
 func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
 	req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
 	timeout, resp := requestTimeout, &dnpb.ListBlocksResponse{}

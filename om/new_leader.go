@@ -35,6 +35,7 @@ type leaderState struct {
 
 	since     time.Time // when the term began
 	checks    check.Queue
+	retry     check.Retry
 	lastCheck atomic.Pointer[ompb.CheckReport] // decides which deletions are held back
 
 	backup backupNode

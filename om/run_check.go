@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/check"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/tasks"
@@ -49,7 +50,7 @@ func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 		r.End(report, err)
 		return s.replaceWrongRows(ctx, report)
 	}
-	if due, err := s.checkIsDue(t); err != nil || !due {
+	if due, err := s.checkIsDue(ctx, t); err != nil || !due {
 		return err
 	}
 	pace := &check.Pace{}
@@ -62,7 +63,18 @@ func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 	return errors.Join(err, s.replaceWrongRows(ctx, report))
 }
 
-func (s *Server) checkIsDue(t *leaderState) (bool, error) {
+// isSettled reports whether all servers answer, and no repair is left. Datanodes that were replaced do not count.
+func (s *Server) isSettled(ctx context.Context, t *leaderState) bool {
+	isAway := func(n fleet.Status) bool { return n.Health != fleet.Healthy && !t.repair.Replaced(n.ID) }
+	return time.Since(t.since) >= time.Minute && t.repair.IsSettled() && !slices.ContainsFunc(s.view.Nodes(), isAway) &&
+		!slices.ContainsFunc(s.newCheckedStore(t).OMs(ctx), func(om check.OM) bool { return om.Silent })
+}
+
+func (s *Server) checkIsDue(ctx context.Context, t *leaderState) (bool, error) {
+	settled := func() bool { return s.isSettled(ctx, t) }
+	if s.cfg.CheckInterval > 0 && t.retry.Due(t.lastCheck.Load(), time.Now(), settled) {
+		return true, nil
+	}
 	if s.cfg.CheckInterval == 0 || time.Since(t.since) < min(checkAfterStart, s.cfg.CheckInterval) {
 		return false, nil
 	}

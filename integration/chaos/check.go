@@ -21,7 +21,8 @@ func (r *run) checkStore(ctx context.Context, settled bool) error {
 		return fmt.Errorf("check the store: %w", err)
 	}
 	for _, f := range report.Findings {
-		if f.Severity != ompb.Finding_NOTE && (settled || f.Severity != ompb.Finding_WARNING) {
+		lacksCopies := f.Severity == ompb.Finding_WARNING || f.Kind == "repairing"
+		if (lacksCopies && settled) || (!lacksCopies && f.Severity != ompb.Finding_NOTE) {
 			r.violate("the check of the store finds: %s %v", f.Text, sample(f.Objects))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -268,7 +269,8 @@ func (t *trial) findings() error {
 			t.must(fmt.Errorf("the check finds: %v", f))
 		}
 	}
-	if !report.Passed && t.layout.redundant { // the only copy stays suspect after a failed write
+	repairing := slices.ContainsFunc(report.Findings, func(f *ompb.Finding) bool { return f.Kind == "repairing" })
+	if (!report.Passed || repairing) && t.layout.redundant { // the only copy stays suspect after a failed write
 		return fmt.Errorf("%v", report.Findings)
 	}
 	return nil

@@ -24,7 +24,9 @@ func (c *cluster) check() *ompb.CheckReport {
 func (c *cluster) wantSoundStore() {
 	c.t.Helper()
 	report := c.check()
-	if slices.ContainsFunc(report.Findings, func(f *ompb.Finding) bool { return f.Severity != ompb.Finding_NOTE }) {
+	if slices.ContainsFunc(report.Findings, func(f *ompb.Finding) bool {
+		return f.Severity != ompb.Finding_NOTE || f.Kind == check.KindRepairing
+	}) {
 		c.t.Errorf("VIOLATION: the check of the store finds %v", report.Findings)
 	}
 }

@@ -31,7 +31,7 @@ func startWithVictim(t *testing.T, datanodes int, scheme string, body []byte) (c
 func awaitPassedCheck(t *testing.T, c *Cluster) {
 	t.Helper()
 	testenv.Eventually(t, "the check passes again", func() bool {
-		return runCheck(t, c, client.CheckOptions{ReadData: true}).Passed
+		return isWhole(runCheck(t, c, client.CheckOptions{ReadData: true}))
 	})
 }
 

@@ -36,9 +36,14 @@ func runCheck(t *testing.T, c *Cluster, o client.CheckOptions) *ompb.CheckReport
 	return report
 }
 
+// isWhole reports whether a check has passed, and has seen every copy.
+func isWhole(r *ompb.CheckReport) bool {
+	return r.Passed && !slices.ContainsFunc(r.Findings, func(f *ompb.Finding) bool { return f.Kind == check.KindRepairing })
+}
+
 func mustPassCheck(t *testing.T, c *Cluster) {
 	t.Helper()
-	if r := runCheck(t, c, client.CheckOptions{ReadData: true}); !r.Passed {
+	if r := runCheck(t, c, client.CheckOptions{ReadData: true}); !isWhole(r) {
 		t.Errorf("the check has failed: %v", r)
 	}
 }
@@ -131,7 +136,7 @@ func TestCheckFindsDamagedFiles(t *testing.T) {
 					t.Error("one damaged copy has stopped the deletions")
 				}
 				testenv.Eventually(t, "the check passes again", func() bool {
-					return runCheck(t, c, client.CheckOptions{ReadData: true}).Passed
+					return isWhole(runCheck(t, c, client.CheckOptions{ReadData: true}))
 				})
 			})
 		}

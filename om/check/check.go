@@ -32,6 +32,8 @@ type Store interface {
 	AllHaveReported() bool
 	// Replicas returns how many replicas a container that is not encoded should have.
 	Replicas(*ompb.ContainerInfo) int
+	// IsCompleting reports whether om knows that a container lacks copies, and is making them without a failure so far.
+	IsCompleting(container uint64) bool
 
 	ListBlocks(context.Context, *commonpb.Node, *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error)
 	// Read returns the payload, in buf if that is large enough.

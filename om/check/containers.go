@@ -31,6 +31,8 @@ type data struct {
 	done    float64          // in the units of weight
 	open    map[flaw]*tally  // of the present container
 	buffers [][]byte         // one for each member
+
+	completing bool // om was making the missing copies of the present container before the check asked for that
 }
 
 // page is a range of the blocks of a container.
@@ -103,13 +105,15 @@ func loadPage(rows Rows, id, after uint64) *page {
 }
 
 func (d *data) checkContainer(ctx context.Context, id uint64) error {
-	d.open = map[flaw]*tally{}
+	d.open, d.completing = map[flaw]*tally{}, false
 	for after := uint64(0); after <= d.newest.local && after < math.MaxUint64; {
 		var p *page
 		if err := d.store.View(ctx, func(rows Rows) error { p = loadPage(rows, id, after); return nil }); err != nil {
 			return err
 		}
+		d.noteCompleting(id)
 		c, err := d.compare(ctx, p)
+		d.noteCompleting(id)
 		if err != nil {
 			return err
 		}
@@ -126,6 +130,12 @@ func (d *data) checkContainer(ctx context.Context, id uint64) error {
 	}
 	d.closeFindings()
 	return nil
+}
+
+// noteCompleting asks whether om is making the missing copies of a container. After a finding, the answer might only be
+// the result of this check's own request.
+func (d *data) noteCompleting(id uint64) {
+	d.completing = d.completing || (len(d.open) == 0 && !d.wasDamaged(id) && d.store.IsCompleting(id))
 }
 
 func sameMembers(a, b *ompb.ContainerInfo) bool {

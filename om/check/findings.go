@@ -20,6 +20,7 @@ const (
 	KindLostBlocks       = "lost-blocks"
 	KindMissingKey       = "missing-key"
 	KindRedundancy       = "redundancy"
+	KindRepairing        = "repairing"
 	KindDamagedCopy      = "damaged-copy"
 	KindDamagedFile      = "damaged-file"
 	KindUnchecked        = "unchecked"

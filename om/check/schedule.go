@@ -17,6 +17,8 @@ import (
 const (
 	// retryFailed is the time after which a check that has not passed is repeated. Repairs may have ended by then.
 	retryFailed = time.Hour
+	// leastRetry gives om the time to begin the repairs for which a failed check has asked.
+	leastRetry = 30 * time.Second
 	// scheduledRest is how many times as long as it has worked a scheduled check rests, like the scrub of om's files.
 	scheduledRest = 9
 	// requestedRest is that for a check that an operator waits for. It rests only while clients send requests.
@@ -40,6 +42,30 @@ func Due(record *ompb.CheckRecord, born, now time.Time, interval time.Duration) 
 	}
 	age := now.Sub(time.Unix(0, last.FinishedNs))
 	return age >= interval || age < -interval // a wrong clock must not end all checks
+}
+
+// Retry repeats a failed check early when its cause seems to have ended. If that check fails too, the store must be
+// unsettled once more before the next early one. The zero value is ready for use.
+type Retry struct {
+	tried  bool
+	result int64 // when the early check finished; 0: not known yet
+}
+
+// Due reports whether to repeat the last check now. settled reports whether all servers answer and no repair is left.
+func (r *Retry) Due(last *ompb.CheckReport, now time.Time, settled func() bool) bool {
+	if last == nil || last.Passed || !settled() {
+		*r = Retry{}
+		return false
+	}
+	if r.tried && r.result == 0 {
+		r.result = last.FinishedNs
+	}
+	rest := max(leastRetry, scheduledRest*time.Duration(last.FinishedNs-last.StartedNs))
+	if last.FinishedNs == r.result || now.Sub(time.Unix(0, last.FinishedNs)) < rest {
+		return false
+	}
+	*r = Retry{tried: true}
+	return true
 }
 
 // Queue holds the checks that operators have requested in one term of the leader. The zero value is ready for use. All

@@ -1,0 +1,36 @@
+// What the check of the store needs to know about running repairs.
+
+package repair
+
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+)
+
+// IsCompleting reports whether the missing copies of a container are being made, or are about to be made after a
+// failed write. It returns false once an order for the container has failed.
+func (m *Manager) IsCompleting(container uint64) bool {
+	copying, failed := m.running.progressOf(container)
+	return !m.stopped.Load() && !failed && (copying || m.damage.hasFailedWrite(container))
+}
+
+func (r *running) progressOf(container uint64) (copying, failed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for at, t := range r.tasks {
+		copying = copying || (at.container == container && t.isHeavy())
+	}
+	for at := range r.failures {
+		failed = failed || at.container == container
+	}
+	return copying, failed
+}
+
+// IsSettled reports whether no container is known to lack copies or to have damaged blocks.
+func (m *Manager) IsSettled() bool {
+	last := m.last.Load()
+	lacking := []evaluation.Health{evaluation.UnderReplicated, evaluation.Unhealthy, evaluation.Missing}
+	return last.GetLeaderReady() && len(last.doubtful) == 0 && len(m.running.badBlocks()) == 0 &&
+		!slices.ContainsFunc(lacking, func(h evaluation.Health) bool { return last.ByHealth[string(h)] > 0 })
+}
