@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -18,6 +19,16 @@ const maxFenced = 1000
 func (s *survey) fenceDue(info *ompb.ContainerInfo) bool {
 	return !info.Fenced && !info.Preserved && info.State >= dnpb.ContainerState_CLOSED &&
 		s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= s.cfg.FenceAfter
+}
+
+// onlyKeepsTheDead reports whether an empty container should be fenced early, so that a dead member can leave it. The
+// living members have no blocks, so the fence refuses only commits that nobody could read.
+func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
+	isDead := func(id string) bool {
+		return s.datanode(id).Health == fleet.Dead && s.datanode(id).State != ompb.InMaintenance
+	}
+	return v.Health == evaluation.Empty && !info.Fenced && !info.Preserved && s.ready &&
+		slices.ContainsFunc(info.Nodes, isDead)
 }
 
 // fenceOld fences containers. Then each replica is compared with om's list, and blocks that were

@@ -40,3 +40,18 @@ func TestShardsOfARetiredContainerAreErased(t *testing.T) {
 		t.Errorf("orders %v, %d unknown containers", c.given, c.repl.UnknownContainers())
 	}
 }
+
+func TestAnEmptyContainerKeepsNoDeadDatanode(t *testing.T) {
+	c := newCluster(t, "abcd", 1)
+	c.cfg.FenceAfter, c.cfg.Scheme = 24*time.Hour, "none"
+	id, kept := c.write("THREE"), c.write("THREE")
+	c.listed[id] = 0
+	for _, d := range c.disks {
+		delete(d.replicas, id)
+	}
+	dead := c.member(id, 0)
+	dead.power(false)
+	if c.pass(time.Hour); slices.Contains(c.log[id].GetNodes(), dead.node.Id) || c.log[kept].Fenced {
+		t.Error(c.describe())
+	}
+}

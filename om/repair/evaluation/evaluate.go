@@ -187,14 +187,15 @@ func (j *evaluator) evaluateOpen() {
 
 // evaluateEmpty handles containers without blocks. Nothing has to be copied, so a node that leaves is
 // only removed from the replica set. Unless the container is fenced, a dead node may still have a
-// block that a writer will commit. After the fence, datanodes quarantine what they have.
+// block that a writer will commit. After the fence, datanodes quarantine what they have. A preserved
+// container is never fenced, so an administrator's word is enough there. Its replicas are never deleted.
 func (j *evaluator) evaluateEmpty() {
 	j.Actions = nil
 	kept := 0
 	var going []string
 	for _, r := range j.members {
 		switch {
-		case r.Node.leaving() && r.condition() != unsure && (r.condition() != dead || j.Info.Fenced),
+		case r.Node.leaving() && r.condition() != unsure && (r.condition() != dead || j.Info.Fenced || j.Info.Preserved),
 			r.condition() == dead && !r.Node.maintained() && j.Info.Fenced:
 			going = append(going, r.Node.ID)
 		default:
