@@ -222,6 +222,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	}
 	hb.Comparing, hb.ReportedTerm = comparing || len(hb.BadBlocks) == maxBadSent, term
 	hb.Capacity, hb.Used, hb.Remaining = l.s.space(hb.Disks)
+	hb.MetadataBytes = l.s.set.IndexBytes() + l.s.backupBytes.Load()
 	return hb, now
 }
 

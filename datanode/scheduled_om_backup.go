@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/security/blocktoken"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -68,6 +69,7 @@ func (s *Server) keepBackups(ctx context.Context) {
 	if chain, err := ombackup.Newest(s.backupsDir()); err == nil {
 		s.lastBackup.CompareAndSwap(nil, &chain)
 	}
+	s.measureBackups()
 	baseDue, baseCopied := make(chan struct{}), make(chan struct{}, 1)
 	var bases sync.WaitGroup
 	defer bases.Wait()
@@ -157,7 +159,19 @@ func (s *Server) verifyBackup() error {
 	return err
 }
 
+// measureBackups records the size of the backups for heartbeats, which must not wait for a disk.
+func (s *Server) measureBackups() {
+	var bytes uint64
+	for _, d := range s.set.Disks() {
+		if !d.Failed {
+			bytes += dirsize.Of(filepath.Join(d.Path, backupsDir))
+		}
+	}
+	s.backupBytes.Store(bytes)
+}
+
 func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error) {
+	s.measureBackups()
 	if err == nil {
 		s.backup.set(time.Now(), pause)
 	} else if ctx.Err() == nil {

@@ -140,6 +140,7 @@ func consoleOpen(t *testing.T, ctx context.Context) {
 	b.sees("The server does not respond.")
 	b.click("Try again")
 	b.sees("Largest buckets")
+	b.sees("Unfinished uploads")
 	b.click("Day")
 	b.sees("This gateway since its start")
 	b.shot("overview")

@@ -45,7 +45,10 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 		},
 		{Name: "keep history", Lane: rows, Batch: s.history.Batch},
 		{Name: "trim events", Lane: rows, Batch: s.inTerm(s.trimEvents), Every: s.cfg.Blocks.DeleteInterval},
-		{Name: "abort expired uploads", Lane: rules, Batch: s.byDate(s.lifecycle.AbortExpiredUploads), Every: cleanup},
+		{
+			Name: "abort expired uploads", Lane: rules, Batch: s.byDate(s.lifecycle.AbortExpiredUploads),
+			Every: min(cleanup, max(s.cfg.Lifecycle.UploadExpiry/4, time.Minute)),
+		},
 		{Name: "prune results", Lane: rules, Batch: s.byDate(s.pruneResults), Every: cleanup},
 	}
 	if s.cfg.Lifecycle.Enabled {

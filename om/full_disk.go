@@ -97,7 +97,9 @@ func (d *space) room(peers bool) error {
 	case peers && (d.handed.IsZero() || time.Since(d.handed) < requestTimeout):
 		return ozerr.New(ozerr.Unavailable, "the metadata disk is full, another metadata server is to lead")
 	}
-	return ozerr.New(ozerr.DiskFull, "the metadata disk has only %d bytes left: give it room", d.free)
+	full := ozerr.New(ozerr.DiskFull, "the metadata disk has only %d bytes left: give it room", d.free)
+	full.Detail = "The disk with the metadata is full: free space on this disk, or make it larger."
+	return full
 }
 
 func (d *space) figures() (capacity, free uint64, low bool) {

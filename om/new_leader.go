@@ -38,6 +38,7 @@ type leaderState struct {
 	retry     check.Retry
 	lastCheck atomic.Pointer[ompb.CheckReport] // decides which deletions are held back
 
+	used   usedSpace
 	backup backupNode
 	nodes  *fleet.Registry
 	orders *fleet.Orders

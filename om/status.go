@@ -72,6 +72,9 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	if f.Backup, err = s.backupState(ctx, t, &ompb.GetBackupState{}); err != nil {
 		return nil, err
 	}
+	if f.Space, err = s.measureUse(t); err != nil {
+		return nil, err
+	}
 	s.describeOMs(answered.oms, f)
 	s.describeForeignNodes(t, f)
 	err = s.node.View(func(tx *table.Txn) error {

@@ -163,7 +163,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	case *ompb.Request_AllocateBlocks:
 		leases, err := t.blocks.AllocateOrWait(ctx, op.AllocateBlocks, s.history.GivingWay)
 		if err != nil {
-			return nil, err
+			return nil, s.adviseIfFull(t, err)
 		}
 		t.tokens.SignLeases(leases, req.User)
 		return &ompb.Response{Result: &ompb.Response_Leases{Leases: leases}}, nil

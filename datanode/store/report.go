@@ -3,6 +3,7 @@
 package store
 
 import (
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
@@ -58,6 +59,18 @@ func (c *container) measureSize() {
 		c.allocated = n
 		c.markChanged()
 	}
+}
+
+// IndexBytes estimates the space that the checkpoints of the closed containers take.
+func (s *Set) IndexBytes() (bytes uint64) {
+	for _, c := range s.containers() {
+		c.mu.RLock()
+		if c.state == dnpb.ContainerState_CLOSED {
+			bytes += uint64(len(c.index.rows)*rowSize/vfs.PageSize+1) * vfs.PageSize
+		}
+		c.mu.RUnlock()
+	}
+	return bytes
 }
 
 // Disks describes the disks.

@@ -30,6 +30,36 @@ type ClusterStatus struct {
 
 	Disks     []StoreDisk // only in a store on several disks of one machine
 	RoomBytes uint64      // the size of the large objects that still fit
+	Use       *SpaceUse   // nil if om has not said
+}
+
+// SpaceUse splits the bytes that the store takes on its disks, with replicas and parity.
+type SpaceUse struct {
+	Objects  uint64        `json:"objects"`
+	History  uint64        `json:"history"`
+	Uploads  uint64        `json:"uploads"` // that are unfinished
+	Dead     uint64        `json:"dead"`    // bytes that await their deletion or a compaction
+	Metadata uint64        `json:"metadata"`
+	Largest  []BucketSpace `json:"largestBuckets,omitempty"`
+}
+
+// BucketSpace has the bytes that a bucket keeps, without replicas and parity.
+type BucketSpace struct {
+	Path    string `json:"path"`
+	Objects uint64 `json:"objects"`
+	History uint64 `json:"history"`
+	Uploads uint64 `json:"uploads"`
+}
+
+func spaceUseFrom(u *ompb.SpaceUse) *SpaceUse {
+	if u == nil {
+		return nil
+	}
+	use := &SpaceUse{Objects: u.Objects, History: u.History, Uploads: u.Uploads, Dead: u.Dead, Metadata: u.Metadata}
+	for _, b := range u.Largest {
+		use.Largest = append(use.Largest, BucketSpace{b.Path, b.Objects, b.History, b.Uploads})
+	}
+	return use
 }
 
 // StoreDisk is a disk of a store on several disks of one machine, or a folder that could become one.
@@ -123,7 +153,7 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 		UsedBytes: s.GetUsedBytes(), FreeBytes: s.GetFreeBytes(), CapacityBytes: s.GetCapacityBytes(),
 		Full: fromNS(s.GetFullNs()), OMs: int(s.GetOms()), Datanodes: int(s.GetDatanodes()),
 		Copies: int(s.GetCopies()), CopyBytes: s.GetCopyBytes(), Encoding: encodingReportFrom(s.GetEncoding()),
-		RoomBytes:   s.GetRoomBytes(),
+		RoomBytes: s.GetRoomBytes(), Use: spaceUseFrom(s.GetUse()),
 		CheckPassed: fromNS(s.GetCheckPassedNs()), DataCheckPassed: fromNS(s.GetDataCheckPassedNs()),
 	}
 	for _, d := range s.GetDisks() {

@@ -14,7 +14,7 @@ import (
 type Code string
 
 // Error is an error with a code. Detail contains further data for programs: for NotLeader the address
-// of the leader, for Unavailable this address or Busy.
+// of the leader, for Unavailable this address or Busy, for DiskFull advice that any user may see.
 type Error struct {
 	Code    Code
 	Message string

@@ -32,6 +32,9 @@ func (s *diskStore) status(ctx context.Context, req *ompb.Request) (*ompb.Respon
 	}
 	st.Notes = append(st.Notes, s.om.restarts.notes()...)
 	now := s.set.Status()
+	if st.Use != nil {
+		st.Use.Metadata += now.JournalBytes
+	}
 	for _, d := range now.Disks {
 		st.Disks = append(st.Disks, describeDisk(d, nodes))
 	}

@@ -32,8 +32,8 @@ type bucket struct {
 func (p *pass) loadBuckets() {
 	add := func(b *ompb.BucketInfo, deleted bool) {
 		path := "/" + b.Volume + "/" + b.Name
-		if b.S3 && b.Link == "" { // as people type it
-			path = "/s3v/" + b.Name
+		if b.S3 { // as people type it
+			path = "/s3v/" + b.S3Name()
 		}
 		if p.buckets[b.Id] != nil || b.Id >= nextID(p.rows, "bucket") {
 			p.invalid(path, "a bucket has the id %d, which the metadata server has not given to it", b.Id)

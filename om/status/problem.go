@@ -55,8 +55,3 @@ func (f *Facts) holder() string { return f.choose("datanode", "disk") }
 func (f *Facts) bringBack() string {
 	return f.choose("Start the datanodes that are down.", "Mount the missing disks.")
 }
-
-// makeRoom returns the advice for a lack of space.
-func (f *Facts) makeRoom() string {
-	return f.choose("Add datanodes or disks, or delete objects.", "Add disks, or delete objects.")
-}

@@ -35,7 +35,8 @@ type Facts struct {
 	Missing     []string // objects that cannot be read, the first ones
 	MoreMissing bool
 	MissingPast []string // the first past versions and parts of uploads that cannot be read
-	Stored      uint64   // bytes of all objects
+	Stored      uint64   // bytes of all objects and unfinished uploads
+	Space       Space
 	Objects     uint64
 	OMFull      bool   // the leader's disk is full, so it refuses to store more
 	Clock       string // what is wrong with the leader's clock
@@ -77,7 +78,7 @@ type OM struct {
 // Assess returns the status of a cluster, with the worst problems first.
 func Assess(f *Facts) *ompb.ClusterStatus {
 	s := &ompb.ClusterStatus{
-		Objects: f.Objects, ObjectBytes: f.Stored, Oms: uint32(f.members()), Datanodes: uint32(len(f.Datanodes)),
+		Objects: f.Objects, Use: f.Space.use(), Oms: uint32(f.members()), Datanodes: uint32(len(f.Datanodes)),
 		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.Past, Jobs: f.Jobs, Safety: f.Safety,
 		CheckPassedNs: f.Check.GetPassedNs(), DataCheckPassedNs: f.Check.GetDataPassedNs(),
 	}
@@ -87,6 +88,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		}
 	}
 	s.CapacityBytes, s.FreeBytes = f.diskSpace()
+	s.ObjectBytes = f.Stored - min(f.Stored, f.Space.total((*ompb.BucketSpace).GetUploads))
 	s.FullNs = f.fullAt()
 	if f.Unused != nil { // everything else would be judged without the datanodes
 		s.Problems, s.Safety = []*ompb.Problem{unadoptedDatanodes(f)}, safety.Unknown()

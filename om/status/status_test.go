@@ -184,7 +184,7 @@ func TestAssess(t *testing.T) {
 // The owner of a full server is not sent to look for lost disks, or for datanodes.
 func TestFullStoreSaysThatItIsFull(t *testing.T) {
 	f := healthy()
-	f.DisksNamed = true
+	f.DisksNamed, f.Objects = true, 1
 	for i := range f.Datanodes {
 		f.Datanodes[i].Remaining = 1 << 20
 	}

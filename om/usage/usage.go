@@ -1,4 +1,5 @@
-// Package usage exports the size and the quota of buckets as metrics. Package state keeps the counts.
+// Package usage reports the size and the quota of buckets, as metrics and for the status. Package state
+// keeps the counts.
 package usage
 
 import (

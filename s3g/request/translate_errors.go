@@ -82,6 +82,9 @@ func Translate(r *Request, err error) *s3err.Error {
 	if ok && inner.Code == ozerr.Unavailable && inner.Detail == ozerr.Busy {
 		return s3err.SlowDown.Wrap(err)
 	}
+	if ok && inner.Code == ozerr.DiskFull && inner.Detail != "" {
+		e = e.With("The store has no room left. " + inner.Detail + " See ozone admin status.")
+	}
 	if ok && inner.Message != "" &&
 		(e == s3err.InvalidArgument || e == s3err.InvalidRequest || e == s3err.QuotaExceeded ||
 			e == s3err.NotImplemented) {

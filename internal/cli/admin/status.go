@@ -76,6 +76,7 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 	if !s.Full.IsZero() {
 		fmt.Fprintf(&b, "           full on %s at the present rate\n", s.Full.Format(time.DateOnly))
 	}
+	b.WriteString(describeUse(s.Use))
 	if len(s.Disks) == 0 {
 		fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "metadata server", ""),
 			english.Plural(s.Datanodes, "datanode", ""))
@@ -89,6 +90,28 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// describeUse returns the lines that say what takes the space.
+func describeUse(u *client.SpaceUse) string {
+	if u == nil {
+		return ""
+	}
+	size := humanize.IBytes
+	lines := fmt.Sprintf("On disk    %s objects, %s history, %s unfinished uploads, %s dead bytes, %s metadata\n",
+		size(u.Objects), size(u.History), size(u.Uploads), size(u.Dead), size(u.Metadata))
+	title := "Largest"
+	for _, b := range u.Largest {
+		lines += fmt.Sprintf("%-10s %s: %s objects", title, b.Path, size(b.Objects))
+		if b.History > 0 {
+			lines += ", " + size(b.History) + " history"
+		}
+		if b.Uploads > 0 {
+			lines += ", " + size(b.Uploads) + " unfinished uploads"
+		}
+		lines, title = lines+"\n", ""
+	}
+	return lines
 }
 
 // describeChecks says when a check has last passed.
@@ -121,23 +144,24 @@ func countDisks(all []diskJSON) string {
 }
 
 type statusJSON struct {
-	Safety        client.Safety `json:"safety"`
-	Healthy       bool          `json:"healthy"`
-	Problems      []problemJSON `json:"problems"`
-	Notes         []client.Note `json:"notes,omitempty"`
-	Objects       uint64        `json:"objects"`
-	ObjectBytes   uint64        `json:"objectBytes"`
-	HistoryBytes  uint64        `json:"historyBytes,omitempty"`
-	UsedBytes     uint64        `json:"usedBytes"`
-	FreeBytes     uint64        `json:"freeBytes"`
-	CapacityBytes uint64        `json:"capacityBytes"`
-	Full          time.Time     `json:"full,omitzero"`
-	OMs           int           `json:"oms"`
-	Datanodes     int           `json:"datanodes"`
-	Encoding      *encodingJSON `json:"encoding,omitempty"`
-	Disks         []diskJSON    `json:"disks,omitempty"`
-	RoomBytes     uint64        `json:"roomBytes"`
-	Jobs          []jobJSON     `json:"jobs,omitempty"`
+	Safety        client.Safety    `json:"safety"`
+	Healthy       bool             `json:"healthy"`
+	Problems      []problemJSON    `json:"problems"`
+	Notes         []client.Note    `json:"notes,omitempty"`
+	Objects       uint64           `json:"objects"`
+	ObjectBytes   uint64           `json:"objectBytes"`
+	HistoryBytes  uint64           `json:"historyBytes,omitempty"`
+	UsedBytes     uint64           `json:"usedBytes"`
+	FreeBytes     uint64           `json:"freeBytes"`
+	CapacityBytes uint64           `json:"capacityBytes"`
+	Full          time.Time        `json:"full,omitzero"`
+	OMs           int              `json:"oms"`
+	Datanodes     int              `json:"datanodes"`
+	Encoding      *encodingJSON    `json:"encoding,omitempty"`
+	Disks         []diskJSON       `json:"disks,omitempty"`
+	RoomBytes     uint64           `json:"roomBytes"`
+	Use           *client.SpaceUse `json:"bytesOnDisks,omitempty"`
+	Jobs          []jobJSON        `json:"jobs,omitempty"`
 
 	CheckPassed     time.Time `json:"checkPassed,omitzero"`
 	DataCheckPassed time.Time `json:"dataCheckPassed,omitzero"`
@@ -180,6 +204,7 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		Encoding:      encodingJSONOf(s.Encoding),
 		Disks:         disksJSONOf(s.Disks),
 		RoomBytes:     s.RoomBytes,
+		Use:           s.Use,
 
 		CheckPassed:     s.CheckPassed,
 		DataCheckPassed: s.DataCheckPassed,

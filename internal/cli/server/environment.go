@@ -159,6 +159,9 @@ func (e *environment) settings() (map[string]string, error) {
 		"mini.s3g.region":       e.get("MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"),
 		"ozone.s3g.domain.name": e.get("MINIO_DOMAIN"),
 		"mini.s3g.cors.origins": e.get("MINIO_API_CORS_ALLOW_ORIGIN"),
+
+		"ozone.om.open.mpu.expire.threshold":         e.get("MINIO_API_STALE_UPLOADS_EXPIRY"),
+		"ozone.om.open.mpu.cleanup.service.interval": e.get("MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL"),
 	} {
 		if value != "" {
 			set[key] = value

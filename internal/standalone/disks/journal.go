@@ -274,11 +274,15 @@ func (j *journal) fitsOn(d *Disk) bool {
 // makeRoomOn drops the previous base if the whole journal does not fit on a disk. An additional copy of the journal is
 // worth more than the previous base.
 func (j *journal) makeRoomOn(d *Disk) {
-	needed := uint64(spareBytes)
-	for _, size := range j.files {
-		needed += uint64(size)
-	}
-	if _, free := d.Space(); free < needed {
+	if _, free := d.Space(); free < spareBytes+j.totalSize() {
 		j.dropPrevious()
 	}
+}
+
+// totalSize returns the bytes of one copy of the journal, without the file that is being written.
+func (j *journal) totalSize() (bytes uint64) {
+	for _, size := range j.files {
+		bytes += uint64(size)
+	}
+	return bytes
 }

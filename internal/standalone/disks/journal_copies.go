@@ -254,6 +254,7 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 			return err
 		}
 		to, sources, files := s.nextCopy(leaving), s.copies(), maps.Clone(s.journal.files)
+		s.journalBytes.Store(s.journal.totalSize() + uint64(len(s.journal.content)))
 		if to == nil {
 			s.writing.Unlock()
 			return nil

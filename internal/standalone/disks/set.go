@@ -63,6 +63,8 @@ type Set struct {
 	// later base resets it to 0. Status reads it without the lock.
 	damagedAt atomic.Uint64
 
+	journalBytes atomic.Uint64 // of one copy, in the last round of keepCopies
+
 	mu            sync.Mutex // never held while a disk is used
 	disks         []*Disk    // one for each path
 	state         state      // the committed state

@@ -22,6 +22,8 @@ type Status struct {
 	// Unnamed lists the paths of members that are not in Options.Paths and that checkNoneAdded may fail to find. It is
 	// set only if the other members number at most Bearable, so that all of them could be lost.
 	Unnamed []string
+	// JournalBytes is the size of all copies of the journal.
+	JournalBytes uint64
 }
 
 // Info describes a member. If ID is empty, it describes an unused folder.
@@ -38,6 +40,7 @@ func (s *Set) Status() Status {
 	now, st := s.state, Status{Former: s.state.Former, Stuck: s.whyStuck(), NoRoomForCopy: s.noRoomForCopy}
 	s.mu.Unlock()
 	st.Damaged = s.damagedAt.Load() > 0
+	st.JournalBytes = s.journalBytes.Load() * uint64(len(now.Journal))
 	inUse := s.InUse()
 	copies := wantedCopies(len(now.Members), s.o.Parity)
 	st.FewCopies, st.Bearable = len(now.Journal) < min(len(inUse), copies), copies-1

@@ -14,7 +14,8 @@ export async function overviewPage(app, _, signal) {
   const show = ([cluster, buckets]) => {
     const choose = value => { ofDay = value; show([cluster, buckets]); };
     replace(content, [summary(cluster.Status), tiles(cluster, buckets),
-      buckets.length > 0 && cluster.Load && charts(cluster, ofDay, choose), jobs(cluster.Status), storage(cluster.Status.Encoding), largest(app, buckets),
+      buckets.length > 0 && cluster.Load && charts(cluster, ofDay, choose), jobs(cluster.Status), storage(cluster.Status.Encoding),
+      buckets.length > 0 && usedSpace(cluster.Status), largest(app, buckets),
       cluster.Status.Disks ? disks(app, cluster.Status.Disks, update) : servers(cluster)].filter(Boolean));
   };
   const update = () => read().then(show, error => {
@@ -53,7 +54,7 @@ function tiles({ Status: s, Datanodes: nodes, OMs: oms }, buckets) {
   return h('div', { class: 'tiles' },
     tile('Space', size(s.RoomBytes), 'free for objects',
       h('meter', { min: 0, max: most, value: s.UsedBytes, high: 0.9 * most, 'aria-label': 'Space that this store uses' }),
-      h('small', {}, `This store uses ${size(s.UsedBytes)} of ${size(most)}.`),
+      h('small', {}, `This store uses ${size(s.UsedBytes)} of ${size(most)} for data.`),
       full.getFullYear() > 2000 && h('small', {}, 'At the current rate, it is full on ', time(full), '.')),
     tile('Data', size(s.ObjectBytes), `in ${count(s.Objects, 'object')}`, h('small', {}, `In ${count(buckets.length, 'bucket')}, with all versions`),
       s.PastBytes > 0 && h('small', {}, `Undo and snapshots keep another ${size(s.PastBytes)}.`)),
@@ -87,6 +88,20 @@ function storage({ Replicated, Waiting, Encoded, Degraded, SavedBytes, ByScheme 
     h('tbody', {}, rows.map(([name, amount]) => h('tr', {}, h('td', { class: amount === Degraded ? 'name warn' : 'name' }, icon('server'), name),
       h('td', { class: 'bar-cell' }, h('meter', { min: 0, max: all, value: amount.Bytes, 'aria-label': name })),
       h('td', { class: 'size' }, size(amount.Bytes)), h('td', { class: 'size' }, size(amount.DiskBytes), h('span', { class: 'narrow' }, ' on the disks'))))))));
+}
+
+/** Returns what takes the space of the disks. */
+function usedSpace({ Use: use }) {
+  if (!use) return null;
+  const rows = [['Objects', use.objects], ['History for undo and snapshots', use.history], ['Unfinished uploads', use.uploads],
+    ['Dead bytes, to be freed', use.dead], ['Metadata', use.metadata]];
+  const all = rows.reduce((sum, [, bytes]) => sum + bytes, 0);
+  return h('section', {}, h('div', { class: 'title' }, h('h2', {}, 'Used space'), h('span', { class: 'dim' }, `${size(all)} with copies and parity`)),
+    h('div', { class: 'card' }, h('table', { class: 'list flow bars' },
+      h('thead', {}, h('tr', {}, h('th', {}, 'Part'), h('th', {}, h('span', { class: 'hidden' }, 'Share')), h('th', { class: 'size' }, 'Disk space'))),
+      h('tbody', {}, rows.map(([name, bytes]) => h('tr', {}, h('td', { class: 'name' }, icon('server'), name),
+        h('td', { class: 'bar-cell' }, h('meter', { min: 0, max: all || 1, value: bytes, 'aria-label': `Share of the space: ${name}` })),
+        h('td', { class: 'size' }, size(bytes))))))));
 }
 
 /** Returns the largest buckets, with bars that compare their sizes. */

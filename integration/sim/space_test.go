@@ -1,0 +1,76 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+)
+
+func (s *smallStore) status() client.ClusterStatus {
+	status, err := s.admin.Status(s.ctx())
+	s.must(err)
+	return status
+}
+
+// usedOnDisk asks the file system of the datanode.
+func (s *smallStore) usedOnDisk() uint64 {
+	usage, err := s.disks["dn1"].files.Usage("/")
+	s.must(err)
+	return usage.Capacity - usage.Free
+}
+
+// Deleting a block of less than a page frees nothing, so only compactions make room here.
+func TestSmallObjectsOnHalfOfADiskCanBeOverwritten(t *testing.T) {
+	testenv.Slow(t)
+	const capacity, size, objects = smallDisk, 4000, smallDisk / 2 / 4000
+	withStoreOf(t, capacity, func(s *smallStore) {
+		s.ok(s.root, "PUT /data", "")
+		body, random := content(1)[:size], rand.New(rand.NewPCG(1, 2))
+		for i := range 3 * objects {
+			if i >= objects {
+				i = random.IntN(objects)
+				time.Sleep(50 * time.Millisecond)
+			}
+			s.ok(s.root, fmt.Sprint("PUT /data/", i), body)
+		}
+	})
+}
+
+func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
+	withSmallStore(t, func(s *smallStore) {
+		s.ok(s.root, "PUT /data", "")
+		s.ok(s.root, "PUT /data/object", content(1))
+		s.ok(s.root, "PUT /data/object", content(2))
+		id := regexp.MustCompile("<UploadId>(.*)</UploadId>").FindStringSubmatch(s.ok(s.root, "POST /data/big?uploads", ""))[1]
+		code, refusal, parts := http.StatusOK, "", 0
+		for ; code == http.StatusOK; parts++ {
+			code, refusal = s.do(s.root, fmt.Sprintf("PUT /data/big?uploadId=%s&partNumber=%d", id, parts+1), content(3))
+		}
+		if !strings.Contains(refusal, "Unfinished uploads") || strings.Contains(refusal, "/s3v/data") {
+			t.Errorf("the writer gets %d %s", code, refusal)
+		}
+		time.Sleep(time.Minute)
+		status := s.status()
+		use, advice := status.Use, status.Problems[0].Action
+		isNear := func(got, want uint64) bool { return got >= want*95/100 && got <= want*105/100 }
+		if !isNear(use.Objects, objectSize) || !isNear(use.Uploads, uint64(parts-1)*objectSize) ||
+			status.ObjectBytes != objectSize || use.Metadata == 0 ||
+			!isNear(use.Objects+use.History+use.Uploads+use.Dead, s.usedOnDisk()) {
+			t.Errorf("%d parts take %d bytes, and the status says %+v", parts-1, s.usedOnDisk(), use)
+		}
+		if !strings.HasPrefix(advice, "Unfinished uploads") || !strings.Contains(advice, "/s3v/data") {
+			t.Errorf("the advice is: %s", advice)
+		}
+		s.ok(s.root, "DELETE /data/big?uploadId="+id, "")
+		if time.Sleep(time.Minute); s.usedOnDisk() > smallDisk/10 {
+			t.Errorf("%d bytes are still used: %+v", s.usedOnDisk(), s.status().Use)
+		}
+	})
+}

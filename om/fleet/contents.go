@@ -1,0 +1,40 @@
+package fleet
+
+import "github.com/mini-ozone/mini-ozone/proto/dnpb"
+
+// Contents is what the living datanodes report to have on their disks, in bytes.
+type Contents struct {
+	Live, Dead uint64 // of the logs of containers
+	Metadata   uint64
+	Blocks     uint64 // the length of the stored blocks, without replicas and parity
+}
+
+// Contents adds up the reports of the living datanodes.
+func (v *View) Contents() (sum Contents) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	blocks, living := map[uint64]uint64{}, map[string]bool{}
+	add := func(r *dnpb.ContainerReport, dataShards uint32) {
+		sum.Live, sum.Dead = sum.Live+spaceOf(r)-r.DeadBytes, sum.Dead+r.DeadBytes
+		blocks[r.Id] = max(blocks[r.Id], r.UsedBytes*uint64(dataShards))
+	}
+	for id, n := range v.nodes {
+		if living[id] = v.healthOf(id) != Dead; living[id] {
+			sum.Metadata += n.last.MetadataBytes
+			for _, r := range n.containers {
+				add(r, 1)
+			}
+		}
+	}
+	for _, shards := range v.shards {
+		for _, sh := range shards {
+			if living[sh.Node] {
+				add(sh.Report, sh.Encoding.GetData())
+			}
+		}
+	}
+	for _, bytes := range blocks {
+		sum.Blocks += bytes
+	}
+	return sum
+}

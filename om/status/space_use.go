@@ -1,0 +1,118 @@
+// What takes the space of the store, and what will free some.
+
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// shownBuckets is how many of the largest buckets the status names.
+	shownBuckets = 3
+	// worthFreeing is the least share of the used space for which a part is named in advice.
+	worthFreeing = 0.05
+)
+
+// Space is what the store has on its disks.
+type Space struct {
+	Buckets   []*ompb.BucketSpace
+	Datanodes fleet.Contents
+	OMs       uint64 // bytes of the files of all oms
+}
+
+func (s Space) total(part func(*ompb.BucketSpace) uint64) (bytes uint64) {
+	for _, b := range s.Buckets {
+		bytes += part(b)
+	}
+	return bytes
+}
+
+func (s Space) largest(part func(*ompb.BucketSpace) uint64) []*ompb.BucketSpace {
+	sorted := slices.SortedFunc(slices.Values(s.Buckets), func(a, b *ompb.BucketSpace) int {
+		return cmp.Or(cmp.Compare(part(b), part(a)), cmp.Compare(a.Path, b.Path))
+	})
+	return sorted[:min(len(sorted), shownBuckets)]
+}
+
+func everything(b *ompb.BucketSpace) uint64 { return b.Objects + b.History + b.Uploads }
+
+// use splits the space. The sum is measured. Datanodes do not know what a block belongs to, and copies share blocks, so
+// the live bytes are divided in proportion to the sizes in the metadata. Blocks beyond these sizes are dead: they wait
+// for their deletion, or were never committed.
+func (s Space) use() *ompb.SpaceUse {
+	factor := float64(s.Datanodes.Live) / float64(max(s.total(everything), s.Datanodes.Blocks, 1))
+	onDisks := func(part func(*ompb.BucketSpace) uint64) uint64 { return uint64(factor * float64(s.total(part))) }
+	use := &ompb.SpaceUse{
+		Objects:  onDisks((*ompb.BucketSpace).GetObjects),
+		History:  onDisks((*ompb.BucketSpace).GetHistory),
+		Uploads:  onDisks((*ompb.BucketSpace).GetUploads),
+		Metadata: s.OMs + s.Datanodes.Metadata,
+		Largest:  s.largest(everything),
+	}
+	use.Dead = s.Datanodes.Dead + s.Datanodes.Live - min(s.Datanodes.Live, use.Objects+use.History+use.Uploads)
+	return use
+}
+
+// remedy is a part of the used space that can be freed without deleting an object.
+type remedy struct {
+	bytes  uint64
+	part   string
+	action string
+}
+
+// remedies returns the parts that are worth freeing, the largest first. Only with named do the actions name buckets.
+func (s Space) remedies(deletionsStopped, named bool) []remedy {
+	use, withUploads, withHistory := s.use(), "", "/s3v/BUCKET"
+	if named && len(s.Buckets) > 0 {
+		withUploads = ", most of all in " + s.largest((*ompb.BucketSpace).GetUploads)[0].Path
+		b := s.largest((*ompb.BucketSpace).GetHistory)[0]
+		if withHistory = b.Path; b.Deleted {
+			withHistory += " --deleted"
+		}
+	}
+	dead := ": the store frees them by itself, within minutes after a deletion and within days after a failed write."
+	if deletionsStopped {
+		dead = `: a failed check holds them back, see "ozone admin check --resume-deletions".`
+	}
+	all := []remedy{
+		{use.Uploads, "Unfinished uploads",
+			withUploads + `: "ozone mc rm --incomplete --recursive --force ALIAS/BUCKET" aborts them.`},
+		{use.History, "Deleted and overwritten objects",
+			`: if no undo needs them, "ozone sh bucket purge-history ` + withHistory + `" erases them.`},
+		{use.Dead, "Dead bytes", dead},
+	}
+	slices.SortStableFunc(all, func(a, b remedy) int { return cmp.Compare(b.bytes, a.bytes) })
+	least := uint64(worthFreeing * float64(s.Datanodes.Live+s.Datanodes.Dead))
+	return slices.DeleteFunc(all, func(r remedy) bool { return r.bytes <= least })
+}
+
+// AdviceForWriters says what will make room in a full store. Any writer gets the text, so it has no names or sizes.
+func (s Space) AdviceForWriters(deletionsStopped bool) string {
+	if remedies := s.remedies(deletionsStopped, false); len(remedies) > 0 {
+		return remedies[0].part + " take space" + remedies[0].action
+	}
+	return `Objects take the space: add a disk, or delete objects and run "ozone sh bucket purge-history /s3v/BUCKET".`
+}
+
+// makeRoom returns the advice for a lack of space.
+func (f *Facts) makeRoom() (advice string) {
+	for _, r := range f.Space.remedies(f.Check.GetLast().GetDeletionsStopped(), true) {
+		advice += fmt.Sprintf("%s take %s%s ", r.part, humanize.IBytes(r.bytes), r.action)
+	}
+	add := "Add "
+	if advice != "" {
+		add = "Otherwise add "
+	}
+	advice += add + f.choose("datanodes or disks", "disks")
+	if f.Objects == 0 {
+		return advice + ", or remove the files of other programs."
+	}
+	return advice + ", or delete objects."
+}

@@ -1,0 +1,32 @@
+package usage
+
+import (
+	"encoding/binary"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
+	"github.com/mini-ozone/mini-ozone/om/state"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// BucketSizes returns what each bucket keeps, in no order, and leaves out the empty ones. It reads all buckets, and the
+// parts of all unfinished uploads.
+func BucketSizes(tx *table.Txn) (sizes []*ompb.BucketSpace) {
+	uploads := map[uint64]uint64{}
+	for key := range table.Uploads.Scan(tx, nil, nil) {
+		for _, part := range table.Parts.Scan(tx, key[len(key)-table.UploadIDSize:], nil) {
+			uploads[binary.BigEndian.Uint64(key)] += part.Size
+		}
+	}
+	for id, b := range state.AllBuckets(tx) {
+		history, used := table.Histories.Get(tx, table.U64(id)), state.BucketUsage(tx, b).Bytes
+		if used+history.GetBytes() > 0 {
+			sizes = append(sizes, &ompb.BucketSpace{
+				Path:    "/" + bucketname.PathVolume(b.Volume, b.S3) + "/" + b.S3Name(),
+				Objects: used - min(used, uploads[id]), History: history.GetBytes(), Uploads: uploads[id],
+				Deleted: history.GetDeleted() != nil,
+			})
+		}
+	}
+	return sizes
+}
