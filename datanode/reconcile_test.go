@@ -31,12 +31,13 @@ type leader struct {
 	*fakeOM
 	limit int // of a page
 
-	mu     sync.Mutex
-	fenced bool
-	nodes  []string // the container's
-	blocks map[uint64]*ompb.ContainerBlock
-	asked  func(n int) // called with the number of earlier list requests
-	n      int
+	mu      sync.Mutex
+	refusal error // the answer to each request, if set
+	fenced  bool
+	nodes   []string // the container's
+	blocks  map[uint64]*ompb.ContainerBlock
+	asked   func(n int) // called with the number of earlier list requests
+	n       int
 
 	restarted string // the datanode whose next heartbeat finds an om that does not know it
 
@@ -81,6 +82,9 @@ func (l *leader) Submit(_ context.Context, req *ompb.Request) (*ompb.Response, e
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.refusal != nil {
+		return nil, l.refusal
+	}
 	page := &ompb.ContainerBlocks{Container: &ompb.ContainerInfo{Id: q.Container, Fenced: l.fenced, Nodes: l.nodes, Encoding: l.encoding}, Nodes: l.holders}
 	var locals []uint64
 	for local := range l.blocks {

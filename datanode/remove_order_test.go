@@ -110,3 +110,19 @@ func logs(cfg datanode.Config) (all []string) {
 	}
 	return all
 }
+
+// An om with older metadata does not know the container either.
+func TestAContainerWithoutARowIsRemovedOnlyIfItIsRetired(t *testing.T) {
+	r := newRig(t, 1)
+	want := r.fill(0, true)
+	r.closeContainer(0)
+	for _, detail := range []string{"", ozerr.Retired} {
+		r.om.mu.Lock()
+		r.om.refusal = &ozerr.Error{Code: ozerr.ContainerNotFound, Detail: detail}
+		r.om.mu.Unlock()
+		f := r.order(0, &dnpb.Order{What: &dnpb.Order_DeleteContainer{DeleteContainer: &dnpb.DeleteContainer{Container: 1}}})
+		if err := r.has(0, 4, want[4]); (err == nil) != (detail == "") {
+			t.Errorf("with the detail %q, the order ends with %v, and a read with %v", detail, f, err)
+		}
+	}
+}

@@ -153,6 +153,7 @@ func (s *Set) compact(ctx context.Context, c *container,
 		return 0, err
 	}
 	to.compacted = true
+	defer c.disk.borrowed.Store(0)
 	if err = s.copyLive(ctx, to, c, throttle); err == nil {
 		if err = to.setQuarantine(ctx, c.quarantine()); err == nil {
 			err = s.install(ctx, to, c)

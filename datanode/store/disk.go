@@ -46,10 +46,11 @@ type disk struct {
 	window  atomic.Int64     // bytes, see minWindow
 	backlog diskprogress.Watch
 
-	runMemory    int64        // its share of Options.RunMemory
-	inRuns       atomic.Int64 // bytes of that in use
-	copyTurn     ticks.Mutex  // see takeTurn
-	spareRecords sync.Pool    // for runs
+	runMemory    int64         // its share of Options.RunMemory
+	inRuns       atomic.Int64  // bytes of that in use
+	borrowed     atomic.Uint64 // bytes that the running compaction has written
+	copyTurn     ticks.Mutex   // see takeTurn
+	spareRecords sync.Pool     // for runs
 
 	hung        chan struct{} // closed when the disk is known to hang
 	lostLog     atomic.Bool   // a sync has found its log deleted, so Maintain looks up the other logs

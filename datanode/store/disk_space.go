@@ -45,7 +45,13 @@ func (d *disk) space(fresh bool) (u vfs.Usage, room uint64, err error) {
 
 // reserveOf returns how many bytes of the disk stay free. The three quarters that even urgent bytes
 // leave must be more than the twentieth that om needs if it shares the disk.
-func (d *disk) reserveOf(u vfs.Usage) uint64 { return min(d.minFree, u.Capacity/12) }
+//
+// The new log of a running compaction lies in the reserve, as far as om can spare that. Otherwise each compaction on a
+// nearly full disk would take the room of writers.
+func (d *disk) reserveOf(u vfs.Usage) uint64 {
+	reserve := min(d.minFree, u.Capacity/12)
+	return reserve - min(d.borrowed.Load(), reserve/3)
+}
 
 // lastSpace returns the size of the disk and its room above the reserve, without asking the disk.
 func (d *disk) lastSpace() (capacity, room uint64) {
@@ -79,7 +85,8 @@ func (c *container) purposeOf(p *pending, in *incoming) purpose {
 
 // keptFrom returns how many bytes of the disk a write with a purpose must leave free.
 func (d *disk) keptFrom(why purpose, u vfs.Usage) uint64 {
-	return d.reserveOf(u) - d.reserveOf(u)/4*uint64(why)
+	reserve := d.reserveOf(u)
+	return reserve - reserve/4*uint64(why)
 }
 
 // queryUsage asks the disk for its space, and waits up to usageWait. Concurrent callers
@@ -133,6 +140,9 @@ func (d *disk) reserve(n int64, why purpose) error {
 			return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
 		if reserve = d.keptFrom(why, u); u.Free >= reserve+uint64(n) {
+			if why == compaction {
+				d.borrowed.Add(uint64(n))
+			}
 			d.mu.Lock()
 			d.usage.Free -= min(d.usage.Free, uint64(n))
 			if d.query != nil {

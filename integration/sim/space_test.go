@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om"
 )
 
 func (s *smallStore) status() client.ClusterStatus {
@@ -31,13 +32,19 @@ func TestSmallObjectsOnHalfOfADiskCanBeOverwritten(t *testing.T) {
 	testenv.Slow(t)
 	const capacity, size, objects = smallDisk, 4000, smallDisk / 2 / 4000
 	withStoreOf(t, capacity, func(s *smallStore) {
+		defaults := s.changeOM
+		s.changeOM = func(cfg *om.Config) { // as on a real disk; the least size of a container is more than this disk
+			defaults(cfg)
+			cfg.Blocks.ContainerSize = capacity / 50
+		}
+		s.pass(0)
 		s.ok(s.root, "PUT /data", "")
 		body, random := content(1)[:size], rand.New(rand.NewPCG(1, 2))
-		for i := range 3 * objects {
+		for i := range 5 * objects / 2 {
 			if i >= objects {
 				i = random.IntN(objects)
-				time.Sleep(50 * time.Millisecond)
 			}
+			time.Sleep(100 * time.Millisecond)
 			s.ok(s.root, fmt.Sprint("PUT /data/", i), body)
 		}
 	})

@@ -53,7 +53,7 @@ func (a *audit) changedContainers(uint64) (ids map[uint64]bool, _ uint64, err er
 	}
 	a.full, err = a.m.survey(a.m.now(), nil).assess(false)
 	for _, id := range a.m.view.Held() {
-		if rows[id] == nil {
+		if rows[id] == nil && !slices.Contains(a.retired, id) {
 			a.full.unknown++
 		}
 	}

@@ -21,6 +21,9 @@ func (s *survey) fenceDue(info *ompb.ContainerInfo) bool {
 		s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= s.cfg.FenceAfter
 }
 
+// earlyFence is how long after its closing an empty container waits for a dead member, which may only be rebooting.
+const earlyFence = 15 * time.Minute
+
 // onlyKeepsTheDead reports whether an empty container should be fenced early, so that a dead member can leave it. The
 // living members have no blocks, so the fence refuses only commits that nobody could read.
 func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
@@ -28,7 +31,7 @@ func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict
 		return s.datanode(id).Health == fleet.Dead && s.datanode(id).State != ompb.InMaintenance
 	}
 	return v.Health == evaluation.Empty && !info.Fenced && !info.Preserved && s.ready &&
-		slices.ContainsFunc(info.Nodes, isDead)
+		slices.ContainsFunc(info.Nodes, isDead) && s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= earlyFence
 }
 
 // fenceOld fences containers. Then each replica is compared with om's list, and blocks that were
