@@ -35,7 +35,7 @@ func TestSmallObjectsOnHalfOfADiskCanBeOverwritten(t *testing.T) {
 		defaults := s.changeOM
 		s.changeOM = func(cfg *om.Config) { // as on a real disk; the least size of a container is more than this disk
 			defaults(cfg)
-			cfg.Blocks.ContainerSize = capacity / 50
+			cfg.Blocks.ContainerSize, cfg.Blocks.BlockSize = capacity/32, capacity/32
 		}
 		s.pass(0)
 		s.ok(s.root, "PUT /data", "")

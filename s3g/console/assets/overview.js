@@ -96,7 +96,7 @@ function usedSpace({ Use: use }) {
   const rows = [['Objects', use.objects], ['History for undo and snapshots', use.history], ['Unfinished uploads', use.uploads],
     ['Dead bytes, to be freed', use.dead], ['Metadata', use.metadata]];
   const all = rows.reduce((sum, [, bytes]) => sum + bytes, 0);
-  return h('section', {}, h('div', { class: 'title' }, h('h2', {}, 'Used space'), h('span', { class: 'dim' }, `${size(all)} with copies and parity`)),
+  return h('section', {}, h('div', { class: 'title' }, h('h2', {}, 'On the disks'), h('span', { class: 'dim' }, `${size(all)} with all copies and the metadata`)),
     h('div', { class: 'card' }, h('table', { class: 'list flow bars' },
       h('thead', {}, h('tr', {}, h('th', {}, 'Part'), h('th', {}, h('span', { class: 'hidden' }, 'Share')), h('th', { class: 'size' }, 'Disk space'))),
       h('tbody', {}, rows.map(([name, bytes]) => h('tr', {}, h('td', { class: 'name' }, icon('server'), name),
