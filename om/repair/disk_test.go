@@ -167,14 +167,14 @@ func (d *disk) carryOut(o *dnpb.Order) ozerr.Code {
 // remove deletes a shard or a replica. The container must stay readable.
 func (d *disk) remove(order uint64, key shardKey) ozerr.Code {
 	info := d.c.log[key.container]
-	i := slices.Index(info.Nodes, d.node.Id)
+	i := slices.Index(info.GetNodes(), d.node.Id)
 	if (i >= 0 && fleet.IDOf(info.Encoding, i) == key.id) || order < d.written[key] {
 		return ozerr.InvalidRequest
 	}
 	if delete(d.shards, key); key.id == 0 {
 		delete(d.replicas, key.container)
 	}
-	if d.c.margin(key.container) < 0 {
+	if !slices.Contains(d.c.retired, key.container) && d.c.margin(key.container) < 0 {
 		d.c.Fatalf("%s deleted %v, which may have been needed\n%s", d.node.Id, key, d.c.describe())
 	}
 	return ""

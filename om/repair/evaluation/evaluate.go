@@ -191,11 +191,11 @@ func (j *evaluator) evaluateOpen() {
 // container is never fenced, so an administrator's word is enough there. Its replicas are never deleted.
 func (j *evaluator) evaluateEmpty() {
 	j.Actions = nil
-	kept := 0
+	kept, awaitsFence := 0, !j.Info.Fenced && !j.Info.Preserved
 	var going []string
 	for _, r := range j.members {
 		switch {
-		case r.Node.leaving() && r.condition() != unsure && (r.condition() != dead || j.Info.Fenced || j.Info.Preserved),
+		case r.Node.leaving() && r.condition() != unsure && (r.condition() != dead || !awaitsFence),
 			r.condition() == dead && !r.Node.maintained() && j.Info.Fenced:
 			going = append(going, r.Node.ID)
 		default:
