@@ -164,19 +164,19 @@ func TestCheckNamesDamageAndMendsIt(t *testing.T) {
 		kind, names string
 		mended      bool
 	}{
-		"reference of a version": {deleteFirst(table.References, table.BlockKey(1, 1)), check.KindReferences, "/vol/bkt/copy", true},
-		"reference of the past":  {deleteFirst(table.References, table.BlockKey(1, 2)), check.KindReferences, "/vol/bkt/deleted (soft-deleted", true},
-		"reference of a part":    {deleteFirst(table.References, table.BlockKey(1, 3)), check.KindReferences, "/vol/bkt/open (unfinished", true},
-		"block row":              {deleteFirst(table.Blocks, table.BlockKey(1, 164)), check.KindReferences, "/vol/bkt/large", true},
-		"low count":              {setBlockRow(1, blockRow{1, 10, 1}), check.KindReferences, "/vol/bkt/plain", true},
-		"high count":             {setBlockRow(1, blockRow{3, 10, 1}), check.KindReferences, "/vol/bkt/plain", true},
+		"reference of a version": {deleteFirst(table.References, table.BlockKey(1, 1)), check.KindReferences, "/s3v/bkt/copy", true},
+		"reference of the past":  {deleteFirst(table.References, table.BlockKey(1, 2)), check.KindReferences, "/s3v/bkt/deleted (soft-deleted", true},
+		"reference of a part":    {deleteFirst(table.References, table.BlockKey(1, 3)), check.KindReferences, "/s3v/bkt/open (unfinished", true},
+		"block row":              {deleteFirst(table.Blocks, table.BlockKey(1, 164)), check.KindReferences, "/s3v/bkt/large", true},
+		"low count":              {setBlockRow(1, blockRow{1, 10, 1}), check.KindReferences, "/s3v/bkt/plain", true},
+		"high count":             {setBlockRow(1, blockRow{3, 10, 1}), check.KindReferences, "/s3v/bkt/plain", true},
 		"block freed too early": {func(tx *table.Txn) {
 			(&call{tx: tx, index: 1, req: &ompb.Request{}}).removeReference(
 				firstRow(tx, table.References, table.BlockKey(1, 4))[16:], []*commonpb.Block{block(4, 10)}, nil)
-		}, check.KindReferences, "/vol/bkt/done", true},
-		"delete marker": {deleteFirst(table.Markers, nil), check.KindMissingRow, "/vol/versions/hidden", true},
+		}, check.KindReferences, "/s3v/bkt/done", true},
+		"delete marker": {deleteFirst(table.Markers, nil), check.KindMissingRow, "/s3v/versions/hidden", true},
 		"version id":    {deleteFirst(table.VersionIDs, nil), check.KindMissingRow, "hidden (version null)", true},
-		"S3 name":       {deleteFirst(table.S3Names, nil), check.KindMissingRow, "/vol/bkt", true},
+		"S3 name":       {deleteFirst(table.S3Names, nil), check.KindMissingRow, "/s3v/bkt", true},
 		"usage": {func(tx *table.Txn) { (&call{tx: tx}).addUsage(userUsage("bob"), amount{bytes: 7, objects: -1}) },
 			check.KindCounter, "bob", true},
 		"usage of metadata": {func(tx *table.Txn) { (&call{tx: tx}).addUsage(userUsage("bob"), amount{metadata: 7}) },
@@ -185,15 +185,15 @@ func TestCheckNamesDamageAndMendsIt(t *testing.T) {
 			h := table.Histories.Get(tx, table.U64(1))
 			h.Objects++
 			table.Histories.Put(tx, table.U64(1), h)
-		}, check.KindCounter, "/vol/bkt", true},
+		}, check.KindCounter, "/s3v/bkt", true},
 
 		"lost version": {func(tx *table.Txn) { table.Keys.Delete(tx, table.ObjectKey(1, "plain")) },
-			check.KindReferences, "/vol/bkt/plain", false},
-		"checksum of a block": {setBlockRow(4, blockRow{1, 10, 99}), check.KindReferences, "/vol/bkt/done", false},
-		"size":                {changeKeyRow("plain", func(v *ompb.KeyInfo) { v.Size++ }), check.KindInvalidRow, "/vol/bkt/plain", false},
+			check.KindReferences, "/s3v/bkt/plain", false},
+		"checksum of a block": {setBlockRow(4, blockRow{1, 10, 99}), check.KindReferences, "/s3v/bkt/done", false},
+		"size":                {changeKeyRow("plain", func(v *ompb.KeyInfo) { v.Size++ }), check.KindInvalidRow, "/s3v/bkt/plain", false},
 		"size of a part": {changeKeyRow("done", func(v *ompb.KeyInfo) { v.Parts[0].Size++ }),
-			check.KindInvalidRow, "/vol/bkt/done", false},
-		"lost removal": {deleteFirst(table.Removals.Raw, nil), check.KindMissingRow, "/vol/bkt/deleted", false},
+			check.KindInvalidRow, "/s3v/bkt/done", false},
+		"lost removal": {deleteFirst(table.Removals.Raw, nil), check.KindMissingRow, "/s3v/bkt/deleted", false},
 		"lost bucket":  {deleteFirst(table.Buckets.Raw, nil), check.KindMissingRow, "bucket 1)/plain", false},
 	} {
 		t.Run(name, func(t *testing.T) {
