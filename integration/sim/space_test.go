@@ -41,11 +41,15 @@ func TestSmallObjectsOnHalfOfADiskCanBeOverwritten(t *testing.T) {
 		s.ok(s.root, "PUT /data", "")
 		body, random := content(1)[:size], rand.New(rand.NewPCG(1, 2))
 		for i := range 5 * objects / 2 {
+			if i%10 == 0 {
+				time.Sleep(time.Second)
+			}
 			if i >= objects {
 				i = random.IntN(objects)
 			}
-			time.Sleep(100 * time.Millisecond)
-			s.ok(s.root, fmt.Sprint("PUT /data/", i), body)
+			key := client.KeyRef{BucketRef: client.S3Bucket("data"), Key: fmt.Sprint(i)}
+			_, err := s.admin.PutObject(s.ctx(), key, strings.NewReader(body), client.PutOptions{})
+			s.must(err)
 		}
 	})
 }
