@@ -105,6 +105,9 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.startGateway(settings, gateway); err != nil {
 		return err
 	}
+	if !c.several() && !c.opts.Ephemeral {
+		c.updateKeyCopies()
+	}
 	c.announce(gateway.AdminKey)
 	return nil
 }

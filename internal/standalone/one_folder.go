@@ -22,6 +22,9 @@ func (c *Cluster) startInFolder(ctx context.Context) error {
 	if err := cmp.Or(c.checkAlone(), c.checkSSEKey(c.has)); err != nil {
 		return err
 	}
+	if err := c.recoverKeyFiles(); err != nil {
+		return err
+	}
 	if err := c.startOM(); err != nil {
 		return err
 	}

@@ -20,6 +20,9 @@ import (
 // Size is the size of a key in bytes.
 const Size = 32
 
+// ErrLost is the error for a key file in a sector that is unreadable or zeroed.
+var ErrLost = errors.New("the disk has lost the content")
+
 // Parse parses the text of a key. The error does not contain the text.
 func Parse(text string) ([]byte, error) {
 	key, err := hex.DecodeString(strings.TrimSpace(text))
@@ -42,8 +45,8 @@ func Read(path string) ([]byte, error) {
 	}
 	content, err := os.ReadFile(path)
 	if (err != nil && sectors.FindBad(path) != nil) || bytes.HasPrefix(content, make([]byte, Size)) {
-		return nil, fmt.Errorf("the disk has lost the content of %s: replace the file with your copy of the key. "+
-			"If there is no copy, move the file aside and start again", path)
+		return nil, fmt.Errorf("%w of %s: replace the file with your copy of the key. "+
+			"If there is no copy, move the file aside and start again", ErrLost, path)
 	}
 	return content, err
 }

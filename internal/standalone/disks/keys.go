@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"time"
@@ -23,6 +25,9 @@ const (
 )
 
 func keyFiles() []string { return []string{AdminKey, SecretKey, SSEKey, SSEKeyNeeded} }
+
+// KeyCopy returns the name of the copy of a key file. Only a store on one disk has such copies.
+func KeyCopy(name string) string { return filepath.Base(name) + ".copy" }
 
 func checksum(key []byte) string {
 	sum := sha256.Sum256(bytes.TrimSpace(key))
@@ -87,6 +92,11 @@ func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, er
 func (s *Set) furnish(d *Disk) error {
 	if err := d.claim(); err != nil {
 		return err
+	}
+	for _, name := range keyFiles() {
+		if err := d.root.Remove(KeyCopy(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	// The ListFile comes first, because it shows that the other files are the store's.
 	if list, _ := d.root.ReadFile(ListFile); string(list) != listText {
