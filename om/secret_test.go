@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -154,8 +155,15 @@ func TestOtherKeys(t *testing.T) {
 	if err != nil || !slices.ContainsFunc(status.Problems, func(p *ompb.Problem) bool { return slices.Equal(p.Items, []string{"alice"}) }) {
 		t.Errorf("the status does not name alice: %v, %v", status, err)
 	}
-	submit(t, s, secretRequest("alice", ompb.GetSecret_REVOKE, ""))
-	submit(t, s, secretRequest("alice", ompb.GetSecret_GET, ""))
+	problems := func() ([]*ompb.Problem, error) {
+		status, err := s.Status(testContext(t))
+		return status.GetProblems(), err
+	}
+	quotes := advice.Quotes{"secrets-unreadable": "revokesecret -u NAME, then ozone s3 getsecret"}
+	advice.Status{Problems: problems}.Follow(t, quotes, func() {
+		submit(t, s, secretRequest("alice", ompb.GetSecret_REVOKE, ""))
+		submit(t, s, secretRequest("alice", ompb.GetSecret_GET, ""))
+	})
 	closeServer(t, s)
 	cfg.LostSecretKeys = nil
 	closeServer(t, openServer(t, cfg))

@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
@@ -112,9 +113,9 @@ func TestStatusReportsVaultWhileRequestsFail(t *testing.T) {
 	putWithKMS(t, url, "remote")
 	setToken("expired")
 	ask(t, "GET", url, "")
-	awaitProblem(t, store, "encryption-keys-missing", true)
-	setToken(ssetest.Token)
-	awaitProblem(t, store, "encryption-keys-missing", false)
+	statusOf(t, store).Follow(t, advice.Quotes{"encryption-keys-missing": "accepts the gateway's token"}, func() {
+		setToken(ssetest.Token)
+	})
 
 	for _, token := range []string{"expired", "not\na header"} { // with the second, no request reaches Vault
 		setToken(token)
@@ -191,11 +192,16 @@ func TestStatusReportsALostKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := gatewayWithKeys(t, store, encryption.MasterKeys{ClusterKeys: ring})
-	if err := os.WriteFile(file, sse.NewKeyFile(), 0o600); err != nil {
+	if err := errors.Join(os.Rename(file, file+".copy"), os.WriteFile(file, sse.NewKeyFile(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	awaitProblem(t, store, "encryption-key-file-changed", true)
 	awaitStopAnswer(t, store, other, "would lose an encryption key")
+	statusOf(t, store).Follow(t, advice.Quotes{"encryption-key-file-changed": "Put your copy of the file back"}, func() {
+		if err := os.Rename(file+".copy", file); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // awaitProblem waits until the status has a kind of problem, or no longer has it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"reflect"
 	"slices"
 	"time"
 
@@ -22,8 +23,8 @@ const reportEvery = 5 * time.Minute
 // reportProblems sends the problems of this gateway to om, which shows them in the status of the
 // cluster. It ignores errors: the next report may succeed.
 func (s *Server) reportProblems(ctx context.Context) {
-	s.found = s.problems(time.Now())
-	problems := slices.Concat(s.found, s.expiringKeys(ctx, time.Now()))
+	s.found, s.expiring = s.problems(time.Now()), s.expiringKeys(ctx, time.Now())
+	problems := slices.Concat(s.found, s.expiring)
 	if len(problems) == 0 && !s.reported {
 		return
 	}
@@ -32,6 +33,13 @@ func (s *Server) reportProblems(ctx context.Context) {
 	if s.store.ReportProblems(ctx, "s3g "+s.name()+" "+s.ip(), problems) == nil {
 		s.reported = len(problems) > 0
 	}
+}
+
+// problemsChanged reports whether the last report is outdated, for example because a certificate was replaced. Looking
+// at the access keys takes a request to om, so they are only looked at while the report names some.
+func (s *Server) problemsChanged(ctx context.Context, now time.Time) bool {
+	return !reflect.DeepEqual(s.problems(now), s.found) ||
+		(s.expiring != nil && !reflect.DeepEqual(s.expiringKeys(ctx, now), s.expiring))
 }
 
 // name returns the address of S3 with the name of this host.
@@ -62,9 +70,9 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 				file, s.name(), humanize.RelTime(end, now, "ago", "from now"))},
 		}
 		if !end.After(now) {
-			p.Kind, p.Error = "certificates-expired", true
+			p.Error = true
 			p.Title, p.Meaning = "TLS certificates have expired", "Clients refuse to connect to these servers."
-			p.Items = []string{file + " on " + s.name()}
+			p.Items = []string{file + " on " + s.name() + " has expired"}
 		}
 		all = append(all, p)
 	}
@@ -79,7 +87,7 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 			Title: "Anyone can use this store",
 			Meaning: "It is in open mode, and other machines may be able to reach it. " +
 				"Any access key can read and delete everything.",
-			Action: "Set ozone.security.enabled to true on all servers. " +
+			Action: "Set ozone.security.enabled to true on all servers, and restart them. " +
 				"Or, if only people you trust can reach the ports, set it to false, which ends this warning.",
 			Items: []string{"S3 at " + address},
 		})
@@ -112,7 +120,7 @@ func (s *Server) encryptionProblems() (all []client.Problem) {
 			Kind:    "encryption-key-file-changed",
 			Title:   "A key file is unreadable, or lacks an encryption key that is in use",
 			Meaning: "After a restart, objects that were encrypted with that key could not be read.",
-			Action: "Unless you have retired the key on purpose, put your copy of the file back. " +
+			Action: "Put your copy of the file back. If you have retired the key on purpose, restart the gateway. " +
 				"If you have no copy, download the encrypted objects before the gateway stops.",
 			Items: []string{s.cfg.ClusterKeysFile + " on " + s.name()},
 		})
@@ -120,34 +128,33 @@ func (s *Server) encryptionProblems() (all []client.Problem) {
 	return all
 }
 
-// expiringKeys returns the problems of access keys that expire soon, or have expired lately.
+// expiringKeys returns the problem of access keys that expire soon, or have expired lately.
 func (s *Server) expiringKeys(ctx context.Context, now time.Time) []client.Problem {
 	if !s.cfg.Secure {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	state, err := s.gateway.access.IAM.Directory().State(ctx, 0)
 	if err != nil { // om does not respond, and would not take the report
-		return nil
+		return s.expiring
 	}
-	soon := client.Problem{
+	p := client.Problem{
 		Kind:    "access-keys-expiring",
 		Title:   "Access keys expire soon",
-		Meaning: "After that, programs that use them are refused.",
-		Action:  "Create new keys for these programs, or change when the keys expire.",
-	}
-	expired := client.Problem{
-		Kind:    "access-keys-expired",
-		Title:   "Access keys have expired",
-		Meaning: "Programs that still use them are refused.",
-		Action:  "Create new keys for programs that need them, and delete the expired ones.",
+		Meaning: "Programs that use an expired key are refused.",
+		Action:  "Give these programs new keys, and delete the old keys. Or change when the keys expire.",
 	}
 	for _, k := range state.ExpiringAccessKeys(now) {
-		p := &soon
+		verb := "expires"
 		if !k.Expires.After(now) {
-			p = &expired
+			p.Title, verb = "Access keys have expired", "expired"
 		}
 		p.Items = append(p.Items,
-			fmt.Sprintf("%s of %s: %s", k.ID, k.User, k.Expires.UTC().Format("2006-01-02 15:04 UTC")))
+			fmt.Sprintf("%s of %s %s on %s", k.ID, k.User, verb, k.Expires.UTC().Format("2006-01-02 15:04 UTC")))
 	}
-	return slices.DeleteFunc([]client.Problem{expired, soon}, func(p client.Problem) bool { return len(p.Items) == 0 })
+	if len(p.Items) == 0 {
+		return nil
+	}
+	return []client.Problem{p}
 }

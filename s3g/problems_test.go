@@ -8,19 +8,27 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -29,7 +37,6 @@ import (
 // The status of the cluster has what only a gateway can know: its certificate expires soon, and
 // other machines can reach it in open mode.
 func TestGatewayProblems(t *testing.T) {
-	began := time.Now()
 	cluster := ozonetest.Start(t)
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.HTTPSAddress, cfg.AdminAddress = "0.0.0.0:0", "127.0.0.1:0", ""
@@ -46,13 +53,44 @@ func TestGatewayProblems(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	// Once the certificate is replaced, the status is right again.
-	writeCertificate(t, cfg, 365*24*time.Hour)
-	for problems = waitForProblems(t, cluster, 1); len(problems) == 2; problems = waitForProblems(t, cluster, 1) {
-		if t.Context().Err() != nil || time.Since(began) > time.Minute {
-			t.Fatalf("still reported: %v", problems[0])
-		}
+	statusOf(t, cluster).Follow(t, advice.Quotes{"certificates-expiring": "Replace the files"}, func() {
+		writeCertificate(t, cfg, 365*24*time.Hour)
+	})
+	statusOf(t, cluster).Follow(t, advice.Quotes{"open-mode": "set it to false"}, func() {
+		cfg.ChosenMode = true
+		s = restartGateway(t, cluster, s, cfg)
+	})
+}
+
+// restartGateway replaces a gateway by one with the same addresses.
+func restartGateway(t *testing.T, cluster *ozonetest.Cluster, old *s3g.Server, cfg s3g.Config) *s3g.Server {
+	t.Helper()
+	cfg.HTTPAddress, cfg.HTTPSAddress = old.HTTPAddr(), old.HTTPSAddr()
+	if err := old.Close(); err != nil {
+		t.Fatal(err)
 	}
+	http.DefaultClient.CloseIdleConnections()
+	var s *s3g.Server
+	testenv.EventuallyWithin(t, time.Minute, "the gateway starts again", func() (any, bool) {
+		var err error
+		s, err = s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
+		return err, err == nil
+	})
+	return s
+}
+
+func statusOf(t *testing.T, cluster *ozonetest.Cluster) advice.Status {
+	return advice.Status{Patience: 2 * time.Minute, Problems: func() ([]*ompb.Problem, error) {
+		status, err := standalone.ClientOf(cluster).Status(t.Context())
+		return adviceOf(status.Problems), err
+	}}
+}
+
+func adviceOf(problems []client.Problem) (all []*ompb.Problem) {
+	for _, p := range problems {
+		all = append(all, &ompb.Problem{Kind: p.Kind, Action: p.Action, Items: p.Items})
+	}
+	return all
 }
 
 // reportedStore passes on the problems that a gateway reports.
@@ -85,6 +123,49 @@ func TestStartWithdrawsTheProblemsOfThePreviousProcess(t *testing.T) {
 	}
 }
 
+// slowStore needs longer to list all buckets than a request waits for its turn.
+type slowStore struct{ reportedStore }
+
+func (*slowStore) ListBuckets(ctx context.Context, o client.ListBucketsOptions) ([]client.Bucket, bool, error) {
+	if o.Limit != 1 { // not the health check
+		ticks.Sleep(ctx, fairqueue.Patience+time.Minute)
+	}
+	return nil, false, ctx.Err()
+}
+
+func TestAdviceForRefusedRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := s3g.DefaultConfig()
+		cfg.HTTPAddress, cfg.AdminAddress, cfg.Memory = "", "", 16<<20
+		store := &slowStore{reportedStore{reports: make(chan []client.Problem, 1000)}}
+		s, err := s3g.Open(cfg, store, zerolog.Nop())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = s.Close() }()
+		listAtOnce := func(n int) {
+			var clients sync.WaitGroup
+			for range n {
+				clients.Go(func() { s.Handler().ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)) })
+			}
+			clients.Wait()
+		}
+		var last []client.Problem
+		status := advice.Status{Problems: func() ([]*ompb.Problem, error) {
+			for len(store.reports) > 0 {
+				last = <-store.reports
+			}
+			return adviceOf(last), nil
+		}}
+		listAtOnce(100)
+		status.Follow(t, advice.Quotes{"requests-refused": "fewer requests at once"}, func() {
+			for began := time.Now(); time.Since(began) < 15*time.Minute; {
+				listAtOnce(5)
+			}
+		})
+	})
+}
+
 // A gateway starts with another key than before, for example because the file was lost and created anew.
 func TestMissingClusterKey(t *testing.T) {
 	for _, kind := range []string{"AES256", "aws:kms"} {
@@ -96,31 +177,37 @@ func testMissingClusterKey(t *testing.T, kind string) {
 	cluster := ozonetest.Start(t)
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress = "127.0.0.1:0", ""
-	for _, id := range []string{"lost", "new"} {
-		keys, err := sse.ParseKeyring([]byte(id + ":" + strings.Repeat("A", 43) + "=\n"))
+	withKeys := func(ids ...string) s3g.Config {
+		secret := ":" + strings.Repeat("A", 43) + "=\n"
+		keys, err := sse.ParseKeyring([]byte(strings.Join(ids, secret) + secret))
 		if err != nil {
 			t.Fatal(err)
 		}
 		cfg.ClusterKeys, cfg.StaticKMS = keys, true
-		s, err := s3g.Open(cfg, standalone.ClientOf(cluster), zerolog.Nop())
-		if err != nil {
-			t.Fatal(err)
-		}
-		url := "http://" + s.HTTPAddr() + "/encrypted"
-		if id == "lost" {
-			ask(t, "PUT", url, "")
-			if status, _, answer := ask(t, "PUT", url+"/key", "secret", "x-amz-server-side-encryption", kind); status != 200 {
-				t.Errorf("PUT: %d %s", status, answer)
-			}
-		} else if status, _, _ := ask(t, "GET", url+"/key", ""); status != 500 {
-			t.Errorf("GET without the key: %d", status)
-		} else if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Keys of encrypted objects are missing" ||
-			!strings.HasPrefix(strings.ReplaceAll(p.Items[0], "arn:aws:kms:", ""), "key lost on ") {
-			t.Errorf("%+v", p)
-		}
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
+		return cfg
+	}
+	s, err := s3g.Open(withKeys("lost"), standalone.ClientOf(cluster), zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	url := "http://" + s.HTTPAddr() + "/encrypted"
+	ask(t, "PUT", url, "")
+	if status, _, answer := ask(t, "PUT", url+"/key", "secret", "x-amz-server-side-encryption", kind); status != 200 {
+		t.Errorf("PUT: %d %s", status, answer)
+	}
+	s = restartGateway(t, cluster, s, withKeys("new"))
+	if status, _, _ := ask(t, "GET", url+"/key", ""); status != 500 {
+		t.Errorf("GET without the key: %d", status)
+	} else if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Keys of encrypted objects are missing" ||
+		!strings.HasPrefix(strings.ReplaceAll(p.Items[0], "arn:aws:kms:", ""), "key lost on ") {
+		t.Errorf("%+v", p)
+	}
+	statusOf(t, cluster).Follow(t, advice.Quotes{"encryption-keys-missing": "add its lines below"}, func() {
+		s = restartGateway(t, cluster, s, withKeys("new", "lost"))
+	})
+	if status, _, answer := ask(t, "GET", url+"/key", ""); answer != "secret" {
+		t.Errorf("GET with both keys: %d %s", status, answer)
 	}
 }
 
@@ -131,7 +218,8 @@ func TestExpiringKeys(t *testing.T) {
 	cluster.Secret(t, "alice")
 	now := time.Now()
 	old := now.Add(-300 * 24 * time.Hour)
-	err := iam.NewDirectory(standalone.ClientOf(cluster), time.Now).Change(t.Context(), iam.User, "alice", func(_ *iam.Tx, u *iam.Identity) error {
+	directory := iam.NewDirectory(standalone.ClientOf(cluster), time.Now)
+	err := directory.Change(t.Context(), iam.User, "alice", func(_ *iam.Tx, u *iam.Identity) error {
 		for id, key := range map[string]struct{ created, expires time.Time }{
 			"SOON": {old, now.Add(72 * time.Hour)}, "EXPIRED": {old, now.Add(-time.Hour)}, "LATER": {old, now.Add(720 * time.Hour)},
 			"FORGOTTEN": {old, now.Add(-720 * time.Hour)}, "TEMPORARY": {now, now.Add(time.Hour)}, "LASTING": {created: old},
@@ -151,12 +239,22 @@ func TestExpiringKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
-	problems := waitForProblems(t, cluster, 2)
-	for i, want := range []string{"Access keys have expired: EXPIRED of alice: 2", "Access keys expire soon: SOON of alice: 2"} {
-		if got := problems[i].Title + ": " + strings.Join(problems[i].Items, ", "); !strings.HasPrefix(got, want) || len(problems[i].Items) != 1 {
-			t.Errorf("%q, want %q", got, want)
-		}
+	if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Access keys have expired" || len(p.Items) != 2 ||
+		!strings.HasPrefix(p.Items[0], "EXPIRED of alice expired on 2") ||
+		!strings.HasPrefix(p.Items[1], "SOON of alice expires on 2") {
+		t.Errorf("%+v", p)
 	}
+	quotes := advice.Quotes{"access-keys-expiring": "delete the old keys. Or change when the keys expire"}
+	statusOf(t, cluster).Follow(t, quotes, func() {
+		err := directory.Change(t.Context(), iam.User, "alice", func(_ *iam.Tx, u *iam.Identity) error {
+			u.AccessKeys = slices.DeleteFunc(u.AccessKeys, func(k client.AccessKey) bool { return k.ID == "EXPIRED" })
+			u.AccessKeyDetails["SOON"] = iam.AccessKeyDetails{Expires: now.AddDate(1, 0, 0)}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // waitForProblems returns the problems in the status of the cluster once there are n.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -43,6 +42,7 @@ type Server struct {
 	admin    *daemon.HTTP // nil without an address
 	cancel   context.CancelFunc
 	found    []client.Problem // by the last call of reportProblems; only watch uses it
+	expiring []client.Problem // likewise, those of access keys
 	reported bool             // om lists problems of this gateway; only watch uses it
 	watcher  sync.WaitGroup
 
@@ -188,7 +188,7 @@ func (s *Server) watch(ctx context.Context) {
 			s.gateway.health.check(ctx, s.store)
 			s.gateway.failed.Report(now, s.log)
 			s.gateway.refused.Report(now, s.log)
-			if !reflect.DeepEqual(s.problems(now), s.found) { // for example after a certificate was replaced
+			if s.problemsChanged(ctx, now) {
 				s.reportProblems(ctx)
 			}
 		case <-step:

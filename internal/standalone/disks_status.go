@@ -96,6 +96,16 @@ func refilling(now disks.Status, nodes []client.NodeInfo) (paths []string) {
 	return paths
 }
 
+// withoutJournal returns the paths of the disks that work and have no copy of the journal.
+func withoutJournal(now disks.Status) (paths []string) {
+	for _, d := range now.Disks {
+		if d.Trouble == nil && !d.Journal {
+			paths = append(paths, d.Path)
+		}
+	}
+	return paths
+}
+
 // problems returns the problems of the disks. down says why om does not answer.
 func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling []string,
 	down error) (all []*ompb.Problem) {
@@ -125,12 +135,12 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 			slices.Concat(items[client.DiskOK], going), " "))
 	add(down != nil, "metadata-unavailable", ompb.Problem_ERROR, "The metadata is not available",
 		fmt.Sprintf("Requests fail for now: %v.", down),
-		"Wait: the metadata server is restarted, on another disk if necessary. "+
-			"The log of the server has the details.")
-	add(now.Damaged, "journal-damaged", ompb.Problem_ERROR, "The copies of the metadata are incomplete",
+		"Wait: a metadata server that fails is restarted, on another disk if necessary, and the log has the details. "+
+			"If it has not answered for minutes, restart the server, unless other advice says not to stop it.")
+	add(now.Damaged, "journal-copying", ompb.Problem_ERROR, "The copies of the metadata are incomplete",
 		"A file of the journal is deleted or damaged on all disks. "+
 			"It is being written again from the metadata database.",
-		"Do not stop the server: it may not start again. If this lasts, the log of the server says why.")
+		"Wait, and do not stop the server: it may not start again. If this lasts, the log of the server says why.")
 	add(len(lost) > now.Bearable, "too-many-disks-lost", ompb.Problem_ERROR,
 		english.Plural(len(lost), "disk", "")+" lost",
 		"That is more than the store is laid out for, so these disks may have the only copies of some objects.",
@@ -159,11 +169,13 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		"If the disks that it names are lost, the next start may not find these, and create a new, empty store.",
 		"Add these folders to the command line, and restart the server.", now.Unnamed...)
 	add(now.NoRoomForCopy, "no-room-for-journal", ompb.Problem_ERROR, "The metadata has too few copies",
-		"No disk has room for another copy, so nothing new is stored.", "Free space on a disk, or add one.")
-	add(now.FewCopies && !now.NoRoomForCopy && now.Stuck == nil, "journal-copying", ompb.Problem_WARNING,
-		"The metadata is being copied",
+		"No disk has room for another copy, so nothing new is stored.",
+		`Free space on one of these disks, which have no copy yet, or add a disk with "ozone admin disk add".`,
+		withoutJournal(now)...)
+	add(now.FewCopies && !now.NoRoomForCopy && now.Stuck == nil && !now.Damaged,
+		"journal-copying", ompb.Problem_WARNING, "The metadata is being copied",
 		"A disk with a copy was lost or slow, so another disk gets one.",
-		"Nothing. If it lasts, the log of the server says why.")
+		"Wait. If this lasts, the log of the server says why.")
 	add(s.om.displaced(), "tables-displaced", ompb.Problem_WARNING,
 		"The metadata database is not in the folder for metadata",
 		"That folder could not be used, so the metadata server keeps its database on a disk for data, "+

@@ -19,6 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -126,6 +127,24 @@ func (m *machine) unplug(dir string) {
 	m.must(os.Rename(dir, dir+".out"), os.WriteFile(dir, nil, 0o600))
 }
 
+// plugIn undoes unplug.
+func (m *machine) plugIn(dirs ...string) {
+	for _, dir := range dirs {
+		m.must(os.Remove(dir), os.Rename(dir+".out", dir))
+	}
+}
+
+func (m *machine) disksWithoutTables() []string {
+	return slices.DeleteFunc(slices.Clone(m.o.DataDirs), func(dir string) bool { return dir == filepath.Dir(m.tables()) })
+}
+
+func (m *machine) omPID() (pid int) {
+	holder, err := os.ReadFile(m.tables() + "/in_use.lock")
+	_, unknown := fmt.Sscanf(string(holder), "process %d", &pid)
+	m.must(err, unknown)
+	return pid
+}
+
 // The tables are built from a base and the log after it, with the same rows.
 func TestTablesAreBuiltAgain(t *testing.T) {
 	testenv.Slow(t)
@@ -168,10 +187,7 @@ func TestTablesAreBuiltAgain(t *testing.T) {
 func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 	testenv.Slow(t)
 	m := newMachine(t, 4, nil)
-	holder, err := os.ReadFile(m.tables() + "/in_use.lock")
-	pid := 0
-	_, unknown := fmt.Sscanf(string(holder), "process %d", &pid)
-	m.must(err, unknown)
+	pid := m.omPID()
 	maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid)) // only Linux has it
 	for line := range strings.Lines(string(maps)) {
 		if strings.Contains(line, filepath.Dir(m.disk(1))) && !strings.Contains(line, m.tables()) {
@@ -256,7 +272,9 @@ func TestTablesOnAnotherDisk(t *testing.T) {
 	m.restart(func() { m.unplug(fast) })
 	m.put()
 	m.await("disk1:ok disk2:ok", "not in the folder for metadata")
-	m.restart(func() { m.must(os.Remove(fast), os.Rename(fast+".out", fast)) }) // with outdated tables
+	m.follow(advice.Quotes{"tables-displaced": "Check its disk, then restart the server"}, func() {
+		m.restart(func() { m.plugIn(fast) }) // with outdated tables
+	})
 	m.await("disk1:ok disk2:ok")
 }
 
@@ -287,7 +305,7 @@ func TestTwoDisks(t *testing.T) {
 	m.put()
 	m.restart(func() {})
 	m.put()
-	m.must(os.Remove(m.disk(1)))
+	m.follow(advice.Quotes{"disks-lost": "or an empty one in its place"}, func() { m.must(os.Remove(m.disk(1))) })
 	testenv.Eventually(t, "the old datanode is forgotten", func() bool {
 		nodes, err := m.client.ListNodes(t.Context())
 		return err == nil && len(nodes) == 2 && m.Datanodes() == 2 &&
@@ -302,20 +320,24 @@ func TestTwoDisks(t *testing.T) {
 func TestChangeDisks(t *testing.T) {
 	m := newMachine(t, 3, nil)
 	change := func(add, remove string) error { return m.client.ChangeDisks(t.Context(), add, remove, false) }
+	resume := m.holdRepairs()
 	m.must(change(filepath.Dir(m.disk(1))+"/disk4", m.disk(1)))
+	m.follow(advice.Quotes{"disks-leaving": "Keep the disk until"}, resume)
 	m.await("disk1:unused disk2:ok disk3:ok disk4:ok", "names too few disks")
 	m.must(change("", m.disk(2)))
 	if err := change("", m.disk(3)); !strings.Contains(fmt.Sprint(err), "at least 2") {
 		t.Error(err)
 	}
-	added := []string{filepath.Dir(m.disk(1)) + "/disk4", filepath.Dir(m.disk(1)) + "/disk5"}
-	if err := change(added[1], m.disk(3)); !strings.Contains(fmt.Sprint(err), "names no other disk") {
+	if err := change(filepath.Dir(m.disk(1))+"/disk5", m.disk(3)); !strings.Contains(fmt.Sprint(err), "names no other disk") {
 		t.Error(err)
 	}
 	m.await("disk1:unused disk2:unused disk3:ok disk4:ok disk5:ok", "names too few disks")
-	m.restart(func() {
-		m.must(os.RemoveAll(m.disk(1)), os.RemoveAll(m.disk(2)))
-		m.o.DataDirs = append(added, m.disk(3))
+	m.follow(advice.Quotes{"disks-not-named": "Add these folders to the command line, and restart"}, func() {
+		named := m.itemsOf("disks-not-named")
+		m.restart(func() {
+			m.must(os.RemoveAll(m.disk(1)), os.RemoveAll(m.disk(2)))
+			m.o.DataDirs = append(named, m.disk(3))
+		})
 	})
 	m.await("disk3:ok disk4:ok disk5:ok")
 }
@@ -372,7 +394,7 @@ func TestTwoDisksWithOnePath(t *testing.T) {
 
 func TestReadOnlyWithTooFewDisks(t *testing.T) {
 	m := newMachine(t, 3, nil)
-	gone := slices.DeleteFunc(slices.Clone(m.o.DataDirs), func(dir string) bool { return dir == filepath.Dir(m.tables()) })
+	gone := m.disksWithoutTables()
 	m.unplug(gone[0])
 	testenv.Eventually(t, "a disk is lost", func() bool { return m.Datanodes() == 2 })
 	m.unplug(gone[1])
@@ -389,9 +411,8 @@ func TestReadOnlyWithTooFewDisks(t *testing.T) {
 	if want := "ozone admin disk recover " + filepath.Dir(m.tables()); !strings.Contains(fmt.Sprint(status), want) {
 		t.Errorf("the status lacks %q: %+v, %v", want, status.Problems, err)
 	}
-	for _, dir := range gone {
-		m.must(os.Remove(dir), os.Rename(dir+".out", dir))
-	}
+	m.follow(advice.Quotes{"read-only": "Mount the lost disks again", "disks-lost": "Mount the disk again"},
+		func() { m.plugIn(gone...) })
 	m.await("disk1:ok disk2:ok disk3:ok")
 	m.put()
 	m.probes(map[string]int{"cluster": 200})

@@ -16,7 +16,8 @@ func openMode(f *Facts) *ompb.Problem {
 	}
 	return problem("open-mode", ompb.Problem_WARNING,
 		"Anyone can use this store", "It is in open mode, and other machines may be able to reach it. "+
-			"Any access key can read and delete everything.", "Set ozone.security.enabled to true on all servers. "+
+			"Any access key can read and delete everything.",
+		"Set ozone.security.enabled to true on all servers, and restart them. "+
 			"Or, if only people you trust can reach the ports, set it to false, which ends this warning.",
 		[]string{"metadata server at " + f.OpenTo})
 }
