@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
 	"github.com/mini-ozone/mini-ozone/internal/system/bootid"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -155,7 +156,9 @@ func TestWrongClockDoesNotLead(t *testing.T) {
 		if _, err := leader.Heartbeat(testContext(t), nodes[0]); err != nil {
 			t.Errorf("it serves no more: %v", err)
 		}
-		walls[leader.cfg.ID].advance(-farAhead)
+		statusOf(t, next).Follow(t, advice.Quotes{"clocks-disagree": "Correct the clocks"}, func() {
+			walls[leader.cfg.ID].advance(-farAhead)
+		})
 		until(t, nil, "the clock is good again", leader.member.Clocks.Good)
 	})
 }
@@ -241,18 +244,22 @@ func TestStatusNamesWrongClocks(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
 	s := openServer(t, cfg)
 	defer closeServer(t, s)
-	for i, n := range startNodes(t, s, 3) {
+	nodes := startNodes(t, s, 3)
+	for i, n := range nodes {
 		n.beat.TimeNs = time.Now().Add(time.Duration(i/2) * 2 * time.Hour).UnixNano() // dn3 is ahead
 		n.heartbeat()
 	}
-	status, err := s.Status(testContext(t))
-	if err != nil {
-		t.Fatal(err)
+	problems, err := statusOf(t, s).Problems()
+	if !slices.ContainsFunc(problems, func(p *ompb.Problem) bool {
+		return p.Title == "Clocks disagree" && len(p.Items) == 1 && strings.HasPrefix(p.Items[0], "dn3 (dn3) is ") &&
+			strings.HasSuffix(p.Items[0], " ahead of the metadata server")
+	}) {
+		t.Errorf("%v, %v", problems, err)
 	}
-	for _, p := range status.Problems {
-		if p.Title == "1 datanode with a wrong clock" && len(p.Items) == 1 && strings.HasPrefix(p.Items[0], "dn3 (dn3) is ") && strings.HasSuffix(p.Items[0], " ahead of the metadata server") {
-			return
+	statusOf(t, s).Follow(t, advice.Quotes{"clocks-disagree": "Correct the clocks"}, func() {
+		for range 20 { // om judges a clock by its last heartbeats
+			nodes[2].beat.TimeNs = time.Now().UnixNano()
+			nodes[2].heartbeat()
 		}
-	}
-	t.Errorf("%v", status.Problems)
+	})
 }

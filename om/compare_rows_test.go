@@ -2,6 +2,7 @@ package om
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -48,13 +50,16 @@ func TestOMsCompareTheirRows(t *testing.T) {
 			t.Fatal("an om ends although no majority contradicts it")
 		}
 
-		g.start("om2")
-		g.until("om3 ends", func() bool { return len(g.servers["om3"].Failed()) > 0 })
-		if err := <-g.servers["om3"].Failed(); !errors.Is(err, raftnode.ErrDiverged) {
-			t.Errorf("om3 ends with %q", err)
-		}
-		g.stop("om3")
-		g.start("om3")
+		status := statusOf(t, g.servers["om1"])
+		status.Follow(t, advice.Quotes{"oms-differ": "Start all metadata servers"}, func() {
+			g.start("om2")
+			g.until("om3 ends", func() bool { return len(g.servers["om3"].Failed()) > 0 })
+			if err := <-g.servers["om3"].Failed(); !errors.Is(err, raftnode.ErrDiverged) {
+				t.Errorf("om3 ends with %q", err)
+			}
+			g.stop("om3")
+			g.start("om3")
+		})
 		g.until("om3 has the metadata of the others", func() bool {
 			return g.servers["om3"].Ready() == nil && g.knows("om3", "twice") && reports("Metadata was replaced")
 		})
@@ -64,5 +69,14 @@ func TestOMsCompareTheirRows(t *testing.T) {
 				t.Errorf("%s still differs", id)
 			}
 		}
+		status.Follow(t, advice.Quotes{"metadata-replaced": "delete these directories"}, func() {
+			dirs, err := raftnode.DamagedDirs(g.configs["om3"].Dir)
+			for _, dir := range dirs {
+				err = errors.Join(err, os.RemoveAll(dir))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		})
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -51,6 +52,17 @@ func damageTables(t *testing.T, cfg Config, change func(*table.Txn)) {
 	}
 }
 
+// loseCount sets the count of a block of ten bytes to zero, and queues the block for deletion.
+func loseCount(t *testing.T, cfg Config, victim *commonpb.BlockID) {
+	damageTables(t, cfg, func(tx *table.Txn) {
+		key := table.BlockKey(victim.Container, victim.Local)
+		row, _ := table.Blocks.Get(tx, key)
+		table.Blocks.Put(tx, key, append(make([]byte, 4), row[4:]...))
+		table.Deleted.Put(tx, table.PositionKey(1, 0),
+			&ompb.DeletedBlock{Index: 1, Id: victim, Length: 10, DeletedNs: time.Now().Add(-time.Hour).UnixNano()})
+	})
+}
+
 // contradictedInStatus returns the items of the status's error about contradictions.
 func contradictedInStatus(t *testing.T, s *Server) []string {
 	t.Helper()
@@ -81,13 +93,7 @@ func TestBlockWithAReferenceRowIsNotDeleted(t *testing.T) {
 	}
 	closeServer(t, s)
 	victim := ls[0].Id
-	damageTables(t, cfg, func(tx *table.Txn) {
-		key := table.BlockKey(victim.Container, victim.Local)
-		row, _ := table.Blocks.Get(tx, key)
-		table.Blocks.Put(tx, key, append(make([]byte, 4), row[4:]...))
-		table.Deleted.Put(tx, table.PositionKey(1, 0),
-			&ompb.DeletedBlock{Index: 1, Id: victim, Length: 10, DeletedNs: time.Now().Add(-time.Hour).UnixNano()})
-	})
+	loseCount(t, cfg, victim)
 	ordered := func(id *commonpb.BlockID) bool {
 		for _, o := range nodes[0].taken {
 			if slices.ContainsFunc(o.GetDeleteBlocks().GetBlocks(), func(b *commonpb.BlockID) bool {
@@ -121,4 +127,23 @@ func TestBlockWithAReferenceRowIsNotDeleted(t *testing.T) {
 	if found := contradictedInStatus(t, s); found != nil {
 		t.Errorf("after the object is gone: %q", found)
 	}
+}
+
+func TestAdviceForAContradiction(t *testing.T) {
+	cfg, _ := testConfig(t, t.TempDir())
+	s := openServer(t, cfg)
+	nodes, ref := startNodes(t, s, 1), makeBucket(t, s)
+	lease := leaseBlocks(t, s, 1, "ONE")[0]
+	commit(t, s, ref, "key", lease, 10)
+	closeServer(t, s)
+	loseCount(t, cfg, lease.Id)
+	s = openServer(t, cfg)
+	defer closeServer(t, s)
+	nodes[0].s = s
+	until(t, nodes, "om meets the block", func() bool { return contradictedInStatus(t, s) != nil })
+	statusOf(t, s).Follow(t, advice.Quotes{"metadata-contradiction": `run "ozone admin check"`}, func() {
+		until(t, nodes, "the check ends", func() bool {
+			return submit(t, s, ompb.New(&ompb.CheckStore{Id: "advised"})).GetCheck().GetFinishedNs() != 0
+		})
+	})
 }

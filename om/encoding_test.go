@@ -178,7 +178,7 @@ func TestObjectsInLostShardsAreNamed(t *testing.T) {
 	}
 	first, third := nodeNamed(all, c.Nodes[0]), nodeNamed(all, c.Nodes[2])
 	clk.advance(fleet.DefaultConfig().DeadAfter)
-	until(t, []*fakeNode{first, third}, "the shards wait for disks", has("1 encoded container without a spare disk"))
+	until(t, []*fakeNode{first, third}, "the shards wait for disks", has("1 container without a spare disk"))
 	clk.advance(fleet.DefaultConfig().DeadAfter)
 	until(t, []*fakeNode{first}, "all are missing", has("3 objects cannot be read", "/s3v/bucket/a", "/s3v/bucket/b", "/s3v/bucket/c"))
 }

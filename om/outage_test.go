@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -22,6 +23,14 @@ func (g *group) hasProblem(title, item string) bool {
 	return err == nil && slices.ContainsFunc(status.GetStatus().GetProblems(), func(p *ompb.Problem) bool {
 		return p.Title == title && strings.Contains(strings.Join(p.Items, "\n"), item)
 	})
+}
+
+// statusOf returns the status that an om gets from its leader.
+func statusOf(t *testing.T, s *Server) advice.Status {
+	return advice.Status{Problems: func() ([]*ompb.Problem, error) {
+		status, err := s.clusterStatus(testContext(t))
+		return status.GetProblems(), err
+	}}
 }
 
 // TestForgottenMember: om3 is dead and was removed from the settings, but not from the group. The status says
@@ -44,9 +53,11 @@ func TestForgottenMember(t *testing.T) {
 		if !g.hasProblem("1 metadata server not in the settings", "om3 does not answer: ozone admin om decommission -nodeid om3") {
 			t.Error("the status does not say that om3 still counts")
 		}
-		if _, err := g.ask(&ompb.Request{Op: &ompb.Request_ChangeGroup{ChangeGroup: &ompb.ChangeGroup{Action: ompb.ChangeGroup_REMOVE, Id: "om3"}}}); err != nil {
-			t.Errorf("om3 cannot be removed: %v", err)
-		}
+		statusOf(t, g.servers["om1"]).Follow(t, advice.Quotes{"oms-not-configured": "Remove metadata servers"}, func() {
+			if _, err := g.ask(ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_REMOVE, Id: "om3"})); err != nil {
+				t.Errorf("om3 cannot be removed: %v", err)
+			}
+		})
 		if g.hasProblem("1 metadata server not in the settings", "") {
 			t.Error("om3 is still a member")
 		}
@@ -71,7 +82,10 @@ func TestForgottenMember(t *testing.T) {
 				t.Errorf("%s: %q", r.Id, r.Trouble)
 			}
 		}
-		g.start("om2")
+		page := advice.Status{Problems: func() ([]*ompb.Problem, error) {
+			return om1.statusForPage(testContext(t)).Problems, nil
+		}}
+		page.Follow(t, advice.Quotes{"status-unknown": "Start the other metadata servers"}, func() { g.start("om2") })
 		g.createVolume("late")
 		g.until("the end of the outage", func() bool { return om1.member.Outage() == nil })
 	})

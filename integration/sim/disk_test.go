@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
@@ -15,12 +17,14 @@ const syncTime = 4 * time.Millisecond
 
 // disk is the disk of a datanode. It can lose power, become slow or full, and hang.
 type disk struct {
-	files *vfstest.Mem
+	files    *vfstest.Mem
+	noInodes atomic.Bool // the file system reports that its inodes are used up
 
 	mu      sync.Mutex
 	slow    time.Duration         // added to each sync
 	hanging chan struct{}         // closed when the disk responds again; nil: it responds
 	trap    func(vfstest.Op) bool // see hangAt
+	broken  func(vfstest.Op) bool // see breakAt
 	filled  bool                  // see leaveFree
 	rate    int                   // see limit; 0: none
 	idle    time.Time             // when all transfers so far will have ended
@@ -35,13 +39,16 @@ func newDisk() *disk { return &disk{files: vfstest.NewMem(diskSize)} }
 
 // fs returns the file system for a datanode.
 func (d *disk) fs() vfs.FS {
-	files := vfstest.NewFault(d.files, func(op vfstest.Op) error {
+	files := vfstest.NewFault(withInodes{d.files, &d.noInodes}, func(op vfstest.Op) error {
 		d.mu.Lock()
 		if d.trap != nil && d.hanging == nil && d.trap(op) {
 			d.trap, d.hanging = nil, make(chan struct{})
 		}
-		slow, hanging := d.slow, d.hanging
+		slow, hanging, broken := d.slow, d.hanging, d.broken
 		d.mu.Unlock()
+		if broken != nil && broken(op) {
+			return syscall.EIO
+		}
 		if hanging != nil && op.Kind != vfstest.OpClose {
 			<-hanging
 		}
@@ -54,6 +61,25 @@ func (d *disk) fs() vfs.FS {
 	})
 	files.AfterRead(func(op vfstest.Op) { time.Sleep(d.readTime(op)) })
 	return files
+}
+
+// withInodes is a file system that can report a lack of inodes.
+type withInodes struct {
+	vfs.FS
+	usedUp *atomic.Bool
+}
+
+func (f withInodes) Usage(dir string) (vfs.Usage, error) {
+	usage, err := f.FS.Usage(dir)
+	usage.NoInodes = f.usedUp.Load()
+	return usage, err
+}
+
+// breakAt makes the matching operations fail with an I/O error. nil repairs the disk.
+func (d *disk) breakAt(matches func(vfstest.Op) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.broken = matches
 }
 
 // limit sets the speed of the disk in bytes per second. Reads and syncs wait for all earlier transfers.

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -177,7 +178,8 @@ func TestRestoreNeedsAdoption(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.refused(c.get(c.admin, "early"), ompb.AdoptCommand)
 		c.wantProblem("om2", "The datanodes do not follow this metadata")
-		c.mustAdopt(len(datanodes))
+		c.statusThrough(c.newClient("operator", "om2")).Follow(c.t,
+			advice.Quotes{"metadata-not-followed": ompb.AdoptCommand}, func() { c.mustAdopt(len(datanodes)) })
 		c.kill(servers...)
 		c.start(servers...)
 		c.await("the cluster works", time.Minute, c.healthy)
@@ -204,7 +206,7 @@ func TestDatanodeMissesTheAdoption(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.put("meanwhile")
 		c.wantProblem("om1", "1 datanode not adopted")
-		c.mustAdopt(1)
+		c.follow(advice.Quotes{"datanodes-not-adopted": ompb.AdoptCommand}, func() { c.mustAdopt(1) })
 		c.await("the cluster works", time.Minute, c.healthy)
 	})
 }
@@ -374,8 +376,10 @@ func TestNeedlessRecovery(t *testing.T) {
 		c.want("early", "late", "later")
 		leader, _ := c.leader()
 		c.wantProblem(leader, "1 metadata server of another cluster")
-		c.wipe("om3")
-		c.start("om3")
+		c.follow(advice.Quotes{"foreign-oms": "start them again with an empty directory"}, func() {
+			c.wipe("om3")
+			c.start("om3")
+		})
 		c.await("the cluster works", time.Minute, c.healthy)
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/om"
 )
 
@@ -69,18 +70,21 @@ func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		status := s.status()
-		use, advice := status.Use, status.Problems[0].Action
+		use, action := status.Use, status.Problems[0].Action
 		isNear := func(got, want uint64) bool { return got >= want*95/100 && got <= want*105/100 }
 		if !isNear(use.Objects, objectSize) || !isNear(use.Uploads, uint64(parts-1)*objectSize) ||
 			status.ObjectBytes != objectSize || use.Metadata == 0 ||
 			!isNear(use.Objects+use.History+use.Uploads+use.Dead, s.usedOnDisk()) {
 			t.Errorf("%d parts take %d bytes, and the status says %+v", parts-1, s.usedOnDisk(), use)
 		}
-		if !strings.HasPrefix(advice, "Unfinished uploads") || !strings.Contains(advice, "/s3v/data") {
-			t.Errorf("the advice is: %s", advice)
+		if !strings.HasPrefix(action, "Unfinished uploads") || !strings.Contains(action, "/s3v/data") {
+			t.Errorf("the advice is: %s", action)
 		}
-		s.ok(s.root, "DELETE /data/big?uploadId="+id, "")
-		if time.Sleep(time.Minute); s.usedOnDisk() > smallDisk/10 {
+		aborted := time.Now()
+		s.follow(advice.Quotes{"store-full": "mc rm --incomplete", "low-space": "mc rm --incomplete"}, func() {
+			s.ok(s.root, "DELETE /data/big?uploadId="+id, "")
+		})
+		if time.Sleep(time.Minute - time.Since(aborted)); s.usedOnDisk() > smallDisk/10 {
 			t.Errorf("%d bytes are still used: %+v", s.usedOnDisk(), s.status().Use)
 		}
 	})

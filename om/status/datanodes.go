@@ -56,9 +56,8 @@ func deadDatanodes(f *Facts) *ompb.Problem {
 	}
 	return warning("datanodes-down", plural(len(down), "datanode")+" down",
 		"Their copies are out of reach. After some minutes, they are made again from others, if there are any.",
-		"Start them again. If a disk or machine was replaced, there is nothing to do for its old datanode: the "+
-			"metadata server forgets it when its data has been copied, "+
-			"at once with \"ozone admin datanode forget ID\".", down)
+		`Start them again. If a disk or machine was replaced, wait until its data has been copied, and run "ozone `+
+			`admin datanode forget ID". Without that command, the old datanode is listed for a week by default.`, down)
 }
 
 func failedDisks(f *Facts) *ompb.Problem {
@@ -73,7 +72,8 @@ func failedDisks(f *Facts) *ompb.Problem {
 	}
 	return warning("disks-failed", plural(len(failed), "disk")+" failed",
 		"The contents are copied from other datanodes to other disks.",
-		"Check the disks, and replace them if necessary. The log of the datanode has the details.", failed)
+		"Repair or replace the disks, and then restart their datanodes. The log of the datanode has the details.",
+		failed)
 }
 
 func slowDisks(f *Facts) *ompb.Problem {

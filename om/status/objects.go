@@ -63,7 +63,7 @@ func lostContainers(f *Facts) *ompb.Problem {
 	} else {
 		advice += ` The store repairs what it can, and "ozone admin check" names the objects that are damaged.`
 	}
-	return ofContainers("containers-lost", ompb.Problem_ERROR, n, "container", "without a good copy",
+	return ofContainers("containers-unreadable", ompb.Problem_ERROR, n, "container", "without a good copy",
 		"The objects in them may be unreadable.", advice)
 }
 
@@ -83,8 +83,9 @@ func massChanges(f *Facts) *ompb.Problem {
 	return warning("mass-change", "Much of a bucket was deleted or overwritten",
 		"This may be an accident or an attack. The old objects are kept only for the undo window.",
 		`If it was not intended, run "ozone undo BUCKET", and disable the user's keys if they were stolen. `+
-			"Otherwise do nothing: this warning ends after an hour, and the next change of this size counts as "+
-			"routine. The setting mini.om.mass.change.ignore turns the warning off for a bucket.", f.MassChanges)
+			"Otherwise do nothing, and the next change of this size counts as routine. In both cases, this warning "+
+			"ends after an hour. The setting mini.om.mass.change.ignore turns the warning off for a bucket.",
+		f.MassChanges)
 }
 
 func writable(f *Facts) *ompb.Problem {
@@ -135,13 +136,14 @@ func workingDisks(n fleet.Status) (disks []string) {
 }
 
 func shardsWithoutSpare(f *Facts) *ompb.Problem {
-	n := f.Encoding.GetWithoutSpare()
+	n := f.Encoding.GetWithoutSpare() + f.Encoding.GetWaitingFor()[string(evaluation.ForDatanodes)]
 	if !f.Judged || n == 0 {
 		return nil
 	}
-	return ofContainers("no-spare-disk", ompb.Problem_WARNING, n, "encoded container", "without a spare disk",
-		"Each shard needs a disk of its own. Shards that are lost or have to move wait for one with free space.",
-		f.choose("Start the datanode", "Mount")+" or replace the disk that is gone, or add one. "+
+	return ofContainers("no-spare-disk", ompb.Problem_WARNING, n, "container", "without a spare disk",
+		"Each shard needs a disk of its own. "+
+			"Repairs, moves and conversions to the scheme of a bucket wait for a disk with free space.",
+		f.choose("Start the datanode", "Mount")+" or replace the disk that is gone, free space, or add a disk. "+
 			"To go on with fewer, choose a smaller scheme; auto does so after "+
 			f.choose(`"ozone admin datanode decommission".`, `"ozone admin disk remove".`))
 }
@@ -155,15 +157,4 @@ func exposedShards(f *Facts) *ompb.Problem {
 		"with too many shards in one place",
 		"One machine or rack has more shards than may be lost. While it is down, objects cannot be read.",
 		"Add machines or racks, and the shards move by themselves. Or choose the scheme auto, which avoids this.")
-}
-
-func blockedConversions(f *Facts) *ompb.Problem {
-	n := f.Encoding.GetWaitingFor()[string(evaluation.ForDatanodes)]
-	if !f.Judged || n == 0 {
-		return nil
-	}
-	return ofContainers("conversion-blocked", ompb.Problem_WARNING, n, "container", "cannot be converted",
-		"Their objects can be read. But they do not have the scheme of their buckets yet.",
-		"Each shard needs a disk with free space. "+f.choose("Start or add datanodes", "Add a disk")+
-			", free space, or choose a smaller scheme.")
 }

@@ -8,7 +8,7 @@ func unreadableContainers(f *Facts) *ompb.Problem {
 	if n == 0 || f.namesLostData() || lostContainers(f) != nil {
 		return nil
 	}
-	return ofContainers("containers-unreachable", ompb.Problem_ERROR, n, "container", "out of reach",
+	return ofContainers("containers-unreadable", ompb.Problem_ERROR, n, "container", "out of reach",
 		"Some objects cannot be read, because too few of their copies or shards are available.", f.bringBack())
 }
 

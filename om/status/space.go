@@ -87,7 +87,7 @@ func omDisk(f *Facts) *ompb.Problem {
 		}
 	}
 	if !f.OMFull {
-		return warning("follower-disk-full", plural(len(full), "metadata server")+" with a full disk",
+		return warning("metadata-disk-full", plural(len(full), "metadata server")+" with a full disk",
 			"It leaves leadership to the others, and exits when it cannot write.",
 			"Free space on this disk.", full)
 	}
@@ -106,7 +106,8 @@ func undoWindow(f *Facts) *ompb.Problem {
 	}
 	return problem("undo-window-shrunk", ompb.Problem_WARNING, "The undo window has shrunk", "Space is short on "+
 		f.UndoShortage+", so deleted and overwritten objects were dropped early. Snapshots are kept.",
-		"Add space, delete snapshots, or shorten the undo window of buckets that change much.", nil)
+		"Add space, delete snapshots, or shorten the undo window of buckets that change much. "+
+			"This warning ends an hour after the shortage.", nil)
 }
 
 func heldHistory(f *Facts) *ompb.Problem {
@@ -121,7 +122,8 @@ func heldHistory(f *Facts) *ompb.Problem {
 
 func lateTasks(f *Facts) *ompb.Problem {
 	return warning("tasks-late", "Background work has fallen behind", "Until it is done, space may not be freed.",
-		"The log of the leading metadata server says if a task fails. "+
-			"Otherwise give the metadata server a faster disk. "+f.bringBack(),
+		f.bringBack()+" Solve the other problems of this list, because repairs and deletions may wait for them. "+
+			"The log of the leading metadata server says if a task fails. "+
+			"Otherwise give the metadata server a faster disk.",
 		f.LateTasks)
 }

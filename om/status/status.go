@@ -99,9 +99,9 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		missingObjects, missingPastVersions,
 		lostContainers, unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
 		symptom(deadDatanodes), symptom(failedDisks), symptom(unresponsiveDisks), fullDisks, underReplicated,
-		unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards, blockedConversions,
+		unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards,
 		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
-		omDisk, undoWindow, heldHistory, symptom(metadataCopies), clocks, datanodeClocks, space,
+		omDisk, undoWindow, heldHistory, symptom(metadataCopies), unconfirmedDate, clocks, space,
 		slowDisks, lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, openMode,
 	} {
 		if p := check(f); p != nil {

@@ -1,0 +1,153 @@
+package sim
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om"
+)
+
+func TestAdviceForDatanodesThatAreAway(t *testing.T) {
+	withSite(t, 3, func(c *cluster) {
+		c.kill("dn1")
+		c.cure(advice.Quotes{
+			"datanodes-down":   "Start them again",
+			"writes-degraded":  "Start datanodes",
+			"under-replicated": "start or add datanodes",
+		}, func() { c.start("dn1") })
+
+		c.kill("dn1", "dn2", "dn3")
+		c.cure(advice.Quotes{
+			"safe-mode":             "Start datanodes",
+			"containers-unreadable": "Start the datanodes that are down",
+		}, func() { c.start("dn1", "dn2", "dn3") })
+
+		nodes, err := c.admin.ListNodes(c.ctx())
+		c.must(err)
+		replaced := nodes[0]
+		c.wipe(replaced.Host)
+		c.start(replaced.Host)
+		c.cure(advice.Quotes{"datanodes-down": "ozone admin datanode forget ID"}, func() {
+			c.await("the data has been copied", 20*time.Minute, func() error {
+				return c.admin.ForgetNode(c.ctx(), replaced.ID)
+			})
+		})
+		c.must(c.get(c.admin, "early"))
+	})
+}
+
+// A firewall blocks the data port of a datanode with copies, and then the port of an empty datanode.
+func TestAdviceForABlockedDataPort(t *testing.T) {
+	var blocked atomic.Value
+	withSite(t, 1, func(c *cluster) {
+		const reach = "that the metadata server can reach their data ports"
+		blocked.Store("dn1")
+		c.cure(advice.Quotes{"copies-in-doubt": reach}, func() { blocked.Store("") })
+		blocked.Store("dn2")
+		c.start("dn2")
+		c.cure(advice.Quotes{"datanodes-silent": reach}, func() { blocked.Store("") })
+	}, func(c *cluster) {
+		c.alsoChangeOM(func(cfg *om.Config) { cfg.Raft.Network = firewall{cfg.Raft.Network, &blocked} })
+	})
+}
+
+// firewall refuses the outgoing connections to one host.
+type firewall struct {
+	rpc.Network
+	host *atomic.Value
+}
+
+func (f firewall) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if host, _, _ := strings.Cut(address, ":"); host == f.host.Load() {
+		return nil, syscall.ECONNREFUSED
+	}
+	return f.Network.Dial(ctx, address)
+}
+
+func TestAdviceForTheDisksOfADatanode(t *testing.T) {
+	withSite(t, 3, func(c *cluster) {
+		d := c.disks["dn1"]
+		d.noInodes.Store(true)
+		c.cure(advice.Quotes{"disks-without-room": "Delete small files"}, func() { d.noInodes.Store(false) })
+
+		d.leaveFree(100 << 20)
+		c.cure(advice.Quotes{"too-few-metadata-backups": "Free space on the datanodes"}, d.heal)
+
+		d.breakAt(func(op vfstest.Op) bool { return op.Kind == vfstest.OpUsage })
+		c.cure(advice.Quotes{"disks-unresponsive": "Check that the disks work"}, func() { d.breakAt(nil) })
+
+		d.breakAt(func(op vfstest.Op) bool { return strings.Contains(op.Name, "dn1-second") })
+		c.cure(advice.Quotes{"disks-failed": "Repair or replace the disks, and then restart their datanodes"}, func() {
+			d.breakAt(nil)
+			_ = c.tryStop("dn1") // the datanode may report its failed disk
+			c.start("dn1")
+		})
+	}, func(c *cluster) {
+		c.changeDatanode = func(cfg *datanode.Config) { cfg.Dirs = append(cfg.Dirs, cfg.Dirs[0]+"-second") }
+	})
+}
+
+// The load goes on after the remedy, because an idle disk is never called slow.
+func TestAdviceForASlowDisk(t *testing.T) {
+	withSite(t, 3, func(c *cluster) {
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		ctx, stop := context.WithCancel(context.Background())
+		defer stop()
+		writing.Go(func() {
+			for ticks.Sleep(ctx, 200*time.Millisecond) {
+				c.store("load", 10<<10)
+			}
+		})
+		c.disks["dn1"].slowDown(time.Second)
+		c.cure(advice.Quotes{"disks-slow": "check the disk and its cable"}, c.disks["dn1"].resume)
+	})
+}
+
+// Deleted blocks wait for a datanode that stays away for more than a day.
+func TestAdviceForLateWork(t *testing.T) {
+	withSite(t, 3, func(c *cluster) {
+		c.put("kept")
+		c.remove("early")
+		c.stop("dn3")
+		c.restartAfter(26*time.Hour, "dn1", "dn2", "om1")
+		time.Sleep(2 * time.Minute)
+		c.cure(advice.Quotes{"tasks-late": "Start the datanodes that are down"}, func() { c.start("dn3") })
+	})
+}
+
+// Only three datanodes have room for five shards. Then two datanodes are added, but on the machine of the third.
+func TestAdviceForShards(t *testing.T) {
+	withSite(t, 3, func(c *cluster) {
+		c.putFilled(bucket, "a")
+		for _, name := range []string{"dn1b", "dn2b"} {
+			c.disks[name] = newDisk()
+			c.disks[name].noInodes.Store(true)
+			c.start(name)
+		}
+		c.await("five datanodes have reported", time.Minute, func() error {
+			scheme := &client.ReplicationConfig{Scheme: "rs-3-2-1024k"}
+			_, err := c.admin.SetBucket(c.ctx(), bucket, client.BucketChange{ReplicationConfig: scheme}, "")
+			return err
+		})
+		c.follow(advice.Quotes{"no-spare-disk": "add a disk"}, func() { c.start("dn3b", "dn3c") })
+		c.follow(advice.Quotes{"shards-concentrated": "Add machines"}, func() { c.start("dn4") })
+		c.must(c.readFilled(bucket, "a"))
+	}, func(c *cluster) {
+		c.changeDatanode = func(cfg *datanode.Config) {
+			cfg.Machine, cfg.SimulatedMachine = cfg.Hostname[:3], cfg.Hostname[:3]
+		}
+	})
+}
