@@ -128,26 +128,27 @@ func TestAdviceForLateWork(t *testing.T) {
 	})
 }
 
-// Only three datanodes have room for five shards. Then two datanodes are added, but on the machine of the third.
+// A store grows from one machine to several. The numbered datanodes are on the first machine.
 func TestAdviceForShards(t *testing.T) {
-	withSite(t, 3, func(c *cluster) {
+	withSite(t, 5, func(c *cluster) {
+		c.disks["dn5"].leaveFree(0)
+		time.Sleep(10 * time.Second) // a heartbeat reports the full disk
 		c.putFilled(bucket, "a")
-		for _, name := range []string{"dn1b", "dn2b"} {
-			c.disks[name] = newDisk()
-			c.disks[name].noInodes.Store(true)
-			c.start(name)
-		}
-		c.await("five datanodes have reported", time.Minute, func() error {
-			scheme := &client.ReplicationConfig{Scheme: "rs-3-2-1024k"}
-			_, err := c.admin.SetBucket(c.ctx(), bucket, client.BucketChange{ReplicationConfig: scheme}, "")
-			return err
-		})
-		c.follow(advice.Quotes{"no-spare-disk": "add a disk"}, func() { c.start("dn3b", "dn3c") })
-		c.follow(advice.Quotes{"shards-concentrated": "Add machines"}, func() { c.start("dn4") })
+		scheme := &client.ReplicationConfig{Scheme: "rs-3-2-1024k"}
+		_, err := c.admin.SetBucket(c.ctx(), bucket, client.BucketChange{ReplicationConfig: scheme}, "")
+		c.must(err)
+		c.cure(advice.Quotes{"no-spare-disk": "free space"}, c.disks["dn5"].heal)
+
+		c.kill("dn5")
+		c.cure(advice.Quotes{"no-spare-disk": "Start the datanode"}, func() { c.start("dn5") })
+
+		c.start("dnB")
+		c.cure(advice.Quotes{"shards-concentrated": "Add machines"}, func() { c.start("dnC", "dnD") })
 		c.must(c.readFilled(bucket, "a"))
 	}, func(c *cluster) {
 		c.changeDatanode = func(cfg *datanode.Config) {
-			cfg.Machine, cfg.SimulatedMachine = cfg.Hostname[:3], cfg.Hostname[:3]
+			cfg.Machine = strings.TrimRight(cfg.Hostname, "12345")
+			cfg.SimulatedMachine = cfg.Machine
 		}
 	})
 }

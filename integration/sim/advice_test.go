@@ -33,6 +33,7 @@ func (c *cluster) follow(quotes advice.Quotes, remedy func()) {
 func (c *cluster) cure(quotes advice.Quotes, remedy func()) {
 	c.t.Helper()
 	c.follow(quotes, remedy)
+	time.Sleep(20 * time.Second) // a problem that has only paused comes back
 	c.await("the store has no problems", 20*time.Minute, func() error {
 		status, err := c.admin.Status(c.ctx())
 		for _, p := range status.Problems {

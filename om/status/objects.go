@@ -143,7 +143,8 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	return ofContainers("no-spare-disk", ompb.Problem_WARNING, n, "container", "without a spare disk",
 		"Each shard needs a disk of its own. "+
 			"Repairs, moves and conversions to the scheme of a bucket wait for a disk with free space.",
-		f.choose("Start the datanode", "Mount")+" or replace the disk that is gone, free space, or add a disk. "+
+		f.choose("Start the datanode", "Mount")+" or replace the disk that is gone, free space, or add a disk"+
+			f.choose(", on a machine and in a rack with few shards. ", ". ")+
 			"To go on with fewer, choose a smaller scheme; auto does so after "+
 			f.choose(`"ozone admin datanode decommission".`, `"ozone admin disk remove".`))
 }
