@@ -3,6 +3,9 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -12,6 +15,9 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // binary builds the program without debug information, which would take most of the time.
@@ -76,7 +82,7 @@ func TestBinary(t *testing.T) {
 func TestWithoutPatch(t *testing.T) {
 	testenv.Slow(t)
 	program, home := binary(t, "GOWORK=off"), t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	ozone := func(args string) *exec.Cmd {
 		cmd := exec.CommandContext(ctx, program, strings.Fields(args)...)
@@ -88,15 +94,40 @@ func TestWithoutPatch(t *testing.T) {
 		t.Errorf("secure mode must refuse, name make and create nothing: %v, %s, %v", err, out, created)
 	}
 	om := " -D ozone.om.address=" + closedPort(t)
-	open := ozone("local run --s3g-port 0" + om)
-	if err := open.Start(); err != nil {
-		t.Fatal(err)
+	start := func() (stop func()) {
+		open := ozone("local run --s3g-port 0" + om)
+		if err := open.Start(); err != nil {
+			t.Fatal(err)
+		}
+		stop = func() { _, _ = open.Process.Kill(), open.Wait() } // a second call does no harm
+		t.Cleanup(stop)
+		return stop
 	}
-	t.Cleanup(func() { _ = open.Wait() })
-	testenv.EventuallyWithin(t, time.Minute, "the status warns of the build", func() (any, bool) {
-		out, _ := ozone("admin status" + om).CombinedOutput()
-		return string(out), bytes.Contains(out, []byte("WARNING: This build is only for tests"))
+	stop := start()
+	status := advice.Status{Problems: func() ([]*ompb.Problem, error) { return problemsOf(ozone("admin status --json" + om)) }}
+	status.Follow(t, advice.Quotes{"unpatched-build": `Build the programs with "make"`}, func() {
+		if !table.Patched() {
+			testenv.Unavailable(t, `"make" has not patched badger`)
+		}
+		program = binary(t)
+		stop()
+		start()
 	})
+}
+
+// problemsOf runs a command that prints the status as JSON.
+func problemsOf(cmd *exec.Cmd) (all []*ompb.Problem, _ error) {
+	out, exit := cmd.Output() // a status with problems has an exit code too
+	var status struct {
+		Problems []struct{ Kind, Action string }
+	}
+	if err := json.Unmarshal(out, &status); err != nil || status.Problems == nil {
+		return nil, fmt.Errorf("%q is no status: %w", out, errors.Join(exit, err))
+	}
+	for _, p := range status.Problems {
+		all = append(all, &ompb.Problem{Kind: p.Kind, Action: p.Action})
+	}
+	return all, nil
 }
 
 // closedPort returns an address without a listener.

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 )
 
 // TestBackupAlertFires applies the rule of compose/monitoring to om's metrics while the link to the backup is down.
@@ -51,8 +52,10 @@ func TestBackupAlertFires(t *testing.T) {
 		want(false, 3*time.Minute)
 		time.Sleep(2 * time.Minute)
 		want(true, wait)
-		v.set(func() { v.down = false })
-		c.awaitBackup(10 * time.Minute)
+		c.follow(advice.Quotes{"backup-incomplete": "Remove the cause"}, func() {
+			v.set(func() { v.down = false })
+			c.awaitBackup(10 * time.Minute)
+		})
 		want(false, 0)
 	})
 }

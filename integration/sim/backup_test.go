@@ -28,6 +28,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
@@ -173,10 +174,12 @@ func TestRestoreFits(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		v.set(func() { v.down = true })
 		c.awaitProblem(2*time.Minute, "the link is down")
-		v.set(func() { v.down = false })
-		time.Sleep(30 * time.Second)
-		c.kill("s3g1", "om1", "dn2")
-		c.startSite()
+		c.follow(advice.Quotes{"backup-unreadable": "Remove the cause"}, func() { v.set(func() { v.down = false }) })
+		c.follow(advice.Quotes{"restoring": "Keep the backup reachable"}, func() {
+			time.Sleep(10 * time.Second)
+			c.kill("s3g1", "om1", "dn2")
+			c.startSite()
+		})
 		c.awaitRestore(20 * time.Minute)
 		v.set(func() { v.down = true })
 		c.wantContents(c.contents(), want)
@@ -477,7 +480,9 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 		}
 
 		uploaded := v.sent()
-		c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		c.follow(advice.Quotes{"trial-restore": "ozone backup resume"}, func() {
+			c.must(c.admin.ResumeAfterRestore(c.ctx()))
+		})
 		c.awaitRestore(5 * time.Minute)
 		time.Sleep(time.Minute)
 		c.awaitBackup(2 * time.Minute)

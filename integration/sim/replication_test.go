@@ -15,6 +15,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
@@ -73,8 +74,10 @@ func TestTargetIsGoneForLong(t *testing.T) {
 		if targets, err := e.admin.ListTargets(e.ctx(), bucket); err != nil || targets[0].Waiting != 1000 {
 			t.Fatalf("not everything waits: %+v, %v", targets, err)
 		}
-		e.start("s3g2")
-		e.await("the target has caught up", time.Minute, func() error { return e.compareWithTarget(bucket.Bucket) })
+		e.follow(advice.Quotes{"replication-incomplete": "Remove the cause"}, func() {
+			e.start("s3g2")
+			e.await("the target has caught up", time.Minute, func() error { return e.compareWithTarget(bucket.Bucket) })
+		})
 	})
 }
 
