@@ -13,9 +13,11 @@ func (b Budget) OM() Budget { return b / 16 * 5 }
 // from more than 1 GiB.
 func (b Budget) Datanode(n int) Budget { return min(b-b.Gateway()-b.OM(), 1<<30) / Budget(n) }
 
-// MemTable returns the bytes of one of om's memtables, which also determine the buffers of compactions. The lower limit
-// is the smallest memtable that takes the largest row.
-func (b Budget) MemTable() int64 { return b.part(12, 7<<20, 32<<20) }
+// LeastMemTable is the size in bytes of the smallest memtable that takes the largest row.
+const LeastMemTable = 7 << 20
+
+// MemTable returns the bytes of one of om's memtables, which also determine the buffers of compactions.
+func (b Budget) MemTable() int64 { return b.part(12, LeastMemTable, 32<<20) }
 
 // Proposals returns the bytes of the changes that may wait for om's log. The largest request always fits.
 func (b Budget) Proposals() int64 { return b.part(8, 8<<20, 32<<20) }

@@ -201,7 +201,8 @@ func (n *Node) tryStores() (m storedState, err error) {
 	if n.cfg.Journal != nil {
 		return n.openJournal()
 	}
-	if n.logs, err = openLogStore(filepath.Join(n.cfg.Dir, "log"), n.cfg.SegmentBytes, n.cfg.Fatal); err != nil {
+	segment := min(n.cfg.SegmentBytes, int(n.cfg.largestFile()))
+	if n.logs, err = openLogStore(filepath.Join(n.cfg.Dir, "log"), segment, n.cfg.Fatal); err != nil {
 		return m, damage(err)
 	}
 	n.logs.log = n.log

@@ -18,6 +18,8 @@ type Options struct {
 	// MemTableSize in bytes; 0 is 16 MiB. The database needs memory for three memtables and for the
 	// buffers of compactions, which our patch of badger keeps small if the memtables have less than 32 MiB.
 	MemTableSize int64
+	// CompactEarly compacts after each memtable instead of after five, which takes less space and more writes.
+	CompactEarly bool
 	// VerifyLaterAbove is the size of the tables in bytes above which Open verifies only their indexes, see
 	// DB.Unverified. 0: it verifies everything.
 	VerifyLaterAbove int64
@@ -37,7 +39,11 @@ func badgerOptions(dir string, o Options) badger.Options {
 	if size == 0 {
 		size = 16 << 20
 	}
-	return badger.DefaultOptions(dir).
+	options := badger.DefaultOptions(dir)
+	if o.CompactEarly {
+		options.NumLevelZeroTables = 1
+	}
+	return options.
 		WithSyncWrites(false).
 		WithDetectConflicts(false).
 		WithNumVersionsToKeep(1).

@@ -1,0 +1,20 @@
+package raftnode
+
+import (
+	"math"
+
+	"golang.org/x/sys/unix"
+)
+
+// Between their compactions, the log and the table grow by about eight files. On a disk that om shares with a datanode,
+// those files must fit between the two reserves, which is a thirtieth of the disk.
+const filesPerDisk = 256
+
+// largestFile returns the bytes that a segment of the log or a memtable should have at most on the disk of Dir.
+func (c *Config) largestFile() int64 {
+	var disk unix.Statfs_t
+	if unix.Statfs(c.Dir, &disk) != nil || disk.Blocks == 0 {
+		return math.MaxInt32
+	}
+	return max(int64(disk.Blocks)*int64(disk.Bsize)/filesPerDisk>>20, 1) << 20
+}
