@@ -132,7 +132,9 @@ func (s *survey) plan(a *assessment, bal *balancer, unlimited bool) (*plan, erro
 	slices.SortStableFunc(a.work, func(x, y finding) int { return x.verdict.Spare - y.verdict.Spare })
 	for _, f := range a.work {
 		for _, action := range f.verdict.Actions {
-			if !isConversion(&f.container, action) {
+			yields := f.check && action.Kind == evaluation.Repair && p.awaitsBackup(f.container, action.Node) &&
+				slices.Contains(f.container.Info.Nodes, action.Node)
+			if !yields && !isConversion(&f.container, action) {
 				p.act(f.container, action)
 			}
 		}
@@ -340,10 +342,7 @@ func (p *plan) replaceBlocks() error {
 		if member && p.view.Health(at.node) == fleet.Dead {
 			continue // it may come back; if not, it is replaced
 		}
-		// Let a check that reads from the backup go first. The check and this repair share one retry delay, so the
-		// failing repair of a lost block would otherwise starve the only step that can restore the block.
-		k := p.damage.check(at.container)
-		if member && k != nil && k.backup != nil && !k.ordered[at.node] && c.Info.State >= dnpb.ContainerState_CLOSED {
+		if member && p.awaitsBackup(c, at.node) {
 			continue
 		}
 		// Without sources the datanode only verifies the blocks and reports those that are lost. A
@@ -355,6 +354,13 @@ func (p *plan) replaceBlocks() error {
 		p.repair(c, at.node, bad[at][:min(len(bad[at]), maxBadOrdered)])
 	}
 	return nil
+}
+
+// awaitsBackup reports whether a member's other repairs must let a check that reads from the backup go first. They all
+// share one retry delay, so the failing repair of a lost block would starve the only step that can restore the block.
+func (p *plan) awaitsBackup(c evaluation.Container, node string) bool {
+	k := p.damage.check(c.Info.Id)
+	return k != nil && k.backup != nil && !k.ordered[node] && c.Info.State >= dnpb.ContainerState_CLOSED
 }
 
 func (p *plan) beyondRepair(c evaluation.Container, node string) bool {
