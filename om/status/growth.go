@@ -68,7 +68,8 @@ func (g *Growth) Samples(n int) []*ompb.SpaceSample {
 	return out
 }
 
-// Rate returns the growth in bytes per second; 0 if it is unknown, or if the use shrinks.
+// Rate returns the growth in bytes per second; 0 if it is unknown, or if the use shrinks. The steepest seventh of the
+// period is left out, because a single step, such as a weekly dump or a rebuild, is no trend.
 func (g *Growth) Rate() float64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -76,8 +77,25 @@ func (g *Growth) Rate() float64 {
 		return 0
 	}
 	first, last := g.samples[0], g.samples[len(g.samples)-1]
-	if last.at.Sub(first.at) < growthMin || last.used <= first.used {
+	period := last.at.Sub(first.at)
+	step, took := g.largestRise(period / 7)
+	if period < growthMin || last.used <= first.used+step {
 		return 0
 	}
-	return float64(last.used-first.used) / last.at.Sub(first.at).Seconds()
+	return float64(last.used-first.used-step) / (period - took).Seconds()
+}
+
+// largestRise returns by how many bytes the use has grown at most within a time, and how long that growth took.
+func (g *Growth) largestRise(within time.Duration) (bytes uint64, took time.Duration) {
+	for i, from := range g.samples {
+		for _, to := range g.samples[i+1:] {
+			if to.at.Sub(from.at) > within {
+				break
+			}
+			if to.used > from.used+bytes {
+				bytes, took = to.used-from.used, to.at.Sub(from.at)
+			}
+		}
+	}
+	return bytes, took
 }
