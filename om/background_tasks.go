@@ -125,8 +125,13 @@ func (s *Server) deleteFreed(ctx context.Context, t *leaderState) error {
 	return t.blocks.DeleteFreed(ctx, time.Now(), s.member.Clocks.Lag())
 }
 
-// oldestFreed returns how long ago the grace period of the oldest freed block has ended.
+// oldestFreed returns how long ago the grace period of the oldest freed block has ended. The time before this
+// term does not count, because the store may have been switched off. Nor does time that the clocks have not confirmed.
 func (s *Server) oldestFreed() time.Duration {
+	t := s.currentTerm()
+	if t == nil {
+		return 0
+	}
 	age, _ := raftnode.Read(s.node, func(tx *table.Txn) time.Duration { // 0 after an error
 		for _, row := range table.Deleted.Scan(tx, nil, nil) {
 			if !state.UseOf(tx, row.Id).InUse() { // the status names the others as contradictions
@@ -135,7 +140,7 @@ func (s *Server) oldestFreed() time.Duration {
 		}
 		return 0
 	})
-	return age
+	return min(age-s.member.Clocks.Lag(), time.Since(t.since))
 }
 
 func (s *Server) trimEvents(ctx context.Context, _ *leaderState) error {

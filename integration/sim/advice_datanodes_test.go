@@ -14,7 +14,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
 )
@@ -118,11 +120,12 @@ func TestAdviceForASlowDisk(t *testing.T) {
 
 // Deleted blocks wait for a datanode that stays away for more than a day.
 func TestAdviceForLateWork(t *testing.T) {
+	testenv.WithoutRace(t) // see simnet.Skip
 	withSite(t, 3, func(c *cluster) {
 		c.put("kept")
 		c.remove("early")
 		c.stop("dn3")
-		c.restartAfter(26*time.Hour, "dn1", "dn2", "om1")
+		simnet.Skip(26*time.Hour, c.net)
 		time.Sleep(2 * time.Minute)
 		c.cure(advice.Quotes{"tasks-late": "Start the datanodes that are down"}, func() { c.start("dn3") })
 	})
