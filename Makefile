@@ -174,7 +174,7 @@ integration: ## real binaries, real clients, containers
 	@$(VERBOSE_TEST) -- $(PROCESS_FLAGS) $(PROCESSES)
 
 sim-bugs: ## show that the simulation finds each of the deliberate bugs
-	go test -v -timeout 40m ./integration/sim -run TestFindsBugs -sim.bugs
+	go test -v -timeout 60m ./integration/sim -run TestFindsBugs -sim.bugs
 
 lin: ## RUNS (60) linearizability runs of 30-60 s under kills, pauses, partitions and clock jumps (root; a quiet machine)
 	go test -v -timeout $$(( $(RUNS) * 3 + 20 ))m ./integration/lin -run 'TestLinearizable' -parallel 1 \

@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: 360 # the longest that a job may take, which is why there are several
     strategy:
       fail-fast: false
-      matrix: {part: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28]}
+      matrix: {part: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29]}
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6

@@ -21,7 +21,9 @@ const findLimit = 5 * time.Minute
 
 var (
 	patchedFile = regexp.MustCompile(`(?m)^\+\+\+ b/(.*)$`)
-	// finding matches the lines with which TestFaults reports wrong responses and lost data. Other failures do not
+	// testFlags matches the line of a patch that names another test than TestFaults.
+	testFlags = regexp.MustCompile(`(?m)^Flags: (.*)$`)
+	// finding matches the lines with which the tests report wrong responses and lost data. Other failures do not
 	// count.
 	finding = regexp.MustCompile(`.*(not linearizable \(|VIOLATION|cannot be read|after its undo|replicas missing).*`)
 )
@@ -35,7 +37,14 @@ func TestFindsBugs(t *testing.T) {
 	}
 	for _, patch := range patches {
 		t.Run(strings.TrimSuffix(filepath.Base(patch), ".patch"), func(t *testing.T) {
-			overlay := applyToCopy(t, patch)
+			text, err := os.ReadFile(patch)
+			if err != nil {
+				t.Fatal(err)
+			}
+			overlay, flags := applyToCopy(t, text), "-test.run=TestFaults -sim.episodes=100"
+			if line := testFlags.FindSubmatch(text); line != nil {
+				flags = string(line[1])
+			}
 			if !*tryBugs {
 				return
 			}
@@ -44,8 +53,7 @@ func TestFindsBugs(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), findLimit)
 			defer cancel()
 			began := time.Now()
-			out, _ := exec.CommandContext(ctx, program, "-test.run=TestFaults", "-test.v",
-				"-sim.episodes=100").CombinedOutput()
+			out, _ := exec.CommandContext(ctx, program, strings.Fields("-test.v "+flags)...).CombinedOutput()
 			found := finding.Find(out)
 			if found == nil {
 				t.Fatalf("not found in %v; the output ends with:\n%s", findLimit, out[max(0, len(out)-2000):])
@@ -55,24 +63,23 @@ func TestFindsBugs(t *testing.T) {
 	}
 }
 
-// applyToCopy applies a patch of one file to a copy of that file, and returns an overlay for the go command.
-func applyToCopy(t *testing.T, patch string) (overlay string) {
-	text, err := os.ReadFile(patch)
-	if err != nil {
-		t.Fatal(err)
+// applyToCopy applies a patch to copies of its files, and returns an overlay for the go command.
+func applyToCopy(t *testing.T, text []byte) (overlay string) {
+	dir, copies := t.TempDir(), map[string]string{}
+	for _, file := range patchedFile.FindAllStringSubmatch(string(text), -1) {
+		original, err := filepath.Abs(filepath.Join("..", "..", file[1]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		copies[original] = filepath.Join(dir, file[1])
+		mustRun(t, exec.CommandContext(t.Context(), "mkdir", "-p", filepath.Dir(copies[original])))
+		mustRun(t, exec.CommandContext(t.Context(), "cp", original, copies[original]))
 	}
-	name, dir := string(patchedFile.FindSubmatch(text)[1]), t.TempDir()
-	original, err := filepath.Abs(filepath.Join("..", "..", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	patched, overlay := filepath.Join(dir, name), filepath.Join(dir, "overlay.json")
-	mustRun(t, exec.CommandContext(t.Context(), "mkdir", "-p", filepath.Dir(patched)))
-	mustRun(t, exec.CommandContext(t.Context(), "cp", original, patched))
+	overlay = filepath.Join(dir, "overlay.json")
 	apply := exec.CommandContext(t.Context(), "git", "apply")
 	apply.Dir, apply.Stdin = dir, bytes.NewReader(text)
 	mustRun(t, apply)
-	content, _ := json.Marshal(map[string]map[string]string{"Replace": {original: patched}}) // strings always marshal
+	content, _ := json.Marshal(map[string]map[string]string{"Replace": copies}) // strings always marshal
 	if err := os.WriteFile(overlay, content, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -68,6 +68,7 @@ type cluster struct {
 	changeDatanode func(*datanode.Config) // likewise
 	changeGateway  func(*s3g.Config)      // likewise
 	replicates     bool                   // gateways that start send changes to targets
+	longLeases     bool                   // see the type
 	backup         backup.Config          // of the gateways
 
 	dirs    map[string]string // of the oms
@@ -239,7 +240,11 @@ func (c *cluster) startGateway(name string, p *process) {
 	}
 	transfers := client.DefaultConfig()
 	transfers.Memory = cfg.Memory
-	store := client.New(leader, nodes, transfers)
+	var metadata client.Submitter = leader
+	if c.longLeases {
+		metadata = longLeases{leader}
+	}
+	store := client.New(metadata, nodes, transfers)
 	handler, err := s3g.Handler(cfg, store, c.log(name))
 	c.must(err)
 	l, err := p.network.Listen(":9878")

@@ -19,6 +19,7 @@ const syncTime = 4 * time.Millisecond
 type disk struct {
 	files    *vfstest.Mem
 	noInodes atomic.Bool // the file system reports that its inodes are used up
+	instant  bool        // a sync takes no time, so that none is under way when the clock skips
 
 	mu      sync.Mutex
 	slow    time.Duration         // added to each sync
@@ -30,6 +31,8 @@ type disk struct {
 	idle    time.Time             // when all transfers so far will have ended
 	dirty   map[string]int        // with a rate: the bytes of each file that are only in the page cache
 	cached  sync.Map              // with a rate: for each range that was read, the time from which the page cache has it
+
+	badSectors []func(vfstest.Op) error
 }
 
 // diskSize is the capacity of a disk, in bytes.
@@ -44,15 +47,20 @@ func (d *disk) fs() vfs.FS {
 		if d.trap != nil && d.hanging == nil && d.trap(op) {
 			d.trap, d.hanging = nil, make(chan struct{})
 		}
-		slow, hanging, broken := d.slow, d.hanging, d.broken
+		slow, hanging, broken, badSectors := d.slow, d.hanging, d.broken, d.badSectors
 		d.mu.Unlock()
 		if broken != nil && broken(op) {
 			return syscall.EIO
 		}
+		for _, sector := range badSectors {
+			if err := sector(op); err != nil {
+				return err
+			}
+		}
 		if hanging != nil && op.Kind != vfstest.OpClose {
 			<-hanging
 		}
-		if n := d.writtenOut(op); op.Kind == vfstest.OpSync {
+		if n := d.writtenOut(op); op.Kind == vfstest.OpSync && !d.instant {
 			time.Sleep(syncTime + slow + d.transfer(n))
 		} else if n > 0 {
 			time.Sleep(d.transfer(n))
@@ -135,7 +143,15 @@ func (d *disk) transfer(n int) time.Duration {
 
 // afterPowerLoss returns a copy that has what was synced, and a random part of the rest.
 func (d *disk) afterPowerLoss(seed uint64) *disk {
-	return &disk{files: d.files.Crash(rand.New(rand.NewPCG(seed, 0))), filled: d.filled}
+	return &disk{files: d.files.Crash(rand.New(rand.NewPCG(seed, 0))), filled: d.filled, instant: d.instant,
+		badSectors: d.badSectors}
+}
+
+// breakSector makes the sector with a byte of a file unreadable.
+func (d *disk) breakSector(file string, offset int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.badSectors = append(d.badSectors, vfstest.BadSector(file, offset))
 }
 
 func (d *disk) slowDown(by time.Duration) {

@@ -12,8 +12,8 @@
 //  4. The cluster rests for longer than every grace period (rest_test.go).
 //  5. The audit reads everything.
 //
-// TestWhoMayWrite lets faults strike the disks of one machine. The other tests are scenarios about recoveries and
-// restores.
+// TestWhoMayWrite lets faults strike the disks of one machine. TestUnattended leaves a store alone for months, see
+// docs/testing.md. The other tests are scenarios about recoveries and restores.
 //
 // # What is not simulated
 //

@@ -106,10 +106,15 @@ const (
 
 func newVault(t *testing.T, locks bool) *vault {
 	v := &vault{cluster: newSite(t, 1, 1<<32), requests: map[string]int{}}
+	v.open(locks)
+	return v
+}
+
+// open starts the vault, and creates its bucket.
+func (v *vault) open(locks bool) {
 	v.startSite()
 	v.direct, v.thief = v.transport(), v.s3()
 	v.must(v.thief.MakeBucket(v.ctx(), "vault", minio.MakeBucketOptions{ObjectLocking: locks}))
-	return v
 }
 
 // config returns the settings of a gateway that uses the vault.

@@ -112,10 +112,11 @@ func (n *memNode) clone(rng *rand.Rand) *memNode {
 		return &memNode{dir: true}
 	}
 	if rng == nil {
-		return &memNode{data: slices.Clone(n.data), synced: slices.Clone(n.synced), lo: n.lo, hi: n.hi}
+		return &memNode{data: slices.Clone(n.data), synced: slices.Clone(n.synced), lo: n.lo, hi: n.hi,
+			punched: n.punched}
 	}
 	data := n.survivors(rng)
-	return &memNode{data: data, synced: slices.Clone(data)}
+	return &memNode{data: data, synced: slices.Clone(data), punched: n.punched}
 }
 
 // survivors returns the bytes found after a power loss. A page is old, new, or torn

@@ -80,6 +80,8 @@ func trials() []trial {
 			args: chaos("TestChaos", "-chaos.duration=1h"), say: `operations|faults  |stored|violations`},
 		{name: "outage", what: "the target of a replication is gone for a simulated day", want: "catches up",
 			args: []string{"-run", "^TestTargetIsGoneForLong$", "./integration/sim", "-sim.outage=24h"}, say: `--- FAIL`},
+		{name: "unattended", what: "90 simulated days of three stores that nobody looks after", want: "0 violations",
+			args: []string{"-run", "^TestUnattended$", "./integration/sim", "-sim.days=90"}, say: `FIGURE|VIOLATION`},
 		{name: "sim", what: "a simulated week of all faults", want: "0 violations",
 			args: []string{"-run", "^TestFaults$", "./integration/sim", "-sim.episodes=504"}, say: `--- FAIL`},
 	}, slices.Concat(faults("secure", 1), faults("one-disk", 1), faults("three-oms", 2), faults("six-disks", 4))...)

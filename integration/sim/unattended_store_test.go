@@ -1,0 +1,178 @@
+package sim
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const day = 24 * time.Hour
+
+// layout is the hardware of a store. With one om, all disks are in one machine.
+type layout struct {
+	name       string
+	oms, disks int
+	capacity   int64  // of each disk
+	scheme     string // of erasure coding; "": none
+}
+
+// unattendedStore is a store with a locked backup, whose clock can skip idle time.
+type unattendedStore struct {
+	smallStore
+	layout layout
+	vault  *vault
+}
+
+func newUnattendedStore(t *testing.T, l layout) *unattendedStore {
+	v := &vault{cluster: newSiteWithDefaults(t, layout{oms: 1, disks: 1, capacity: 1 << 32})}
+	v.open(true)
+	c := newSiteWithDefaults(t, l)
+	c.backup, c.longLeases = v.config(), true
+	c.backup.Transport, c.backup.PackSize = v.direct, 1<<20
+	excludeCache(&c.backup)
+	s := &unattendedStore{layout: l, vault: v, smallStore: smallStore{cluster: c,
+		http: &http.Client{Transport: c.transport()}, root: conformance.Signer{AccessKey: "app", Secret: "secret"}}}
+	s.boot()
+	return s
+}
+
+// heartbeatInterval is shorter than the default, so that skip can hold back a heartbeat without breaking connections.
+const heartbeatInterval = time.Second
+
+// newSiteWithDefaults undoes the short durations of the other tests. Sizes are smaller, as the disks are.
+func newSiteWithDefaults(t *testing.T, l layout) *cluster {
+	c := newSite(t, l.disks, l.capacity)
+	c.oms = oms[:l.oms]
+	c.admin = c.newClient("monitor", c.oms...)
+	machine := func(server string) string {
+		if l.oms == 1 {
+			return "machine"
+		}
+		return "machine" + server[len(server)-1:]
+	}
+	site, defaults := c.changeOM, om.DefaultConfig()
+	c.changeOM = func(cfg *om.Config) {
+		site(cfg)
+		cfg.Repair.FenceAfter, cfg.Lifecycle = defaults.Repair.FenceAfter, defaults.Lifecycle
+		cfg.Blocks.ContainerSize, cfg.Blocks.BlockSize, cfg.Repair.MinFree = 1<<20, 1<<20, cfg.Blocks.MinFree
+		cfg.Repair.Scheme, cfg.Repair.BalancerMaxBytes = cmp.Or(l.scheme, defaults.Repair.Scheme), 4<<20
+		cfg.Machine, cfg.SimulatedMachine, cfg.ChosenMode = machine(cfg.ID), machine(cfg.ID), true
+	}
+	c.changeDatanode = func(cfg *datanode.Config) {
+		cfg.MinFree = 2 << 20
+		cfg.Quarantine, cfg.Heartbeat = datanode.DefaultConfig().Quarantine, heartbeatInterval
+		cfg.Machine, cfg.SimulatedMachine = machine(cfg.Hostname), machine(cfg.Hostname)
+	}
+	for _, d := range c.disks {
+		d.instant = true
+	}
+	return c
+}
+
+// boot starts the servers that do not run, and gives them the time to find each other.
+func (s *unattendedStore) boot() {
+	s.start(s.oms...)
+	s.startSite()
+	time.Sleep(30 * time.Second)
+}
+
+// all returns the running servers, in the order in which they are stopped.
+func (s *unattendedStore) all() []string {
+	return slices.Concat(gateways[:1], slices.Sorted(maps.Keys(s.disks)), s.oms)
+}
+
+// skip lets time pass in which no server runs, and then lets the servers do what has become due.
+//
+// The servers must not take each other for dead afterwards. So the network holds back one heartbeat of each datanode
+// and of the leader, and delivers those heartbeats before any timer fires.
+func (s *unattendedStore) skip(d time.Duration) {
+	const raftHeartbeat = 170 * time.Millisecond // at most
+	for _, site := range []*cluster{s.cluster, s.vault.cluster} {
+		for name := range site.disks {
+			for _, to := range site.oms {
+				site.net.Cut(name, to)
+			}
+		}
+	}
+	time.Sleep(heartbeatInterval)
+	s.net.Partition(s.oms, s.oms)
+	time.Sleep(raftHeartbeat)
+	simnet.Skip(d, s.net, s.vault.net)
+	s.net.Heal()
+	s.vault.net.Heal()
+	time.Sleep(simnet.Overdue + 4*time.Second) // the backup reports every three seconds
+}
+
+// disconnectDatanodes closes the idle connections between datanodes. Their number is bounded, but takes months to reach
+// that bound, which would look like a leak.
+func (s *unattendedStore) disconnectDatanodes() {
+	for one := range s.disks {
+		for other := range s.disks {
+			s.net.Reset(one, other)
+		}
+	}
+}
+
+// longLeases lets the job leases of a gateway outlast a skip, which is safe only if there is no other gateway.
+type longLeases struct{ *omclient.Client }
+
+func (l longLeases) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	resp, err := l.Client.Submit(ctx, req)
+	if lease := resp.GetJobLease(); lease.GetPeriodNs() > 0 && req.GetLeaseJob().GetHeld() {
+		lease.PeriodNs = int64(2 * day)
+	}
+	return resp, err
+}
+
+// breakSectorOf makes a sector unreadable on one disk: that with the header in front of the content.
+func (s *unattendedStore) breakSectorOf(content string) {
+	part := []byte(content[:32])
+	for _, name := range slices.Sorted(maps.Keys(s.disks)) {
+		d, dir := s.disks[name], filepath.Join(s.cluster.root, name, "containers")
+		files, err := d.files.List(dir)
+		s.must(err)
+		for _, file := range files {
+			f, err := d.files.Open(filepath.Join(dir, file))
+			if err != nil {
+				continue // the datanode has just removed the file
+			}
+			stored, err := io.ReadAll(io.NewSectionReader(f, 0, s.layout.capacity))
+			s.must(errors.Join(err, f.Close()))
+			if at := bytes.Index(stored, part); at >= 0 {
+				s.note("a sector of %s on %s becomes unreadable", file, name)
+				d.breakSector(filepath.Join(dir, file), int64(at-1))
+				return
+			}
+		}
+	}
+	s.t.Fatal("no disk has the content")
+}
+
+// fullness returns the used part of all disks, according to their file systems.
+func (s *unattendedStore) fullness() float64 {
+	return s.usedBytes() / float64(s.layout.capacity) / float64(s.layout.disks)
+}
+
+func (c *cluster) usedBytes() (used float64) {
+	for _, d := range c.disks {
+		usage, err := d.files.Usage("/")
+		c.must(err)
+		used += float64(usage.Capacity - usage.Free)
+	}
+	return used
+}
