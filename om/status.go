@@ -202,7 +202,9 @@ func (s *Server) openTo() string {
 func (s *Server) noteGrowth() {
 	used := uint64(0)
 	for _, n := range s.view.Nodes() {
-		used += n.Used
+		if n.Health != fleet.Dead { // the rebuilt copies would count twice
+			used += n.Used
+		}
 	}
 	s.growth.Add(time.Now(), used)
 }

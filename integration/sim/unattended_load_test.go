@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 )
 
 // applications are the S3 clients of an unattended store. They never repeat a request, so any refusal fails the test.
@@ -66,10 +67,14 @@ func (a *applications) verify(path string) {
 	}
 }
 
+func (a *applications) paths(prefix string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.written)),
+		func(path string) bool { return !strings.HasPrefix(path, prefix) })
+}
+
 // consume reads and deletes the objects with a prefix, except for the newest ones.
 func (a *applications) consume(prefix string, keep int) {
-	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(a.written)),
-		func(path string) bool { return !strings.HasPrefix(path, prefix) })
+	paths := a.paths(prefix)
 	for _, path := range paths[:max(len(paths)-keep, 0)] {
 		a.verify(path)
 		a.send("DELETE "+path, "")
@@ -112,9 +117,12 @@ func (a *applications) workDaily() {
 
 // rotateDumps replaces all files of the last dump, which are enough for the warning about mass changes.
 func (a *applications) rotateDumps() {
-	const files = 110
-	a.add("/dumps/", files, 24<<10)
-	a.consume("/dumps/", files)
+	const parts, files = 3, 40
+	for range parts {
+		a.add("/dumps/", files, 24<<10)
+		time.Sleep(3 * time.Second) // the container that the part has filled closes
+	}
+	a.consume("/dumps/", parts*files)
 }
 
 // abortUploads changes much metadata and leaves none. The backup of a small store then begins a new chain of restore

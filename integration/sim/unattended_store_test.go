@@ -141,6 +141,13 @@ func (l longLeases) Submit(ctx context.Context, req *ompb.Request) (*ompb.Respon
 
 // breakSectorOf makes a sector unreadable on one disk: that with the header in front of the content.
 func (s *unattendedStore) breakSectorOf(content string) {
+	name, file, offset := s.locate(content)
+	s.note("a sector of %s on %s becomes unreadable", filepath.Base(file), name)
+	s.disks[name].breakSector(file, offset-1)
+}
+
+// locate returns the first datanode that has the beginning of the content, and the place on its disk.
+func (s *unattendedStore) locate(content string) (node, path string, offset int64) {
 	part := []byte(content[:32])
 	for _, name := range slices.Sorted(maps.Keys(s.disks)) {
 		d, dir := s.disks[name], filepath.Join(s.cluster.root, name, "containers")
@@ -154,13 +161,12 @@ func (s *unattendedStore) breakSectorOf(content string) {
 			stored, err := io.ReadAll(io.NewSectionReader(f, 0, s.layout.capacity))
 			s.must(errors.Join(err, f.Close()))
 			if at := bytes.Index(stored, part); at >= 0 {
-				s.note("a sector of %s on %s becomes unreadable", file, name)
-				d.breakSector(filepath.Join(dir, file), int64(at-1))
-				return
+				return name, filepath.Join(dir, file), int64(at)
 			}
 		}
 	}
 	s.t.Fatal("no disk has the content")
+	return "", "", 0
 }
 
 // fullness returns the used part of all disks, according to their file systems.

@@ -70,14 +70,17 @@ func (c *cluster) violation(format string, args ...any) {
 	c.t.Fatalf("VIOLATION on day %.2f: %s", time.Since(c.began).Hours()/24, fmt.Sprintf(format, args...))
 }
 
-// moveIn is the first day. A job fails again and again for ten hours, and then photos fill the disks.
+// moveIn is the first day. With one disk, a job fails again and again for ten hours. Then photos fill the disks.
 func (s *season) moveIn() {
 	always := time.Duration(*days+absence) * day
 	s.excuse(always, "unpatched-build")          // after a plain "go test"
 	s.excuse(always, "too-few-metadata-backups") // a datanode keeps none on a disk of less than 1 GiB
-	for (isFullForm() || s.layout.disks == 1) && time.Since(s.began) < 10*time.Hour {
+	if !isFullForm() {
+		s.excuse(always, "low-space") // one batch a day gives the forecast too few samples
+	}
+	for s.layout.disks == 1 && time.Since(s.began) < 10*time.Hour {
 		s.apps.abortUploads()
-		s.skip(11 * time.Minute)
+		s.skip(5 * time.Minute)
 		s.watch()
 	}
 	s.excuse(2*day, "low-space") // if the photos kept coming
@@ -162,9 +165,11 @@ func (s *season) losePower() {
 	s.boot()
 }
 
-// leave takes away a disk, or a machine with an om and a datanode. A server with one disk is switched off.
+// leave takes away a disk, or an om and a datanode. A server with one disk is switched off.
 func (s *season) leave() {
 	const away = absence*day + time.Hour
+	dump := s.apps.paths("/dumps/")
+	victim, _, _ := s.locate(s.apps.written[dump[len(dump)/2]].content()) // this container becomes empty meanwhile
 	switch {
 	case s.layout.disks == 1:
 		s.stop(s.all()...)
@@ -173,13 +178,13 @@ func (s *season) leave() {
 		s.boot()
 		return
 	case s.layout.oms == 1:
-		s.kill("dn2")
+		s.kill(victim)
 		// The shards of the disk have no other place, so their repairs and deletions wait.
 		s.excuse(away, "under-replicated", "no-spare-disk", "tasks-late")
 	default:
-		s.kill("dn2", "om2")
+		s.kill(victim, "om2")
 		s.excuse(time.Hour, "under-replicated")
-		s.excuse(away, "oms-down")
+		s.excuse(away, "oms-down", "low-space") // the other disks take over the copies
 	}
 	s.excuse(away, "datanodes-down", "check-incomplete")
 	time.Sleep(20 * time.Second)

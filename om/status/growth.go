@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ const (
 	growthStep = 10 * time.Second   // between the first samples
 	growthMin  = time.Hour          // shorter periods are not representative
 	growthMax  = 7 * 24 * time.Hour // older samples are forgotten
+	growthWait = 10 * time.Minute   // after a start, the first samples lack the datanodes that have not reported yet
 	maxSamples = 1024
 )
 
@@ -73,22 +75,23 @@ func (g *Growth) Samples(n int) []*ompb.SpaceSample {
 func (g *Growth) Rate() float64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if len(g.samples) < 2 {
+	from := slices.IndexFunc(g.samples, func(s sample) bool { return s.at.Sub(g.samples[0].at) >= growthWait })
+	if from < 0 {
 		return 0
 	}
-	first, last := g.samples[0], g.samples[len(g.samples)-1]
+	first, last := g.samples[from], g.samples[len(g.samples)-1]
 	period := last.at.Sub(first.at)
-	step, took := g.largestRise(period / 7)
-	if period < growthMin || last.used <= first.used+step {
+	step, took := largestRise(g.samples[from:], period/7)
+	if growthWait+period < growthMin || last.used <= first.used+step {
 		return 0
 	}
 	return float64(last.used-first.used-step) / (period - took).Seconds()
 }
 
 // largestRise returns by how many bytes the use has grown at most within a time, and how long that growth took.
-func (g *Growth) largestRise(within time.Duration) (bytes uint64, took time.Duration) {
-	for i, from := range g.samples {
-		for _, to := range g.samples[i+1:] {
+func largestRise(samples []sample, within time.Duration) (bytes uint64, took time.Duration) {
+	for i, from := range samples {
+		for _, to := range samples[i+1:] {
 			if to.at.Sub(from.at) > within {
 				break
 			}

@@ -246,9 +246,10 @@ func TestGrowth(t *testing.T) {
 func TestASingleStepIsNoGrowth(t *testing.T) {
 	for _, perSecond := range []uint64{0, 1000} {
 		var g Growth
+		g.Add(now.Add(-time.Minute), 0) // no datanode has reported yet
 		for hour := range uint64(48) {
 			dump := hour / 40 << 40
-			g.Add(now.Add(time.Duration(hour)*time.Hour), hour*3600*perSecond+dump)
+			g.Add(now.Add(time.Duration(hour)*time.Hour), 1<<41+hour*3600*perSecond+dump)
 		}
 		if rate := g.Rate(); rate != float64(perSecond) {
 			t.Errorf("%v bytes per second, want %d", rate, perSecond)
