@@ -97,6 +97,7 @@ type reconcile struct {
 
 	mu         sync.Mutex
 	slow       map[string]bool // sources that failed to answer, which are asked last
+	replaced   []uint64        // fetched from a source
 	lost       []uint64        // listed by om, without good bytes at any source that answered
 	unreadable map[uint64]bool // lost blocks that the disk has failed to read from the old log
 	hidden     map[uint64]bool // lost blocks whose bytes may be behind a damaged record of the only log
@@ -113,6 +114,9 @@ func (r *reconcile) run(ctx context.Context) error {
 	err = cmp.Or(err, r.retryable)
 	if err == nil && r.repair.WritesNewLog() {
 		err = r.checkOldLogMayGo()
+		if _, hides := errors.AsType[*lostError](err); hides && len(r.replaced) > 0 {
+			err = r.repairOldLog(ctx)
+		}
 	}
 	if err != nil && r.repair.WritesNewLog() {
 		r.repair.Abort()
@@ -139,6 +143,18 @@ func (r *reconcile) checkOldLogMayGo() error {
 		return &lostError{r.lost, err}
 	}
 	return nil
+}
+
+// repairOldLog fetches the replaced blocks once more, into an old log that has to stay. So a block that the backup
+// lacks does not keep the other blocks of its container from being healed.
+func (r *reconcile) repairOldLog(ctx context.Context) error {
+	if err := r.repair.ContinueInPlace(); err != nil {
+		return err
+	}
+	if err := r.singleBlocks(ctx, slices.Sorted(slices.Values(r.replaced))); err != nil {
+		return err
+	}
+	return cmp.Or(r.retryable, r.checkOldLogMayGo())
 }
 
 func (r *reconcile) reconcileAll(ctx context.Context) error {
@@ -255,6 +271,9 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 	switch {
 	case err == nil:
 		r.repair.EndQuarantine(w.Local)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.replaced = append(r.replaced, w.Local)
 		return nil
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err

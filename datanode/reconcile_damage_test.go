@@ -2,13 +2,17 @@ package datanode_test
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"slices"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // newLostUnitRig has two replicas of block 1, which both have a bad bit in the byte at offset bad.
@@ -77,4 +81,44 @@ func TestTheOnlyLogStaysWhileItHidesABlock(t *testing.T) {
 	if f := r.reconcile(0, nil); len(f.GetLost()) != 1 || !bytes.Contains(r.logContent(0), data) {
 		t.Errorf("the repair does not name the block, or has removed the bytes: %v", f)
 	}
+}
+
+// asBackup lets a datanode stand in for the backup.
+type asBackup struct {
+	client.Nodes
+	node *commonpb.Node
+}
+
+func (b asBackup) Node(*commonpb.Node) client.Blocks { return backupSource{b.Nodes.Node(b.node)} }
+
+type backupSource struct{ client.Blocks }
+
+func (s backupSource) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	req.Node = ""
+	return s.Blocks.Read(ctx, req, buf)
+}
+
+func TestAHiddenBlockDoesNotPreventHealing(t *testing.T) {
+	r, hidden, saved := newRig(t, 2), blockData(1, 1000), blockData(2, 1000)
+	for i, data := range [][]byte{hidden, saved} {
+		r.om.know(uint64(i+1), data)
+		putBig(t, r.dn[0], uint64(i+1), data)
+	}
+	putBig(t, r.dn[1], 2, saved)
+	r.closeContainer(0)
+	r.stop(0)
+	flip(t, r.cfg[0], r.logContent(0)[format.NewLogSize:][:8])
+	flip(t, r.cfg[0], saved[:64])
+	if err := os.Remove((&shardRig{rig: r}).files(0, "*.idx")[0]); err != nil {
+		t.Fatal(err)
+	}
+	r.cfg[0].Nodes = asBackup{r.pool, r.node(1)}
+	r.start(0)
+	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Sources[0].Id = ompb.BackupNode }, 1)
+	if !slices.Equal(f.GetLost(), []uint64{1}) || !bytes.Contains(r.logContent(0), hidden) {
+		t.Errorf("the repair does not name the hidden block, or has removed its bytes: %v", f)
+	}
+	r.stop(0)
+	r.start(0)
+	r.check(0, map[uint64][]byte{2: saved})
 }

@@ -32,8 +32,13 @@ func (s *Server) measureUse(t *leaderState) (status.Space, error) {
 		if err != nil {
 			return status.Space{}, err
 		}
+		versioned, err := raftnode.Read(s.node, usage.AnyVersioned)
+		if err != nil {
+			return status.Space{}, err
+		}
 		t.used.last = status.Space{
 			Buckets: buckets, Datanodes: s.view.Contents(), OMs: dirsize.Of(s.cfg.Dir) * uint64(s.member.Voters()),
+			Versioned: versioned,
 		}
 		t.used.until = began.Add(measuringRest * time.Since(began))
 	}

@@ -2,9 +2,11 @@ package store
 
 import (
 	"context"
+	"errors"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
 // lockAppend waits for appendLock until ctx ends or the disk is known to hang.
@@ -56,7 +58,11 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 		offs[i] = end
 		end = recs[i].End(end)
 	}
-	if err := c.writeAll(recs, offs); err != nil {
+	err := c.writeAll(recs, offs)
+	if errors.Is(err, sectors.ErrBad) && c.renewLastSector(start, err) {
+		err = c.writeAll(recs, offs)
+	}
+	if err != nil {
 		return nil, 0, c.undoAppend(start, err)
 	}
 	c.mu.Lock()

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"io"
+
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
@@ -19,3 +21,23 @@ func (f zeroingFile) FoundBadSector() bool { return f.reader.FoundBadSector() }
 
 // WithZerosForBadSectors returns a file that is read as a Set reads its files.
 func WithZerosForBadSectors(f vfs.File) vfs.File { return zeroingFile{f, sectors.NewReader(f)} }
+
+// renewLastSector makes a log appendable whose end lies in a bad sector, and reports whether that has worked. A damaged
+// log may have to stay, and must then still record deletions. A disk replaces a bad sector that is written as a whole.
+//
+// Invariant: every byte of the log reads the same before and after. The caller holds appendLock.
+func (c *container) renewLastSector(end int64, cause error) bool {
+	c.mu.RLock()
+	mayRenew := c.durable == end && !c.building // a write that waits for its sync must fail
+	c.mu.RUnlock()
+	if !mayRenew {
+		return false
+	}
+	c.markDamaged(cause)
+	start, sector := end-end%sectors.Size, make([]byte, sectors.Size)
+	if _, err := c.file.ReadAt(sector[:end-start], start); err != nil && err != io.EOF {
+		return false
+	}
+	_, err := c.file.WriteAt(sector, start)
+	return err == nil && c.file.Truncate(end) == nil
+}

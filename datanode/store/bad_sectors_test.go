@@ -94,3 +94,32 @@ func TestFailingDiskIsNotFull(t *testing.T) {
 		t.Errorf("got %v, want a failure of the disk", err)
 	}
 }
+
+func TestBadLastSectorStopsNoDeletion(t *testing.T) {
+	for _, end := range []string{"stop", "crash"} {
+		mem := afterSmallBlocks(t, end)
+		s := memSet(t, vfstest.NewFault(mem, vfstest.BadSector(onlyLog(t, mem), 5*sector)))
+		must(t, s.Delete(ctx, []*commonpb.BlockID{block(1, 1)}))
+		s = memSet(t, mem.Kill())
+		holds(t, s, block(1, 1), nil)
+		holds(t, s, block(1, 10), bytesFor(10, smallLength))
+		if !isUnhealthy(s) {
+			t.Errorf("after a %s, the damage is forgotten", end)
+		}
+	}
+}
+
+func TestFutileCompactionIsNotRepeated(t *testing.T) {
+	d := filledDisk(t)
+	content, err := vfs.ReadFile(d.mem, firstLog+".log", 1<<20)
+	must(t, err)
+	writeAt(t, d.mem, firstLog+".log", int64(bytes.Index(content, bytesFor(3, 5000))), make([]byte, 100))
+	for range 2 {
+		if err := d.compact(); !errors.Is(err, ozerr.ChecksumMismatch) {
+			t.Fatalf("got %v, want the error of the bad block", err)
+		}
+		d.fault.SetHook(vfstest.FailKind(vfstest.OpWrite, syscall.ENOSPC))
+	}
+	d.fault.SetHook(nil)
+	must(t, errors.Join(d.drop(3), d.compact()))
+}

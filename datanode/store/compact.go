@@ -142,6 +142,9 @@ func (s *Set) compact(ctx context.Context, c *container,
 		return 0, nil // it is being repaired
 	}
 	defer c.endRepair()
+	if err := c.verifyObstacle(ctx); err != nil {
+		return 0, err
+	}
 	c.mu.RLock()
 	need, before := c.liveSize(), c.allocated
 	c.mu.RUnlock()
@@ -170,6 +173,19 @@ func (s *Set) compact(ctx context.Context, c *container,
 	return before - to.allocated, nil
 }
 
+// verifyObstacle returns an error while the block that has ended the last compaction is still bad. Otherwise a lost
+// block would have the blocks before it copied in vain at every interval.
+func (c *container) verifyObstacle(ctx context.Context) error {
+	if c.obstacle == nil {
+		return nil
+	}
+	r, ok := c.lookup(c.obstacle.local)
+	if !ok {
+		return nil
+	}
+	return c.verify(ctx, r, make([]byte, min(copyStep, r.length)), nil)
+}
+
 // copyLive copies every live block.
 func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(context.Context, int) error) error {
 	for r := range c.blocks(0) {
@@ -182,6 +198,7 @@ func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(cont
 			continue // deleted in the meantime
 		}
 		if errors.Is(err, ozerr.ChecksumMismatch) {
+			c.obstacle = new(r)
 			c.opt.reportBadBlock(c.id, r.local, err)
 		}
 		return err

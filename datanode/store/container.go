@@ -41,6 +41,7 @@ type container struct {
 
 	compacted        bool        // a compaction has created the log
 	compactionFailed atomic.Bool // a compaction of this log has failed
+	obstacle         *row        // the bad block at which a compaction has ended; guarded by rebuildLock
 
 	clock   *atomic.Uint64 // of the set
 	changed atomic.Uint64  // the clock at the last change to report

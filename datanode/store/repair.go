@@ -266,6 +266,14 @@ func (r *Repair) Abort() {
 	}
 }
 
+// ContinueInPlace removes the new log of a replica that exists. Further blocks go to the old log, which stays
+// unhealthy.
+func (r *Repair) ContinueInPlace() error {
+	abandoned := r.to
+	r.to, r.quarantine = r.old, r.old.quarantine()
+	return abandoned.disk.do(context.Background(), func() error { return r.s.discardRewrite(abandoned) })
+}
+
 // isBuilding reports whether the log is not a replica yet.
 func (c *container) isBuilding() bool {
 	c.mu.RLock()

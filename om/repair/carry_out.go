@@ -90,7 +90,7 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 		Container: s.container,
 		Shard:     uint32(s.subject().id),
 		Locals:    s.locals,
-		Verify:    s.locals != nil || (s.check != nil && s.check.backup != nil), // lost blocks may only be damaged
+		Verify:    s.verifies(),
 	}
 	for _, from := range s.sources {
 		what.Sources, what.SourceShards = append(what.Sources, from.Node), append(what.SourceShards, uint32(from.shard))
@@ -98,6 +98,10 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 	order := &dnpb.Order{What: &dnpb.Order_ReconcileContainer{ReconcileContainer: what}}
 	return m.running.order(ctx, now, s, order)
 }
+
+// verifies reports whether the datanode is to read the blocks that it has. A fetch from the backup does, because lost
+// blocks may be present but damaged.
+func (s *step) verifies() bool { return s.locals != nil || (s.check != nil && s.check.backup != nil) }
 
 // arrivals turns finished copies and rebuilds into members of their containers. Replicas and shards that were written
 // for a conversion become members later, in switchOver.

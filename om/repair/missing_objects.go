@@ -136,10 +136,13 @@ func (m *Manager) LoadMissing(tx *table.Txn) {
 }
 
 // has reports whether blocks of the container are known to be missing.
-func (x *missingIndex) has(container uint64) bool {
+func (x *missingIndex) has(container uint64) bool { return len(x.of(container)) > 0 }
+
+// of returns the missing blocks of a container. The caller must not change the result.
+func (x *missingIndex) of(container uint64) []uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return len(x.blocks[container]) > 0
+	return x.blocks[container]
 }
 
 // version returns a number that differs after each change.

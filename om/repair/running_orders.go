@@ -202,6 +202,9 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 		r.giveUp(p, t, r.now()) // no source had any block, and the next round would find the same
 		return
 	}
+	if whole && !t.verifies() { // the lost blocks are present, but only reading them shows whether they are intact
+		r.damage.note(p, r.missing.of(p.container))
+	}
 	if t.isHeavy() {
 		r.missing.note(p.container, t.locals, nil)
 	}

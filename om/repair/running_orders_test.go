@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -53,5 +54,19 @@ func TestCheckWithoutAnAnswerIsRepeated(t *testing.T) {
 	m.running.expire(time.Now())
 	if k := m.damage.check(1); k == nil || !k.urgent {
 		t.Errorf("after the order was given up, the check is %+v", k)
+	}
+}
+
+// A damaged block is in the datanode's index, so a comparison of lists succeeds.
+func TestAComparisonDoesNotAcquitLostBlocks(t *testing.T) {
+	cfg := DefaultConfig()
+	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
+	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
+	m.missing.note(1, nil, []uint64{7})
+	at := replicaKey{1, "dn1"}
+	m.running.tasks[at] = &task{step: step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}}}
+	m.running.carriedOut(at, m.running.tasks[at])
+	if bad := m.running.badBlocks()[at]; !slices.Equal(bad, []uint64{7}) {
+		t.Errorf("the blocks %v will be read again, want the lost one", bad)
 	}
 }

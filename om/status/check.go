@@ -2,9 +2,11 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	storecheck "github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -30,6 +32,9 @@ func failedCheck(f *Facts) *ompb.Problem {
 				`To check again now, run "ozone admin check".`, items)
 	}
 	meaning := "The metadata contradicts itself or the " + f.holder() + "s."
+	if !last.DeletionsStopped && !slices.ContainsFunc(last.Findings, storecheck.DoubtsMetadata) {
+		meaning = "Some data had no good copy. Other objects are not affected."
+	}
 	action := `"ozone admin check" names the affected objects, and docs/check.md says what to do.`
 	if last.DeletionsStopped {
 		meaning += " No bytes are deleted, so deleted objects free no space."

@@ -25,6 +25,7 @@ type Space struct {
 	Buckets   []*ompb.BucketSpace
 	Datanodes fleet.Contents
 	OMs       uint64 // bytes of the files of all oms
+	Versioned bool   // a bucket with objects keeps old versions
 }
 
 func (s Space) total(part func(*ompb.BucketSpace) uint64) (bytes uint64) {
@@ -85,7 +86,8 @@ func (s Space) remedies(deletionsStopped, named bool) []remedy {
 		{use.Uploads, "Unfinished uploads",
 			withUploads + `: "ozone mc rm --incomplete --recursive --force ALIAS/BUCKET" aborts them.`},
 		{use.History, "Deleted and overwritten objects",
-			`: if no undo needs them, "ozone sh bucket purge-history ` + withHistory + `" erases them.`},
+			`: if no undo needs them, "ozone sh bucket purge-history ` + withHistory + `" erases them. ` +
+				"Those in snapshots stay until the snapshots are deleted."},
 		{use.Dead, "Dead bytes", dead},
 	}
 	slices.SortStableFunc(all, func(a, b remedy) int { return cmp.Compare(b.bytes, a.bytes) })
@@ -98,7 +100,17 @@ func (s Space) AdviceForWriters(deletionsStopped bool) string {
 	if remedies := s.remedies(deletionsStopped, false); len(remedies) > 0 {
 		return remedies[0].part + " take space" + remedies[0].action
 	}
-	return `Objects take the space: add a disk, or delete objects and run "ozone sh bucket purge-history /s3v/BUCKET".`
+	return "Objects take the space: add a disk, or delete objects and run " +
+		`"ozone sh bucket purge-history /s3v/BUCKET".` + s.adviceForVersions()
+}
+
+// adviceForVersions continues the advice to delete objects, if that alone may free nothing.
+func (s Space) adviceForVersions() string {
+	if !s.Versioned {
+		return ""
+	}
+	return " A bucket with versioning keeps deleted and overwritten objects as old versions: " +
+		`"ozone mc rm --recursive --force --versions --non-current ALIAS/BUCKET" deletes all of them.`
 }
 
 // makeRoom returns the advice for a lack of space.
@@ -114,5 +126,5 @@ func (f *Facts) makeRoom() (advice string) {
 	if f.Objects == 0 {
 		return advice + ", or remove the files of other programs."
 	}
-	return advice + ", or delete objects."
+	return advice + ", or delete objects." + f.Space.adviceForVersions()
 }

@@ -286,3 +286,26 @@ func TestSafeModeBeginsBeforeSilentDatanodesAreStale(t *testing.T) {
 		t.Errorf("the problems are %v", problems)
 	}
 }
+
+func TestAdviceNamesWhatKeepsDeletedObjects(t *testing.T) {
+	f := healthy()
+	f.Objects, f.Space.Versioned = 1, true
+	for _, want := range []string{"old versions", "snapshots"} {
+		for _, advice := range []string{f.makeRoom(), f.Space.AdviceForWriters(false)} {
+			if !strings.Contains(advice, want) {
+				t.Errorf("%q does not name %s", advice, want)
+			}
+		}
+		f.Space.Buckets, f.Space.Datanodes.Live = []*ompb.BucketSpace{{History: 100}}, 100
+	}
+}
+
+func TestLostBlocksAreNoContradiction(t *testing.T) {
+	for kind, contradicts := range map[string]bool{"lost-blocks": false, "references": true} {
+		f, findings := healthy(), []*ompb.Finding{{Severity: ompb.Finding_ERROR, Kind: kind}}
+		f.Check = &ompb.CheckRecord{Last: &ompb.CheckReport{Findings: findings}}
+		if p := failedCheck(f); strings.Contains(p.Meaning, "contradicts") != contradicts {
+			t.Errorf("%s: %s", kind, p.Meaning)
+		}
+	}
+}

@@ -30,3 +30,13 @@ func BucketSizes(tx *table.Txn) (sizes []*ompb.BucketSpace) {
 	}
 	return sizes
 }
+
+// AnyVersioned reports whether a bucket with objects has or has had versioning.
+func AnyVersioned(tx *table.Txn) bool {
+	for _, b := range table.Buckets.Scan(tx, nil, nil) {
+		if b.Versioning != "" && state.BucketUsage(tx, b).Bytes > 0 {
+			return true
+		}
+	}
+	return false
+}

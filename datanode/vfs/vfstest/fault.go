@@ -107,11 +107,15 @@ func FailKind(kind Kind, err error) func(Op) error {
 
 // BadSector returns a hook that makes the sector of 4 KiB with a byte of a file unreadable, until the file is replaced.
 // Writes and holes that begin inside the sector fail too, because the kernel has to read the rest of the sector.
+// A write of the whole sector makes the sector readable again.
 func BadSector(name string, off int64) func(Op) error {
 	start := off / vfs.PageSize * vfs.PageSize
 	var replaced atomic.Bool
 	return func(op Op) error {
 		if op.Kind == OpRename && (op.Name == name+".tmp" || op.Name == strings.TrimSuffix(name, ".log")+".new") {
+			replaced.Store(true)
+		}
+		if op.Kind == OpWrite && op.Name == name && op.Off == start && len(op.Data) >= vfs.PageSize {
 			replaced.Store(true)
 		}
 		reads := op.Kind == OpRead && op.Off+op.Len > start
