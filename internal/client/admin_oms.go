@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"errors"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -45,7 +47,13 @@ func (c *Client) Roles(ctx context.Context) (Roles, error) {
 // TransferLeadership transfers the leadership to the om id, or with "" to the most up-to-date
 // follower. It returns when that om has been asked to start an election.
 func (c *Client) TransferLeadership(ctx context.Context, id string) error {
-	return c.changeGroup(ctx, ompb.ChangeGroup_TRANSFER, id)
+	err := c.changeGroup(ctx, ompb.ChangeGroup_TRANSFER, id)
+	var e *ozerr.Error
+	if id == "" || !errors.As(err, &e) || e.Code != ozerr.Unavailable || e.Detail == "" || e.Detail == ozerr.Busy {
+		return err
+	}
+	// The error names a new leader, which was elected before the slow disk of the former leader let it answer.
+	return c.changeGroup(ctx, ompb.ChangeGroup_TRANSFER, id) // changes nothing if id leads
 }
 
 // RemoveOM permanently removes an om from the group. It must not be the leader.

@@ -78,3 +78,42 @@ func TestRequestWaitsForRemoteOMsWhileTheirDisksWork(t *testing.T) {
 		})
 	}
 }
+
+// A command that has spent time on finding the leader has less patience left than one attempt takes.
+func TestImpatientRequestLearnsOfProgressInTime(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		network := simnet.New()
+		om, err := omclient.New([]string{startSlowOM(t, network, "a", time.Hour)},
+			omclient.Options{RPC: rpc.ClientOptions{Dial: network.Process("g").Dial}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer om.Close()
+		cfg := DefaultConfig()
+		cfg.OMTimeout = 3 * time.Second
+		c := New(om, nil, cfg)
+		defer c.Close()
+		if _, err := c.submitOnce(t.Context(), ompb.New(&ompb.CreateVolume{})); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// overtakenLeader is replaced before it answers the first request.
+type overtakenLeader struct{ requests int }
+
+func (o *overtakenLeader) Submit(context.Context, *ompb.Request) (*ompb.Response, error) {
+	if o.requests++; o.requests == 1 {
+		return nil, &ozerr.Error{Code: ozerr.Unavailable, Detail: "om2:1000"}
+	}
+	return &ompb.Response{}, nil
+}
+
+func TestNewLeaderConfirmsTheTransfer(t *testing.T) {
+	om := new(overtakenLeader)
+	c := New(om, nil, DefaultConfig())
+	defer c.Close()
+	if err := c.TransferLeadership(t.Context(), "om2"); err != nil || om.requests != 2 {
+		t.Errorf("got %v after %d requests", err, om.requests)
+	}
+}

@@ -26,13 +26,13 @@ func (n *Node) electable(last uint64) bool {
 }
 
 // rejectElection answers requests to vote for a candidate that may not lead, and requests to
-// become a candidate if this node may not lead. A candidate that waits for slow votes also refuses pre-votes, because
-// a rival would make those votes void. The function reports whether it has answered.
+// become a candidate if this node may not lead. It also answers the pre-votes that admitPreVote refuses.
+// The function reports whether it has answered.
 func (n *Node) rejectElection(rpc raft.RPC) bool {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID)}
 	switch req := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		if !n.electable(req.LastLogIndex) || n.campaign.suspended.Load() {
+		if !n.electable(req.LastLogIndex) || !n.admitPreVote(req) {
 			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: req.Term}, nil)
 			return true
 		}

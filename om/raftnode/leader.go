@@ -179,7 +179,7 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 	}
 	n.watchCampaign() // raft limits a transfer by the election timeout, which may still be suspended
 	limit := transferLimit
-	if n.hasSlowDisks() {
+	if n.hasSlowDisks() || isRecent(n.campaign.lateWrite.Load()) {
 		limit = slowTransferLimit
 		defer n.prolongTransfer()()
 	}

@@ -27,25 +27,58 @@ type campaign struct {
 	suspended atomic.Bool
 	transfers atomic.Int32              // running transfers of this node's leadership on slow disks
 	lateVote  atomic.Pointer[time.Time] // when a member last needed more than an election timeout for its vote
+	lateWrite atomic.Pointer[time.Time] // when a follower was last slow to store entries
 
 	mu     sync.Mutex // also held while raft's timeouts are changed
 	active time.Time  // when the election was last seen to be under way
+	rival  time.Time  // when a member that has precedence last asked for a pre-vote
 }
 
 // hasSlowDisks reports whether this node, or a member whose vote it has asked for, has recently been slow.
 func (n *Node) hasSlowDisks() bool {
-	late := n.campaign.lateVote.Load()
-	return time.Since(n.SlowProgress()) <= slowDiskFor || (late != nil && time.Since(*late) <= slowDiskFor)
+	return time.Since(n.SlowProgress()) <= slowDiskFor || isRecent(n.campaign.lateVote.Load())
+}
+
+func isRecent(slow *time.Time) bool { return slow != nil && time.Since(*slow) <= slowDiskFor }
+
+// noteFollowerWrite notes a follower that could not store its last entries and a new term within an election timeout.
+func (n *Node) noteFollowerWrite(began time.Time) {
+	if time.Since(began) > n.cfg.ElectionTimeout/4 {
+		now := time.Now()
+		n.campaign.lateWrite.Store(&now)
+	}
+}
+
+// admitPreVote reports whether raft may answer a pre-vote. A candidate that waits for slow votes refuses, because a
+// rival would make those votes void.
+//
+// Invariant: if the pre-votes of two slow nodes with equal logs cross, only one node stands for election. The node with
+// the higher id has either suspended its timeout and refuses here, or finds the rival in beforeOwnVote.
+func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
+	n.campaign.mu.Lock()
+	defer n.campaign.mu.Unlock()
+	if n.campaign.suspended.Load() {
+		return false
+	}
+	if string(req.ID) < n.cfg.ID && req.Term > n.raft.CurrentTerm() && req.LastLogIndex == n.raft.LastIndex() {
+		n.campaign.rival = time.Now()
+	}
+	return true
 }
 
 // suspendElectionTimeout notes that an election is about to begin or under way. It does nothing with fast disks.
 func (n *Node) suspendElectionTimeout() {
+	n.campaign.mu.Lock()
+	defer n.campaign.mu.Unlock()
+	n.suspendLocked()
+}
+
+// suspendLocked is suspendElectionTimeout for a caller that holds campaign.mu.
+func (n *Node) suspendLocked() {
 	resettable := n.cfg.HeartbeatTimeout > n.cfg.LeaseTimeout // resetTimers has to lower the heartbeat timeout
 	if !resettable || !n.hasSlowDisks() {
 		return
 	}
-	n.campaign.mu.Lock()
-	defer n.campaign.mu.Unlock()
 	n.campaign.active = time.Now()
 	if n.raft.State() != raft.Leader && !n.campaign.suspended.Swap(true) {
 		n.resetTimers()
@@ -54,11 +87,20 @@ func (n *Node) suspendElectionTimeout() {
 
 // beforeOwnVote suspends the timeout before raft learns of a granted pre-vote, because raft then starts its timer and
 // waits for the disk. raft picks at random among pending events, so the new timeout gets a head start.
-func (n *Node) beforeOwnVote() {
-	n.suspendElectionTimeout()
+//
+// The result is false if the node leaves this election to a rival. A rival that cannot win asks only once in an
+// election timeout, so a later attempt of this node succeeds.
+func (n *Node) beforeOwnVote(asked time.Time) (stands bool) {
+	n.campaign.mu.Lock()
+	stands = !n.hasSlowDisks() || n.campaign.rival.Before(asked.Add(-n.cfg.ElectionTimeout/4))
+	if stands {
+		n.suspendLocked()
+	}
+	n.campaign.mu.Unlock()
 	if n.campaign.suspended.Load() {
 		ticks.Sleep(n.ctx, campaignGrace/10)
 	}
+	return stands
 }
 
 // watchCampaign restarts the election timeout when the node no longer waits for a vote.

@@ -119,3 +119,62 @@ func TestHeartbeatDoesNotLowerTheTerm(t *testing.T) {
 		}
 	})
 }
+
+func TestFastLeaderWaitsForSlowSuccessor(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		ds := &disks{byID: map[string]*badDisk{}}
+		c := newCluster(t, ds.change)
+		old := c.propose(createVolume("early"))
+		written := make(chan struct{})
+		for _, id := range c.followers(old) {
+			slowDown(c.nodes[id], time.Second)
+			ds.of(id).set(written, nil)
+		}
+		time.AfterFunc(time.Second, func() { close(written) })
+		mustPropose(t, old, createVolume("slow"))
+		if err := old.Transfer(testContext(t), c.followers(old)[0]); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// Both followers miss the leader at about the same time, and their pre-votes cross on the link.
+func TestSlowCandidatesDoNotSplitTheVote(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		old := c.propose(createVolume("early"))
+		term, followers := old.raft.CurrentTerm(), c.followers(old)
+		for i, id := range followers {
+			c.caughtUp(id, old)
+			slowDown(c.nodes[id], time.Second)
+			c.net.Delay(id, followers[1-i], 80*time.Millisecond)
+		}
+		mustPropose(t, old, createVolume("late"))
+		synctest.Wait()
+		c.stop(old.cfg.ID)
+		if elections := c.leader().raft.CurrentTerm() - term; elections != 1 {
+			t.Errorf("%d elections, want one", elections)
+		}
+	})
+}
+
+// Clients ask for the group on every new connection, and peers take a late response for a failure.
+func TestGroupDoesNotWaitForTheDisk(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		n := newCluster(t, nil).propose(createVolume("early"))
+		slowDown(n, time.Second)
+		written := make(chan error)
+		go func() { written <- n.logs.votes.SetUint64([]byte("key"), 1) }()
+		synctest.Wait()
+		began := time.Now()
+		if _, err := n.Group(); err != nil || time.Since(began) > 0 {
+			t.Errorf("got %v after %s", err, time.Since(began))
+		}
+		if value, err := n.logs.votes.GetUint64([]byte("key")); err != nil || value != 0 {
+			t.Errorf("got %d, %v before the value is durable", value, err)
+		}
+		if err := <-written; err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,8 +30,9 @@ type votes struct {
 	file voteFile
 	path string
 
-	mu  ticks.Mutex
-	now ballot
+	mu      ticks.Mutex // held while the file is written
+	reading sync.Mutex  // never held while the disk is used
+	now     ballot      // durable; a change needs both locks
 
 	writing      atomic.Bool
 	slowProgress atomic.Pointer[time.Time] // the end of the last slow sync
@@ -226,14 +228,16 @@ func (v *votes) setAll(values map[string][]byte) error {
 	if err := v.write(next); err != nil {
 		return err
 	}
+	v.reading.Lock()
+	defer v.reading.Unlock()
 	v.now = next
 	return nil
 }
 
-// Get returns nil for a key that was never set.
+// Get returns the durable value, or nil for a key that was never set. Get does not wait for a write in progress.
 func (v *votes) Get(key []byte) ([]byte, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
+	v.reading.Lock()
+	defer v.reading.Unlock()
 	return bytes.Clone(v.now.Values[string(key)]), nil
 }
 

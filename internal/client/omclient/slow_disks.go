@@ -32,14 +32,22 @@ func (c *Client) SlowProgress() time.Time {
 	return time.Time{}
 }
 
+// progressInterval is how often a waiting request asks for progress. The caller's patience depends on the responses,
+// and may be little longer than one attempt.
+func (c *Client) progressInterval() time.Duration { return c.opts.AttemptTimeout / 5 }
+
 // attemptContext returns the context for one attempt at o. The attempt gets another AttemptTimeout as long as a slow
 // disk has made progress within the Budget, because a repetition would have to wait for the log all over again.
 func (c *Client) attemptContext(ctx context.Context, o *OM) (context.Context, context.CancelFunc) {
-	return diskprogress.WithTimeout(ctx, c.opts.AttemptTimeout, func(ctx context.Context) time.Time {
+	lastInterval := time.Now().Add(c.opts.AttemptTimeout - c.progressInterval())
+	return diskprogress.WithTimeout(ctx, c.progressInterval(), func(ctx context.Context) time.Time {
 		if time.Since(c.progressBehind(ctx, o)) < c.opts.Budget {
+			lastInterval = time.Now().Add(c.opts.AttemptTimeout - c.progressInterval())
+		}
+		if time.Now().Before(lastInterval) {
 			return time.Now()
 		}
-		return time.Time{}
+		return lastInterval
 	})
 }
 
