@@ -178,7 +178,7 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
 	n.watchCampaign() // raft limits a transfer by the election timeout, which may still be suspended
-	limit := transferLimit
+	began, limit := time.Now(), transferLimit
 	if n.hasSlowDisks() || isRecent(n.campaign.lateWrite.Load()) {
 		limit = slowTransferLimit
 		defer n.prolongTransfer()()
@@ -193,7 +193,11 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 		}
 		f = n.raft.LeadershipTransferToServer(s.ID, s.Address)
 	}
-	return n.awaitTransfer(ctx, f, limit)
+	err := n.awaitTransfer(ctx, f, limit)
+	if time.Since(began) >= limit && n.raft.State() == raft.Follower {
+		return nil // this node has stepped down, and raft answers only after the slow write of its vote
+	}
+	return err
 }
 
 // awaitTransfer waits for f, at most for limit: raft's own limit does not apply while its
