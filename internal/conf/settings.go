@@ -288,7 +288,7 @@ var keys = []Key{
 		Doc: "Private key (PEM) of the certificate in mini.s3g.tls.cert.file, or one for each."},
 	{Name: "mini.stop.timeout", Kind: KindDuration, Default: "20s", Min: "1ms", Max: "1d",
 		Doc: "How long a server may take to shut down. After that, it exits anyway. A server with an S3 gateway " +
-			"gets mini.s3g.drain.timeout in addition."},
+			"gets mini.s3g.drain.timeout in addition, and a datanode 35 seconds."},
 	{Name: "mini.tls.authorities.dir", Kind: KindString, Default: "",
 		Doc: "Folder with certificates (PEM) of authorities to trust besides the system's, for notification " +
 			"targets, identity providers, Vault and the audit webhook."},
