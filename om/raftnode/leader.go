@@ -150,9 +150,20 @@ func (n *Node) leaderID() raft.ServerID {
 	return id
 }
 
+// missesLeader reports whether this node follows a leader that has fallen silent. raft forgets such a leader only when
+// its main loop no longer waits for the disk.
+func (n *Node) missesLeader() bool {
+	contact := n.raft.LastContact()
+	return n.raft.State() == raft.Follower && !contact.IsZero() && time.Since(contact) > 2*n.cfg.HeartbeatTimeout &&
+		(n.logs.votes.writing.Load() || n.logs.stalled() > 0)
+}
+
 func (n *Node) notLeader() error {
 	e := ozerr.New(ozerr.NotLeader, "%s is not the leader", n.cfg.ID)
-	if e.Detail = n.Leader(); e.Detail == "" {
+	if !n.missesLeader() {
+		e.Detail = n.Leader()
+	}
+	if e.Detail == "" {
 		e.Message += ", and there is none at the moment"
 	}
 	return e

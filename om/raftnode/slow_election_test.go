@@ -1,12 +1,14 @@
 package raftnode
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 )
 
@@ -175,6 +177,28 @@ func TestGroupDoesNotWaitForTheDisk(t *testing.T) {
 		}
 		if err := <-written; err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestSlowVoterDoesNotNameTheFormerLeader(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		old := c.propose(createVolume("early"))
+		voter := c.nodes[c.followers(old)[0]]
+		c.caughtUp(voter.cfg.ID, old)
+		slowDown(voter, 3*time.Second)
+		// The voter waits for its disk, and a last heartbeat of the former leader arrives meanwhile.
+		voter.trans.adoptTerm(raft.ServerID(old.cfg.ID), old.trans.LocalAddr(), old.raft.CurrentTerm()+1)
+		time.Sleep(time.Second / 2)
+		c.stop(old.cfg.ID)
+		time.Sleep(2 * time.Second)
+		var e *ozerr.Error
+		if err := voter.ReadIndex(testContext(t)); !errors.As(err, &e) || e.Detail != "" {
+			t.Errorf("got %v, want no leader", err)
+		}
+		if voter.Leader() == "" {
+			t.Error("raft has forgotten the leader, so this test proves nothing")
 		}
 	})
 }

@@ -47,8 +47,8 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 			last = err // the response of an om says more than a failed connection to another one
 		}
 		leader := c.hinted(err)
-		if leader == nil && errors.Is(err, ozerr.NotLeader) && time.Since(began) > c.progressInterval() {
-			c.watchElection(target)
+		if errors.Is(err, ozerr.NotLeader) && time.Since(began) > c.progressInterval() {
+			c.watchElection(ctx, target, leader)
 		}
 		if leader != nil {
 			target = leader

@@ -74,10 +74,16 @@ func (c *Client) progressBehind(ctx context.Context, o *OM) time.Time {
 	return p.result
 }
 
-// watchElection asks an om that knows no leader for the progress of its disk, because votes have to be written too.
-func (c *Client) watchElection(o *OM) {
-	if last, err := o.slowProgress(); err == nil {
-		c.noteProgress(last)
+// watchElection asks for progress if o has refused a request during a change of leader, because votes have to be
+// written too. named is the leader that o has named, or nil.
+func (c *Client) watchElection(ctx context.Context, o, named *OM) {
+	switch named {
+	case nil:
+		if last, err := o.slowProgress(); err == nil {
+			c.noteProgress(last)
+		}
+	case o: // o is handing over its leadership, and waits for the disk of its successor
+		c.progressBehind(ctx, o)
 	}
 }
 

@@ -9,12 +9,20 @@ import (
 )
 
 func TestSlowElectionCountsAsProgress(t *testing.T) {
+	checkProgressIsLearned(t, startOM(t, ok), "")
+}
+
+func TestSlowTransferCountsAsProgress(t *testing.T) {
 	om := startOM(t, ok)
+	checkProgressIsLearned(t, om, om.addr)
+}
+
+func checkProgressIsLearned(t *testing.T, om *fakeOM, leader string) {
 	om.slow.Store(true)
 	c := newClient(t, Options{AttemptTimeout: time.Second}, om.addr)
 	om.set(func(req *ompb.Request) (*ompb.Response, error) {
 		if c.SlowProgress().IsZero() {
-			return failing(ozerr.NotLeader, "")(req)
+			return failing(ozerr.NotLeader, leader)(req)
 		}
 		return ok(req)
 	})
