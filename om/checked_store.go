@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -114,7 +115,21 @@ func (c *checkedStore) Replicas(info *ompb.ContainerInfo) int {
 	return c.s.view.Copies(factor)
 }
 
-func (c *checkedStore) IsCompleting(container uint64) bool { return c.t.repair.IsCompleting(container) }
+func (c *checkedStore) IsCompleting(container uint64) bool {
+	return c.t.repair.IsCompleting(container) || c.closesToGetReplicas(container)
+}
+
+// closesToGetReplicas reports whether a container was opened with too few replicas while datanodes were away, and
+// enough are back. om closes such a container, and makes the copies when the writers have finished their blocks.
+func (c *checkedStore) closesToGetReplicas(id uint64) bool {
+	info, err := raftnode.Read(c.s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
+	if err != nil || info == nil || info.Encoding != nil || info.State == dnpb.ContainerState_CLOSED {
+		return false
+	}
+	healthy := slices.DeleteFunc(c.s.view.Nodes(), func(n fleet.Status) bool { return n.Health != fleet.Healthy })
+	wanted := c.Replicas(info)
+	return len(info.Nodes) < wanted && len(healthy) >= wanted
+}
 
 func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
 	req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {

@@ -3,9 +3,11 @@ package sim
 import (
 	"context"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -40,4 +42,22 @@ func (c *cluster) wantSoundMetadata() {
 			c.t.Errorf("VIOLATION: the check of the store finds %v", f)
 		}
 	}
+}
+
+// A container that was opened while a datanode was down cannot be copied until its writers have ended their blocks.
+func TestCheckPassesWhileContainerAwaitsItsCopy(t *testing.T) {
+	withSite(t, 3, func(c *cluster) {
+		c.kill("dn1")
+		time.Sleep(time.Minute)
+		c.store("two-copies", 1000)
+		c.start("dn1")
+		testenv.Eventually(c.t, "the datanode to be back", func() bool {
+			nodes, err := c.admin.ListNodes(c.ctx())
+			return err == nil &&
+				!slices.ContainsFunc(nodes, func(n client.NodeInfo) bool { return n.Health != "HEALTHY" })
+		})
+		if report := c.check(); !report.Passed {
+			c.t.Errorf("the check finds %v", report.Findings)
+		}
+	})
 }
