@@ -91,7 +91,8 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 	}
 	if g.behind = room <= 0; g.behind {
 		g.skipDeadNodes()
-		return nil
+		g.skipUnhealthyLogs()
+		return g.order(ctx)
 	}
 	err := view(func(tx *table.Txn) error {
 		pending := g.collect(tx, now, min(room, g.cfg.DeleteLimit))
@@ -271,12 +272,15 @@ func (g *collector) skipDeadNodes() {
 // order queues the orders to datanodes. After an error, the next step continues.
 func (g *collector) order(ctx context.Context) error {
 	for node := range g.unordered {
-		for len(g.unordered[node]) > 0 {
-			n := min(len(g.unordered[node]), maxOrder)
-			if err := g.orderNode(ctx, node, g.unordered[node][:n:n]); err != nil {
-				return err
+		healthy, unhealthy := g.splitByHealth(node, g.unordered[node])
+		g.unordered[node] = slices.Concat(healthy, unhealthy)
+		for _, group := range [][]*pendingDelete{healthy, unhealthy} {
+			for blocks := range slices.Chunk(group, maxOrder) {
+				if err := g.orderNode(ctx, node, blocks); err != nil {
+					return err
+				}
+				g.unordered[node] = g.unordered[node][len(blocks):]
 			}
-			g.unordered[node] = g.unordered[node][n:]
 		}
 		delete(g.unordered, node)
 	}
