@@ -85,7 +85,7 @@ func TestAdviceForTheDisksOfADatanode(t *testing.T) {
 		c.cure(advice.Quotes{"disks-without-room": "Delete small files"}, func() { d.noInodes.Store(false) })
 
 		d.leaveFree(100 << 20)
-		c.cure(advice.Quotes{"too-few-metadata-backups": "Free space on the datanodes"}, d.heal)
+		c.cure(advice.Quotes{"too-few-metadata-backups": "Enlarge the disks"}, d.heal)
 
 		d.breakAt(func(op vfstest.Op) bool { return op.Kind == vfstest.OpUsage })
 		c.cure(advice.Quotes{"disks-unresponsive": "Check that the disks work"}, func() { d.breakAt(nil) })

@@ -2,12 +2,14 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -76,7 +78,7 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 
 func metadataCopies(f *Facts) *ompb.Problem {
 	var lacking []string
-	alive, late := 0, 0
+	alive, late, small := 0, 0, 0
 	for _, n := range f.Datanodes {
 		if n.Health == fleet.Dead || f.OutOf[n.ID] {
 			continue
@@ -84,6 +86,10 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		alive++
 		name := fmt.Sprintf("%s (%s)", n.Node.GetHost(), n.ID)
 		switch {
+		case isTooSmallForBackups(n):
+			small++
+			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free, even when empty", name,
+				humanize.IBytes(ombackup.MinRoom)))
 		case !n.HasDisk(ombackup.MinRoom):
 			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free", name, humanize.IBytes(ombackup.MinRoom)))
 		case n.OldBackup > 0:
@@ -96,11 +102,22 @@ func metadataCopies(f *Facts) *ompb.Problem {
 	if have >= want {
 		return nil
 	}
+	action := "Free space on the datanodes, or see their logs."
+	if alive-small < want {
+		action = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
+			humanize.IBytes(2*ombackup.MinRoom))
+	}
 	return warning("too-few-metadata-backups", "The metadata has too few copies", fmt.Sprintf(
 		"%s should keep a current copy, in case every metadata server is lost. Only %d do.",
 		plural(want, "datanode"), have),
-		"Free space on the datanodes, or see their logs. Until then, make backups: ozone admin om backup DIRECTORY.",
-		lacking)
+		action+" Until then, make backups: ozone admin om backup DIRECTORY.", lacking)
+}
+
+// isTooSmallForBackups reports whether no deletion can make room for a backup on a datanode. The reserve and om's files
+// take up to a fifth of a small disk.
+func isTooSmallForBackups(n fleet.Status) bool {
+	mayFit := func(d *dnpb.Disk) bool { return d.Failed || d.Capacity == 0 || d.Capacity/5*4 >= ombackup.MinRoom }
+	return len(n.Disks) > 0 && !n.HasDisk(ombackup.MinRoom) && !slices.ContainsFunc(n.Disks, mayFit)
 }
 
 func differingOMs(f *Facts) *ompb.Problem {

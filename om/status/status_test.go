@@ -44,6 +44,21 @@ func TestProblemsOfEncoding(t *testing.T) {
 	}
 }
 
+func TestAdviceForDisksThatAreTooSmallForBackups(t *testing.T) {
+	for capacity, want := range map[uint64]string{1 << 30: "too small to at least 2.0 GiB", 2 << 30: "Free space"} {
+		f := healthy()
+		first, second := f.Datanodes[0].Disks[0], f.Datanodes[1].Disks[0]
+		first.Capacity, first.Remaining, second.Capacity, second.Remaining = capacity, 900<<20, capacity, 900<<20
+		if p := metadataCopies(f); !strings.Contains(p.GetAction(), want) {
+			t.Errorf("with disks of %d bytes: %v, want %q", capacity, p, want)
+		}
+		first.Capacity, first.Remaining = 2<<30, 1800<<20
+		if p := metadataCopies(f); p != nil {
+			t.Errorf("after the remedy: %v", p)
+		}
+	}
+}
+
 func TestReplacedDiskIsNotCounted(t *testing.T) {
 	f := healthy()
 	f.OutOf["1"] = true
