@@ -53,14 +53,16 @@ type task struct {
 	step
 	progress time.Time // time of the order, or of the last progress of its datanode
 	withdraw func()
-	done     bool // the order is reported done; a copy still waits for the report of the new replica
-	lacks    bool // Copy, Rebuild: the result lacks blocks that no source has
+	lost     []uint64 // the blocks that the failure of the order has named
+	done     bool     // the order is reported done; a copy still waits for the report of the new replica
+	lacks    bool     // Copy, Rebuild: the result lacks blocks that no source has
 }
 
 // failure counts the failed orders for a replica.
 type failure struct {
 	count int
 	until time.Time // no order before this time
+	lost  []uint64  // the blocks for which the last order has found no source
 }
 
 const (
@@ -206,7 +208,7 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 		r.damage.note(p, r.missing.of(p.container))
 	}
 	if t.isHeavy() {
-		r.missing.note(p.container, t.locals, nil)
+		r.missing.note(p.container, t.locals, r.lostElsewhere(p, t))
 	}
 	delete(r.failures, p)
 	if whole || t.adds() {
@@ -220,6 +222,25 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 	if whole && report != nil {
 		r.verified[t.subject()] = contentOf(report)
 	}
+}
+
+// lostElsewhere returns the blocks that stay missing although an order has succeeded. A shard that is not known to have
+// lacked anything has only shown its own pieces, which do not make a block readable. So a block stays missing while
+// the repair of another shard fails because of that block. The caller holds mu.
+func (r *running) lostElsewhere(p replicaKey, t *task) (lost []uint64) {
+	missing, hasLacked := r.missing.of(p.container), r.failures[p].count > 0 || r.partial[t.subject()]
+	if len(missing) == 0 || t.Kind != evaluation.Repair || t.Encoding == nil || hasLacked {
+		return nil
+	}
+	for other, f := range r.failures {
+		if other.container == p.container && r.view.Health(other.node) == fleet.Healthy {
+			lost = append(lost, f.lost...)
+		}
+	}
+	return slices.DeleteFunc(lost, func(local uint64) bool {
+		_, isMissing := slices.BinarySearch(missing, local)
+		return !isMissing
+	})
 }
 
 func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
@@ -247,6 +268,7 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 			Msg("could not copy all blocks: no living datanode has the missing ones")
 		t.done, t.lacks = true, true
 	default:
+		t.lost = f.GetLost()
 		r.giveUp(p, t, r.now())
 		if !lost {
 			r.checkAgain(p, t)
@@ -266,7 +288,7 @@ func (r *running) checkAgain(p replicaKey, t *task) {
 func (r *running) giveUp(p replicaKey, t *task, now time.Time) {
 	delete(r.tasks, p)
 	f := r.failures[p]
-	f.count++
+	f.count, f.lost = f.count+1, t.lost
 	wait := r.cfg.Interval << min(f.count-1, 10)
 	f.until = now.Add(min(wait, max(maxRetryDelay, r.cfg.Interval)))
 	r.failures[p] = f

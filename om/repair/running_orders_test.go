@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -68,5 +69,27 @@ func TestAComparisonDoesNotAcquitLostBlocks(t *testing.T) {
 	m.running.carriedOut(at, m.running.tasks[at])
 	if bad := m.running.badBlocks()[at]; !slices.Equal(bad, []uint64{7}) {
 		t.Errorf("the blocks %v will be read again, want the lost one", bad)
+	}
+}
+
+// Every member is ordered to fetch from the backup, also one whose own piece of the lost block is intact.
+func TestAnIntactShardDoesNotAcquitLostBlocks(t *testing.T) {
+	cfg := DefaultConfig()
+	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
+	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
+	fetch := func(node string) (replicaKey, *task) {
+		view.Heartbeat(&dnpb.Heartbeat{Node: &commonpb.Node{Id: node}})
+		at, scheme := replicaKey{1, node}, ompb.Scheme{Data: 2, Parity: 2}
+		m.running.tasks[at] = &task{step: step{container: 1, check: &check{backup: &commonpb.Node{}},
+			Action: evaluation.Action{Kind: evaluation.Repair, Node: node, Encoding: scheme.Encoding()}}}
+		return at, m.running.tasks[at]
+	}
+	at, order := fetch("damaged")
+	m.running.failed(at, order, &dnpb.OrderFailure{Code: string(ozerr.BlockNotFound), Lost: []uint64{7}})
+	if m.running.carriedOut(fetch("intact")); !m.missing.has(1) {
+		t.Error("the lost block is forgotten")
+	}
+	if m.running.carriedOut(fetch("damaged")); m.missing.has(1) {
+		t.Error("the fetched block still counts as lost")
 	}
 }
