@@ -78,10 +78,12 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 }
 
 func (c *container) writeAll(recs []record, offs []int64) error {
-	if c.scratch == nil {
-		c.scratch = make([]byte, 0, smallRecords)
+	scratch, ok := c.disk.scratch.Get().(*[smallRecords]byte)
+	if !ok {
+		scratch = new([smallRecords]byte)
 	}
-	buf := c.scratch[:0] // grown for a call that needs more
+	defer c.disk.scratch.Put(scratch)
+	buf := scratch[:0] // grown for a call that needs more
 	at := offs[0]
 	for i, r := range recs {
 		buf = append(buf, make([]byte, offs[i]-at-int64(len(buf)))...) // alignment

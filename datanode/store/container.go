@@ -32,7 +32,6 @@ type container struct {
 	opt  *Options
 
 	appendLock  chan struct{} // capacity 1
-	scratch     []byte        // for encoding records; guarded by appendLock
 	rebuildLock chan struct{} // capacity 1; held during a repair or a compaction
 	logPath     string        // where the next start looks for the log
 	building    bool          // a new log that is not a replica yet

@@ -77,6 +77,8 @@ type disk struct {
 	lastFlush    time.Time     // end of the last such operation that wrote out data
 	tasks        int           // running goroutines of start
 	idle         chan struct{} // closed when there are none; nil: no caller waits
+
+	scratch sync.Pool // of *[smallRecords]byte, for encoding records; idle containers hold none
 }
 
 // newDisk monitors the operations on d, one of several disks. onFail is called when the disk is isolated.
