@@ -2,15 +2,18 @@ package sim
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
@@ -18,16 +21,27 @@ import (
 
 // rot zeroes some bytes in every file with repetitions of a text. The parity of equal shards is equal to them.
 func (c *cluster) rot(text string) {
+	c.findFilled(text, func(f io.WriterAt, at int) error {
+		_, err := f.WriteAt(make([]byte, 50), int64(at+10))
+		return err
+	})
+}
+
+// findFilled calls visit for every file with repetitions of a text, with the offset at which they begin.
+func (c *cluster) findFilled(text string, visit func(f io.WriterAt, at int) error) {
 	for name, disk := range c.disks {
 		dir := filepath.Join(c.root, name, "containers")
 		files, err := disk.files.List(dir)
 		c.must(err)
 		for _, file := range files {
 			f, err := disk.files.OpenWrite(filepath.Join(dir, file))
+			if errors.Is(err, fs.ErrNotExist) { // the datanode has just deleted the file
+				continue
+			}
 			c.must(err)
 			content, err := io.ReadAll(io.NewSectionReader(f, 0, 2<<20))
 			if at := bytes.Index(content, []byte(strings.Repeat(text, 100))); at >= 0 {
-				_, err = f.WriteAt(make([]byte, 50), int64(at+10))
+				err = visit(f, at)
 			}
 			c.must(errors.Join(err, f.Close()))
 		}
@@ -103,37 +117,110 @@ func TestLastingLossDoesNotStopTheHealing(t *testing.T) {
 	})
 }
 
-// The backup has only one of the two objects in a container. The other one must return with the dead datanodes.
+// beginFilled is putFilled without the commit, which the returned function sends.
+func (c *cluster) beginFilled(key string) (commit func() error) {
+	written, done := make(chan struct{}), make(chan error, 1)
+	paused, resume := context.WithCancel(c.t.Context())
+	pause := func(int64) (client.Digests, error) {
+		close(written)
+		<-paused.Done()
+		return client.Digests{}, nil
+	}
+	go func() {
+		_, err := c.admin.PutObject(c.t.Context(), client.KeyRef{BucketRef: bucket, Key: key},
+			strings.NewReader(strings.Repeat(key, 300<<10)), client.PutOptions{Finish: pause})
+		done <- err
+	}()
+	select {
+	case <-written:
+	case err := <-done:
+		c.t.Errorf("writing %s: %v", key, err)
+		close(done)
+	}
+	return func() error {
+		resume()
+		return <-done
+	}
+}
+
 func TestContainerOfDeadDatanodesComesFromTheBackup(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	simnet.Run(t, func(t *testing.T) {
-		v, c := newVault(t, false), newSite(t, 4, 1<<30)
-		site := c.changeOM
-		c.backup, c.changeOM = v.config(), func(cfg *om.Config) {
-			site(cfg)
-			cfg.Blocks.OpenMax, cfg.Repair.FenceAfter = 10*time.Second, time.Minute
+	for scheme, disks := range map[string]int{"none": 3, "rs-2-2-1024k": 4} {
+		for state, openMax := range map[string]time.Duration{"OPEN": time.Hour, "CLOSED": 10 * time.Second} {
+			t.Run(scheme+" "+state, func(t *testing.T) {
+				t.Parallel()
+				simnet.Run(t, func(t *testing.T) {
+					v, c := newVault(t, false), newSite(t, disks, 1<<30)
+					c.alsoChangeOM(func(cfg *om.Config) {
+						cfg.Blocks.OpenMax, cfg.Repair.FenceAfter = openMax, om.DefaultConfig().Repair.FenceAfter
+					})
+					c.backup = v.config()
+					excludeCache(&c.backup)
+					c.startSite()
+					c.createBucket(bucket.Bucket, scheme, 0)
+					c.createBucket("cache", scheme, 0)
+					c.loseAndRegainContainer(state)
+				})
+			})
 		}
-		excludeCache(&c.backup)
-		c.startSite()
-		c.createBucket(bucket.Bucket, "rs-2-2-1024k", 0)
-		c.createBucket("cache", "rs-2-2-1024k", 0)
-		c.putFilled(bucket, "a")
-		c.putFilled(client.S3Bucket("cache"), "x")
-		c.awaitBackup(2 * time.Minute)
-		time.Sleep(30 * time.Second) // the container closes
-		dead := c.awaitFetched()
-		c.kill(dead...)
-		for _, name := range []string{"dn5", "dn6", "dn7", "dn8"} {
-			c.disks[name] = newDisk()
-			c.start(name)
+	}
+}
+
+// loseAndRegainContainer writes four objects to one container, of which the backup has only "a". The excluded "x" and
+// the late "l" must return with the dead datanodes. The commit of "z" follows the healing, and must be refused.
+func (c *cluster) loseAndRegainContainer(state string) {
+	cache := client.S3Bucket("cache")
+	c.putFilled(bucket, "a")
+	c.putFilled(cache, "x")
+	commitLate, commitTooLate := c.beginFilled("l"), c.beginFilled("z")
+	c.awaitBackup(2 * time.Minute)
+	time.Sleep(30 * time.Second) // the container may close
+	dead := c.awaitFetched()
+	c.kill(dead...)
+	c.must(commitLate())
+	c.wantContainerWith(3, state)
+	for i := range dead {
+		c.start(fmt.Sprint("dn", 5+i))
+	}
+	c.awaitHealed("a", 15*time.Minute)
+	if err := commitTooLate(); !errors.Is(err, ozerr.ContainerClosed) {
+		c.t.Errorf("the commit of a block that the new members do not know to be missing: %v", err)
+	}
+	c.awaitProblem(2*time.Minute, "cache/x")
+	c.start(dead...)
+	readAll := func() error {
+		time.Sleep(10 * time.Second)
+		return errors.Join(c.readFilled(bucket, "a"), c.readFilled(bucket, "l"), c.readFilled(cache, "x"))
+	}
+	c.await("the other objects return", 15*time.Minute, readAll)
+	c.await("the surplus copies are deleted", 20*time.Minute, func() error {
+		time.Sleep(20 * time.Second)
+		if n := c.filesWith("x"); n != len(dead) {
+			return fmt.Errorf("%d copies", n)
 		}
-		c.awaitHealed("a", 15*time.Minute)
-		c.awaitProblem(2*time.Minute, "cache/x")
-		c.start(dead...)
-		c.await("the other object returns", 15*time.Minute, func() error {
-			time.Sleep(10 * time.Second)
-			return c.readFilled(client.S3Bucket("cache"), "x")
-		})
+		return nil
 	})
+	c.must(readAll())
+}
+
+func (c *cluster) wantContainerWith(blocks int, state string) {
+	c.t.Helper()
+	containers, _, err := c.admin.ListContainers(c.ctx(), 0, 1000)
+	c.must(err)
+	for _, m := range containers {
+		if int(m.Blocks) >= blocks && m.State.String() == state {
+			return
+		}
+	}
+	c.t.Fatalf("no %s container has %d blocks: %+v", state, blocks, containers)
+}
+
+// filesWith counts the datanodes' files with repetitions of a text.
+func (c *cluster) filesWith(text string) (n int) {
+	c.findFilled(text, func(io.WriterAt, int) error {
+		n++
+		return nil
+	})
+	return n
 }

@@ -52,6 +52,11 @@ func (m *Manager) carryOut(ctx context.Context, p *plan) error {
 
 // do carries out one step.
 func (m *Manager) do(ctx context.Context, now time.Time, s *step) error {
+	if s.fences {
+		if err := m.closeAndFence(ctx, s.container); err != nil {
+			return err
+		}
+	}
 	switch s.Kind {
 	case evaluation.Copy, evaluation.Repair, evaluation.Rebuild:
 		return m.reconcile(ctx, now, s)

@@ -34,6 +34,16 @@ func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict
 		slices.ContainsFunc(info.Nodes, isDead) && s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= earlyFence
 }
 
+// closeAndFence fences a container without waiting for its dead members to close it. They may only be cut off and still
+// take blocks, but the fence refuses the commits of those blocks.
+func (m *Manager) closeAndFence(ctx context.Context, container uint64) error {
+	closed := &ompb.SetContainerState{Container: container, State: dnpb.ContainerState_CLOSED}
+	if _, err := m.propose(ctx, ompb.New(closed)); err != nil {
+		return err
+	}
+	return m.fenceOld(ctx, []uint64{container})
+}
+
 // fenceOld fences containers. Then each replica is compared with om's list, and blocks that were
 // never committed are removed from it.
 func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {

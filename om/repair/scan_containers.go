@@ -139,10 +139,13 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 // interval is derived from the container's id, so the work is spread out and a new leader keeps the same schedule.
 func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
 	id := c.Info.Id
+	if k := s.damage.check(id); c.Incomplete && v.Health == evaluation.Missing && k != nil && k.backup != nil {
+		return c.Info.State != dnpb.ContainerState_OPEN // a container stays CLOSING while all its members are dead
+	}
 	if c.Info.State < dnpb.ContainerState_CLOSED {
 		return false
 	}
-	if k := s.damage.check(id); c.Incomplete && (v.Health != evaluation.Missing || (k != nil && k.backup != nil)) {
+	if c.Incomplete && v.Health != evaluation.Missing {
 		return true
 	}
 	due := last.late[id] || (!last.made.IsZero() && begins(id, last.made, a.made, s.cfg.CheckInterval))

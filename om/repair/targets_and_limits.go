@@ -24,6 +24,7 @@ type step struct {
 	check             *check   // Repair: the check that it belongs to, or nil
 	balance           bool     // the balancer has planned the step
 	converts          bool     // Copy, Rebuild: the step is part of a conversion to another scheme
+	fences            bool     // Copy, Rebuild: the container has to be fenced first
 	before            []string // Switch: the members until now
 }
 
@@ -401,10 +402,14 @@ func (p *plan) check(c evaluation.Container, running *check) {
 }
 
 // fetchAgain plans to read a container from the backup, because its datanodes have died. It returns false if that has
-// to wait for other orders. Before the fence, a writer may still commit a block that only the dead datanodes have.
+// to wait for other orders.
+//
+// Invariant: the container is fenced before the first order. Otherwise a writer could commit a block that only the dead
+// datanodes have after the new members were found complete, and the block would be deleted when those datanodes return.
 func (p *plan) fetchAgain(c evaluation.Container, running *check) bool {
-	if !c.Info.Fenced || c.Arriving > 0 || evaluation.Evaluate(c).Health != evaluation.Missing {
-		return true // a restore fences all of its containers
+	neverFenced := c.Info.Preserved && !c.Info.Fenced
+	if neverFenced || c.Arriving > 0 || evaluation.Evaluate(c).Health != evaluation.Missing {
+		return true
 	}
 	first := len(p.steps)
 	for i, shard := range c.Shards {
@@ -421,7 +426,8 @@ func (p *plan) fetchAgain(c evaluation.Container, running *check) bool {
 		}
 	}
 	limited := slices.ContainsFunc(p.targets, func(n fleet.Candidate) bool { return !p.room(n.ID, "", 1) })
-	for _, s := range p.steps[first:] {
+	for i, s := range p.steps[first:] {
+		s.fences = i == 0 && !c.Info.Fenced // if this step fails, carryOut skips the others
 		s.check, s.sources = running, append(s.sources, source{Node: running.backup})
 	}
 	return !limited
