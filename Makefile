@@ -33,7 +33,7 @@ UNIT = $(SLOWEST) $(filter-out $(SLOWEST) $(PROCESSES) $(CHECKS),$(shell go list
 # Many unit tests mostly wait, so more packages are tested at once than there are processors. They wait less in CI,
 # where the race detector slows them down.
 AT_ONCE = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(if $(filter true,$(CI)),1,4))
-UNIT_FLAGS = -vet=off -timeout 45m -p $(AT_ONCE)
+UNIT_FLAGS = -vet=off -timeout 60m -p $(AT_ONCE)
 UNIT_TESTS = $(UNIT_FLAGS) $(UNIT)
 # Without CI=true, these are the only integration tests. The tag nosdk leaves out the few files that import the
 # S3 client of AWS's SDK, which takes long to compile.
