@@ -170,8 +170,8 @@ func (in *injector) repair() {
 	in.broken = ""
 }
 
-// offerDamage notes the kinds of files on the disks that match a pattern. If the fault is damage in this step, it strikes
-// the file of its kind that has the most bytes on the disk.
+// offerDamage notes the kinds of files on the disks that match a pattern. If the fault is damage in this step, it
+// strikes the file of its kind that has the most bytes on the disk.
 func (in *injector) offerDamage(pattern string) error {
 	if in.fault != (fault{}) && (!in.fault.isDamage() || in.fault.step != in.step) {
 		return nil
