@@ -4,6 +4,12 @@
 # make help       the rest
 
 MODULE  := github.com/mini-ozone/mini-ozone
+# make dist builds this version, unless the commit has a tag. make upgrade begins with the release before it.
+NEXT_RELEASE := v1.0.0-rc.2
+PREVIOUS_RELEASE := c0273161
+ifeq ($(MAKECMDGOALS),dist)
+VERSION ?= $(shell git describe --tags --exact-match 2>/dev/null || echo $(NEXT_RELEASE))
+endif
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 SERVERS := om datanode s3g
 # Tests read LDFLAGS, SERVER_LDFLAGS and GOFLAGS from this file, so that they run the programs that ship.
@@ -69,6 +75,7 @@ export MINI_OZONE_SLOW := true
 FUZZTIME ?= 10s
 BENCHTIME ?= 100ms
 RUNS ?= 60
+STRIDE ?= 1
 
 .PHONY: build image up up-secure up-ha down down-secure down-ha clean-data logs test unit race integration lin chaos connections soak sim-bugs vulncheck lint fuzz-short bench growth ageing screenshots rivals generate check clean help
 
@@ -242,6 +249,14 @@ rivals: build ## speed beside MinIO and SeaweedFS, if installed: make rivals MIN
 	  echo "With four servers and a delay of $$delay:"; \
 	  bin/compare -four-servers -delay $$delay bin $(MINIO) || exit 1; done
 
+.PHONY: upgrade
+upgrade: ## upgrade a cluster under load from the previous release, and cut the power at every step of a growing server
+	rm -rf .previous && mkdir .previous && git archive $(PREVIOUS_RELEASE) | tar -x -C .previous
+	$(MAKE) -C .previous build VERSION=$(PREVIOUS_RELEASE)
+	go test -v -count=1 -timeout 3h ./integration -run '^Test(UpgradeUnderLoad|ServerGrowsInPlace)$$' \
+	  -upgrade.from $(CURDIR)/.previous/bin -growth.stride $(STRIDE)
+	rm -rf .previous
+
 .PHONY: beside-minio
 beside-minio: ## the tests that need the real minio and mc in PATH, which .ci/peers downloads; dex is optional
 	@for program in minio mc; do command -v $$program || { echo "$$program is not in PATH"; exit 1; }; done
@@ -271,7 +286,7 @@ check: generate ## check that the generated code and go.mod are up to date
 	git diff --exit-code -- proto go.mod go.sum
 
 clean: ## remove built files
-	rm -rf bin dist go.work go.work.sum .patched
+	rm -rf bin dist go.work go.work.sum .patched .previous
 
 help: ## this list
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14

@@ -83,6 +83,7 @@ func (l *link) failed(order uint64, err error) {
 		if lost, ok := errors.AsType[*lostError](err); ok {
 			f.Lost = lost.locals[:min(len(lost.locals), maxLost)]
 		}
+		_, f.Readable = errors.AsType[*readableError](err)
 		l.failedOrders = append(l.failedOrders, f)
 	}
 	l.mu.Unlock()
@@ -92,13 +93,14 @@ func (l *link) failed(order uint64, err error) {
 // run sends heartbeats until ctx ends.
 func (l *link) run(ctx context.Context) {
 	backoff := ticks.Backoff{First: firstRetry, Longest: lastRetry}
-	for ctx.Err() == nil {
+	for warned := false; ctx.Err() == nil; {
 		again, err := l.sendHeartbeat(ctx)
 		wait, poked := l.s.cfg.Heartbeat, l.wake
 		switch {
 		case err != nil:
 			wait, poked = backoff.Next(), nil
-			if l.alive.Swap(false) || wait == firstRetry {
+			if l.alive.Swap(false) || (wait == lastRetry && !warned) { // at the start, om may need a moment too
+				warned = true
 				l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
 			}
 			l.s.compare.noResponse()

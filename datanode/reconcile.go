@@ -49,17 +49,17 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	if removing {
 		return ozerr.New(ozerr.Unavailable, "container %d is being removed", what.GetContainer())
 	}
+	return o.repairAndHeal(ctx, what)
+}
+
+// repairLog repairs a healthy log in place, and otherwise builds a new log.
+func (o *orders) repairLog(ctx context.Context, what *dnpb.ReconcileContainer) error {
+	log, start := logOf(what), time.Now()
 	repair, err := o.s.set.Repair(ctx, log, o.throttle)
 	if err != nil {
 		return err
 	}
-	start := time.Now()
-	r := &reconcile{
-		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
-		unreadable: map[uint64]bool{}, hidden: map[uint64]bool{}, shard: log.Shard, reader: o.s.reader,
-		throttle: o.throttle, fetched: o.s.metrics.fetched,
-	}
-	err = r.run(ctx)
+	err = o.newReconcile(what, repair).run(ctx)
 	whole := len(what.GetLocals()) == 0
 	if whole && (err == nil || errors.Is(err, ozerr.BlockNotFound)) {
 		// Only closed containers are reconciled as a whole. This replica may be open if om did
@@ -97,11 +97,18 @@ type reconcile struct {
 
 	mu         sync.Mutex
 	slow       map[string]bool // sources that failed to answer, which are asked last
-	replaced   []uint64        // fetched from a source
 	lost       []uint64        // listed by om, without good bytes at any source that answered
 	unreadable map[uint64]bool // lost blocks that the disk has failed to read from the old log
 	hidden     map[uint64]bool // lost blocks whose bytes may be behind a damaged record of the only log
 	retryable  error           // the first error that may not occur again
+}
+
+func (o *orders) newReconcile(what *dnpb.ReconcileContainer, repair *store.Repair) *reconcile {
+	return &reconcile{
+		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
+		unreadable: map[uint64]bool{}, hidden: map[uint64]bool{}, shard: logOf(what).Shard, reader: o.s.reader,
+		throttle: o.throttle, fetched: o.s.metrics.fetched,
+	}
 }
 
 // run reconciles the container. A repair in place repairs what it can, even if some blocks fail.
@@ -114,9 +121,6 @@ func (r *reconcile) run(ctx context.Context) error {
 	err = cmp.Or(err, r.retryable)
 	if err == nil && r.repair.WritesNewLog() {
 		err = r.checkOldLogMayGo()
-		if _, hides := errors.AsType[*lostError](err); hides && len(r.replaced) > 0 {
-			err = r.repairOldLog(ctx)
-		}
 	}
 	if err != nil && r.repair.WritesNewLog() {
 		r.repair.Abort()
@@ -143,18 +147,6 @@ func (r *reconcile) checkOldLogMayGo() error {
 		return &lostError{r.lost, err}
 	}
 	return nil
-}
-
-// repairOldLog fetches the replaced blocks once more, into an old log that has to stay. So a block that the backup
-// lacks does not keep the other blocks of its container from being healed.
-func (r *reconcile) repairOldLog(ctx context.Context) error {
-	if err := r.repair.ContinueInPlace(); err != nil {
-		return err
-	}
-	if err := r.singleBlocks(ctx, slices.Sorted(slices.Values(r.replaced))); err != nil {
-		return err
-	}
-	return cmp.Or(r.retryable, r.checkOldLogMayGo())
 }
 
 func (r *reconcile) reconcileAll(ctx context.Context) error {
@@ -271,9 +263,6 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 	switch {
 	case err == nil:
 		r.repair.EndQuarantine(w.Local)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.replaced = append(r.replaced, w.Local)
 		return nil
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err
@@ -293,7 +282,7 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, here bool) error {
 	local := w.Local
 	var err error
-	if here && r.repair.WritesNewLog() {
+	if here {
 		if err = r.repair.KeepDamaged(ctx, local); err != nil && !isUnreadable(err) {
 			return err
 		}

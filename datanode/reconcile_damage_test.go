@@ -5,9 +5,12 @@ import (
 	"context"
 	"os"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -77,7 +80,13 @@ func TestTheOnlyLogStaysWhileItHidesABlock(t *testing.T) {
 	if err := os.Remove((&shardRig{rig: r}).files(0, "*.idx")[0]); err != nil {
 		t.Fatal(err)
 	}
-	r.start(0)
+	_, disk := r.restartWithFile(".bad", "suspect: damage")
+	disk.SetHook(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpCreate && strings.Contains(op.Name, ".new") {
+			t.Error("the log is copied in vain")
+		}
+		return nil
+	})
 	if f := r.reconcile(0, nil); len(f.GetLost()) != 1 || !bytes.Contains(r.logContent(0), data) {
 		t.Errorf("the repair does not name the block, or has removed the bytes: %v", f)
 	}
@@ -121,4 +130,59 @@ func TestAHiddenBlockDoesNotPreventHealing(t *testing.T) {
 	r.stop(0)
 	r.start(0)
 	r.check(0, map[uint64][]byte{2: saved})
+}
+
+func TestTheOnlyLogIsHealedWithoutRoomForACopy(t *testing.T) {
+	r, lost, saved := newRig(t, 2), blockData(1, 1000), blockData(2, 1000)
+	for i, data := range [][]byte{lost, saved} {
+		r.om.know(uint64(i+1), data)
+		putBig(t, r.dn[0], uint64(i+1), data)
+	}
+	putBig(t, r.dn[1], 2, saved)
+	r.closeContainer(0)
+	flip(t, r.cfg[0], lost[:64])
+	flip(t, r.cfg[0], saved[:64])
+	r.cfg[0].Nodes = asBackup{r.pool, r.node(1)}
+	r.restartDamagedWithoutRoom()
+	f := r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Sources[0].Id = ompb.BackupNode }, 1)
+	if !slices.Equal(f.GetLost(), []uint64{1}) || f.GetReadable() {
+		t.Errorf("the repair does not name the lost block: %v", f)
+	}
+	r.check(0, map[uint64][]byte{2: saved})
+
+	putBig(t, r.dn[1], 1, lost)
+	f = r.reconcile(0, func(o *dnpb.ReconcileContainer) { o.Sources[0].Id = ompb.BackupNode }, 1)
+	if !f.GetReadable() {
+		t.Errorf("the repair does not say that all blocks are healed: %v", f)
+	}
+	r.check(0, map[uint64][]byte{1: lost, 2: saved})
+}
+
+// restartDamagedWithoutRoom restarts datanode 0 with a log that counts as damaged, and without room for a new log.
+func (r *rig) restartDamagedWithoutRoom() {
+	_, disk := r.restartWithFile(".bad", "suspect: damage")
+	disk.SetHook(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpCreate && strings.Contains(op.Name, ".new") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+}
+
+func TestAReplicaIsHealedWithoutRoomForACopy(t *testing.T) {
+	r, rotten, lacking := newRig(t, 2), blockData(1, 1000), blockData(2, 1000)
+	for i, data := range [][]byte{rotten, lacking} {
+		r.om.know(uint64(i+1), data)
+		putBig(t, r.dn[1], uint64(i+1), data)
+	}
+	putBig(t, r.dn[0], 1, rotten)
+	r.closeContainer(0)
+	flip(t, r.cfg[0], rotten[:64])
+	r.restartDamagedWithoutRoom()
+	if f := r.reconcile(0, nil, 1); f.GetCode() != string(ozerr.DiskFull) || !f.GetReadable() {
+		t.Errorf("the repair does not say that only the new log is lacking: %v", f)
+	}
+	r.stop(0)
+	r.start(0)
+	r.check(0, map[uint64][]byte{1: rotten, 2: lacking})
 }

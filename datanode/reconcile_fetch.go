@@ -122,7 +122,7 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	if err != nil {
 		return err
 	}
-	if len(r.order.GetLocals()) > 0 && b.Length > fetchStep {
+	if (len(r.order.GetLocals()) > 0 || r.verifiesInPlace()) && b.Length > fetchStep {
 		if err := r.rehearse(ctx, src, b.Length, sums); err != nil {
 			return err
 		}
@@ -146,6 +146,8 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	}
 	return err
 }
+
+func (r *reconcile) verifiesInPlace() bool { return r.order.GetVerify() && !r.repair.WritesNewLog() }
 
 // rehearse reads all that put needs, and stores nothing. A block that is beyond repair is reported again and again, and
 // each attempt would otherwise append its beginning to the log.

@@ -21,7 +21,7 @@ type application struct {
 }
 
 // TestApplications runs programs with the settings of docs/applications.md, kills the store, and lets each program
-// verify its data.
+// verify its data. The scripts of restic, pgBackRest and Litestream also empty their bucket, and undo that.
 func TestApplications(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
@@ -30,6 +30,7 @@ func TestApplications(t *testing.T) {
 		{name: "pgbackrest", heading: "pgBackRest", needs: []string{"pgbackrest", "postgres"}},
 		{name: "registry", heading: "Container registry", needs: []string{"docker-registry", "curl"}},
 		{name: "litestream", heading: "Litestream", inPath: []string{"litestream", "sqlite3"}},
+		{name: "restic", heading: "restic", needs: []string{"restic"}},
 		{name: "kopia", heading: "Kopia", inPath: []string{"kopia"}},
 	} {
 		t.Run(app.name, func(t *testing.T) {
@@ -71,7 +72,8 @@ func install(t *testing.T, app application) *applicationSite {
 
 	settings := strings.NewReplacer(
 		"localhost:9000", strings.TrimPrefix(s.endpoint, "http://"), "port=9000", fmt.Sprint("port=", httpsPort),
-		"admin", "app", "secret-password", secret, "/etc/ozone/certs", dir, "/var/lib/app", dir,
+		"admin", "app", "secret-password", secret, "/backups", "/"+app.name,
+		"/etc/ozone/certs", dir, "/var/lib/app", dir,
 		"/var/lib/postgresql/15/main", filepath.Join(dir, "database"),
 	).Replace(app.example(t))
 	check(t, os.WriteFile(filepath.Join(dir, "settings"), []byte(settings), 0o600))
@@ -128,6 +130,9 @@ func (s *applicationSite) call(function string) {
 	cmd := exec.CommandContext(s.t.Context(), "bash", "-c", `source "$0/common.sh"; source "$0/$1.sh"; $2`,
 		scripts, s.name, function)
 	cmd.Dir, cmd.Env = s.dir, []string{"HOME=" + s.dir, "PATH=" + os.Getenv("PATH")}
+	ozone := append([]string{filepath.Join(programs(s.t), "ozone")}, s.operator.flags...)
+	cmd.Env = append(cmd.Env, "OZONE="+strings.Join(ozone, " "), "ENDPOINT="+s.endpoint, "BUCKET="+s.name,
+		"OPERATOR_ENV="+strings.Join(s.operator.env, " "))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.t.Fatalf("%s: %v\n%s", function, err, out)
 	}

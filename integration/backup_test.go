@@ -129,6 +129,9 @@ func TestFireOnOneMachine(t *testing.T) {
 	store.kill()
 
 	offline := newOperator(t, "-D", backupPassword)
+	check(t, os.Remove(usb+"/key.copy"))
+	offline.refuses("backup verify "+usb, "depend on the other key file")
+	check(t, exec.Command("cp", usb+"/key", usb+"/key.copy").Run())
 	offline.run("backup verify "+usb, "can be restored")
 	newOperator(t, "-D", backupPassword+"x").refuses("backup restore "+usb+" "+dir+"/new", "the password is wrong")
 	offline.refuses("backup restore "+usb+" "+dir+"/old{1...6}", "only into empty folders")

@@ -87,6 +87,8 @@ func TestImage(t *testing.T) {
 		}
 	})
 
+	t.Run("four servers behind nginx", func(t *testing.T) { fourServers(t, image) })
+
 	t.Run("a folder of another user", func(t *testing.T) {
 		dir := t.TempDir()
 		if err := errors.Join(os.Chmod(dir, 0o700), os.Chown(dir, 4242, 4242)); err != nil {

@@ -45,10 +45,10 @@ func startLocal(t *testing.T, dir string, args ...string) *localRun {
 		t.Fatal(err)
 	}
 	// On several disks the store has om in a process of its own, which ends a moment after it was killed. Both
-	// inherit this pipe, so it ends with the last one. om gets its journal as the first two extra files.
+	// inherit this pipe, so it ends with the last one. om gets its journal as the first three extra files.
 	ended, inherited, err := os.Pipe()
 	check(t, err)
-	l.cmd.ExtraFiles = []*os.File{nil, nil, inherited}
+	l.cmd.ExtraFiles = []*os.File{nil, nil, nil, inherited}
 	began := time.Now()
 	check(t, errors.Join(l.cmd.Start(), inherited.Close()))
 	t.Cleanup(func() {

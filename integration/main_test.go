@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
@@ -17,7 +18,10 @@ var binDir string
 
 // TestMain provides a directory for the programs that the tests run. MINI_OZONE_BIN can name a
 // directory that already has them.
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+func TestMain(m *testing.M) {
+	intercept.Launch()
+	os.Exit(run(m))
+}
 
 func run(m *testing.M) int {
 	// SDKs would look for certificates on http endpoints. Not t.Setenv: the tests are parallel.

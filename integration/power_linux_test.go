@@ -174,7 +174,9 @@ func (r *powerRig) undamaged(t *testing.T) {
 
 // powerDisk mounts a power disk until the end of the test. It is in memory if possible, because the
 // test is about which bytes are synced, not about speed.
-func powerDisk(t *testing.T, dir string) *PowerDisk {
+func powerDisk(t *testing.T, dir string) *PowerDisk { return powerDiskOfSize(t, dir, 512<<20) }
+
+func powerDiskOfSize(t *testing.T, dir string, size int64) *PowerDisk {
 	t.Helper()
 	image, err := os.CreateTemp("/dev/shm", "mini-ozone-power")
 	if err != nil {
@@ -186,7 +188,7 @@ func powerDisk(t *testing.T, dir string) *PowerDisk {
 	if err := image.Close(); err != nil {
 		t.Fatal(err)
 	}
-	disk, err := NewPowerDiskOfType(t.Context(), *powerFS, dir, image.Name(), 512<<20)
+	disk, err := NewPowerDiskOfType(t.Context(), *powerFS, dir, image.Name(), size)
 	if errors.Is(err, ErrNoPowerDisk) {
 		testenv.Unavailable(t, "cannot test power loss: "+err.Error())
 	}

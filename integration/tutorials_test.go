@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,6 +35,7 @@ func TestProductionTutorial(t *testing.T) {
 	r.follow("production.md")
 
 	r.do("ozone sh snapshot create /s3v/photos before-the-attack")
+	r.do("theft=$(date +%FT%T.%NZ)")
 	r.do("echo encrypted | ozone mc pipe app/photos/hello.txt")
 	r.do("echo pay | ozone mc pipe app/photos/ransom.txt")
 	r.follow("ransomware.md")
@@ -45,7 +47,7 @@ func TestProductionTutorial(t *testing.T) {
 	r.do("systemctl stop ozone; on_machine 2; unset OZONE_BACKUP_TO OZONE_BACKUP_PASSWORD")
 	r.follow("restore.md")
 	r.run("https://KEY:SECRET@backup.example.com", repository, "127.0.0.1:9100", r.address(),
-		"--at 10:05", "--at before-the-attack",
+		"--at 10:05", "--at before-the-attack", "--since 10:05", "--since $theft",
 		"ozone backup resume", "until ozone backup resume; do sleep 1; done") // as the page says
 }
 
@@ -69,8 +71,26 @@ func TestBackupAndUndoGuides(t *testing.T) {
 		"ozone sh bucket list", "ozone mc stat s3/photos/holiday/hello.txt; ozone mc rb --force s3/photos; ozone sh bucket list")
 }
 
-// TestClusterTutorial gives each of the three machines its own ports, because they share an IP address.
+// TestClusterTutorial gives each machine its own loopback address and home folder.
 func TestClusterTutorial(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Need(t, "openssl")
+	r := newTutorialReader(t)
+	port, line := 10_000+rand.IntN(9000), "" // below those of takePorts
+	for n := 1; n <= 3; n++ {
+		r.do(fmt.Sprintf("on_machine %d; rm /var/lib/ozone/.ozone", n))
+		r.do(fmt.Sprintf("echo MINIO_ADDRESS=127.0.57.%d:%d >> /etc/ozone/ozone.env", n, port))
+		line += fmt.Sprintf("http://127.0.57.%d$HOME/node%[1]d/mnt/disk{1...4} ", n)
+	}
+	r.do(`ozone() { HOME=/var/lib/ozone command ozone "$@"; }`)
+	r.follow("cluster.md")
+	r.run("'MINIO_VOLUMES=http://node{1...3}/mnt/disk{1...4}'", `"MINIO_VOLUMES=`+line+`"`,
+		"node1:9000", fmt.Sprint("127.0.57.1:", port), "--wait node3", "--wait 127.0.57.3")
+}
+
+// TestSeparateServersTutorial gives each of the three machines its own ports, because they share an IP address.
+func TestSeparateServersTutorial(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "openssl")
 	r := newTutorialReader(t)
@@ -88,7 +108,7 @@ func TestClusterTutorial(t *testing.T) {
 	for _, server := range []string{"ozone.om", "hdds.datanode", "ozone.s3g.webadmin"} {
 		set(server+".http-address", "127.0.0.1:0")
 	}
-	r.follow("cluster.md")
+	r.follow("separate-servers.md")
 	r.run("</configuration>", settings.String()+"</configuration>", "node$N", "127.0.0.1",
 		"node1:9878", "${gateway[1]}", "node1:9862", r.address(), "node2:9862", r.address(), "node3:9862", r.address())
 }

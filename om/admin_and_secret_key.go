@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
@@ -27,33 +28,37 @@ func (s *Server) openKeyFiles() error {
 	if err != nil || !s.cfg.Secure {
 		return err
 	}
-	if s.admin, s.newKeyFiles.admin, err = s.readKeyFile(s.cfg.AdminKeyFile, adminkey.FileName); err != nil {
+	s.admin, s.newKeyFiles.admin, err = readKeyFile(s, s.cfg.AdminKeyFile, adminkey.FileName, keyfile.LoadOrCreate)
+	if err != nil {
 		return fmt.Errorf("om: admin key: %w", err)
 	}
 	if len(s.cfg.Peers) > 1 {
 		// Peers connect only with the admin key of the cluster, so an election proves that the key is right.
 		s.newKeyFiles.admin = ""
 	}
-	if s.secret, err = s.secretKey(); err != nil {
+	keys, err := s.secretKeys()
+	if err != nil {
 		return fmt.Errorf("om: secret key: %w", err)
 	}
-	s.secrets.Sealer, err = secrets.NewSealer(s.secret)
+	s.secret = slices.Concat(keys...)
+	s.secrets.Sealer, err = secrets.NewSealer(keys[0], keys[1:]...)
 	return err
 }
 
-func (s *Server) secretKey() (key []byte, err error) {
+func (s *Server) secretKeys() (keys [][]byte, err error) {
 	if s.cfg.SecretKey != "" {
-		return keyfile.Parse(s.cfg.SecretKey)
+		return keyfile.ParseList(s.cfg.SecretKey)
 	}
-	key, s.newKeyFiles.secret, err = s.readKeyFile(s.cfg.SecretKeyFile, secretKeyName)
-	return key, err
+	keys, s.newKeyFiles.secret, err = readKeyFile(s, s.cfg.SecretKeyFile, secretKeyName, keyfile.LoadOrCreateList)
+	return keys, err
 }
 
 // readKeyFile returns the content of path, or of fallback in the metadata directory. If the file does not
 // exist, readKeyFile generates a key and returns the file's path in createdFile.
-func (s *Server) readKeyFile(path, fallback string) (key []byte, createdFile string, err error) {
+func readKeyFile[Key any](s *Server, path, fallback string,
+	loadOrCreate func(string) (Key, bool, error)) (key Key, createdFile string, err error) {
 	path = cmp.Or(path, filepath.Join(s.cfg.Dir, fallback))
-	key, created, err := keyfile.LoadOrCreate(path)
+	key, created, err := loadOrCreate(path)
 	if err == nil {
 		err = s.rememberKeyFile(path)
 	}

@@ -43,6 +43,7 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 			Name: "check the store", Lane: "check", Batch: s.inTerm(s.checkStore), Long: true,
 			Every: min(time.Minute, cmp.Or(s.cfg.CheckInterval, never)), Due: s.checkIsRequested,
 		},
+		{Name: "count uses of keys", Lane: "keys", Batch: s.inTerm(s.countKeyUses), Long: true},
 		{Name: "keep history", Lane: rows, Batch: s.history.Batch},
 		{Name: "trim events", Lane: rows, Batch: s.inTerm(s.trimEvents), Every: s.cfg.Blocks.DeleteInterval},
 		{

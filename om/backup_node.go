@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -45,8 +46,9 @@ type backupNode struct {
 	counted time.Time
 	reports []*dnpb.ContainerReport
 
-	retried time.Time // when missing blocks were last looked for
+	retried time.Time // when all missing blocks were last looked for
 	pause   time.Duration
+	sought  repair.Sought // since then
 }
 
 // answerBackupState answers GetBackupState.
@@ -162,16 +164,17 @@ func (t *leaderState) describeMissing(out *ompb.BackupState, address string) err
 
 // retryBackup looks for missing blocks in the backup. It repeats that, since somebody may put back a good copy of a
 // damaged file. The delay between attempts grows to an hour, and is reset when a gateway starts serving the backup.
+// Newly lost blocks do not wait.
 func (t *leaderState) retryBackup(address string) error {
 	b := &t.backup
 	if time.Since(b.heard) > backupSilence {
 		b.pause = 0
 	}
-	if b.heard = time.Now(); time.Since(b.retried) < b.pause {
-		return nil
+	if b.heard = time.Now(); time.Since(b.retried) >= b.pause {
+		b.retried, b.pause, b.sought = time.Now(), min(2*b.pause+15*time.Second, time.Hour), repair.Sought{}
 	}
-	b.retried, b.pause = time.Now(), min(2*b.pause+15*time.Second, time.Hour)
-	return t.repair.FetchMissing(&commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: address})
+	backup := &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: address}
+	return t.repair.FetchMissing(backup, &b.sought)
 }
 
 // containersInBackup returns what the backup would report. The restore has written the sizes into the rows.

@@ -199,6 +199,7 @@ func (s *Server) leastReplicas() int {
 func (s *Server) writeService(t *leaderState, datanodes []safety.Server) safety.Service {
 	replicas := safety.Group{Need: s.leastReplicas(), Wanted: t.blocks.NodesPerWrite()}
 	service := safety.Service{Group: replicas, Outage: "Too few disks could take new objects, so uploads would fail."}
+	service.AcrossMachines = s.cfg.Blocks.AcrossMachines && s.cfg.Blocks.Replication > 1
 	for _, n := range datanodes {
 		if s.view.AllUsable([]string{n.ID}, s.cfg.Blocks.MinFree) {
 			service.Copies = append(service.Copies, safety.Copy{Server: n.ID, Condition: safety.Good})

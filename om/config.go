@@ -35,6 +35,7 @@ type Config struct {
 	// Peers are all oms of the group, including this one. Without peers, this om is alone.
 	Peers      []raftnode.Peer
 	RaftListen string // bind address for the peers
+	JoinOnly   bool   // see membership.Config
 
 	Placement    fleet.Config
 	Blocks       blocks.Config

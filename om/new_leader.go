@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/check"
+	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
 	"github.com/mini-ozone/mini-ozone/om/leases"
@@ -50,6 +51,7 @@ type leaderState struct {
 
 	gateways  safety.Gateways
 	keyTrials keytrial.Trials
+	keyUses   datakeys.Counter
 }
 
 // follows reports whether a datanode has accepted this leader.

@@ -19,10 +19,6 @@ import (
 // replicationLate is how old the oldest unsent change may be before the status warns.
 const replicationLate = 15 * time.Minute
 
-// sealedAs returns the name to which a target's encrypted secret is bound. It is not a valid user
-// name, so the ciphertext cannot be decrypted as a user's secret.
-func sealedAs(a *ompb.TargetAddress) string { return a.Url + " " + a.AccessKey }
-
 // sealTarget returns a request in which the secret of a target is encrypted, in secure mode.
 func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
 	if req.GetChangeTargets().GetAddress() == nil {
@@ -31,7 +27,7 @@ func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
 	req = proto.CloneOf(req)
 	a := req.GetChangeTargets().GetAddress()
 	if a.SealedSecret = nil; s.cfg.Secure {
-		a.Secret, a.SealedSecret = "", s.secrets.Sealer.Seal(sealedAs(a), a.Secret)
+		a.Secret, a.SealedSecret = "", s.secrets.Sealer.Seal(a.SealedAs(), a.Secret)
 	}
 	return req
 }
@@ -51,7 +47,7 @@ func (s *Server) completeTargets(resp *ompb.Response) (err error) {
 	case !s.cfg.Secure:
 		err = ozerr.New(ozerr.InvalidRequest, "the secret of the target is from secure mode: add the target again")
 	default:
-		a.Secret, err = s.secrets.Sealer.Open(sealedAs(a), a.SealedSecret)
+		a.Secret, err = s.secrets.Sealer.Open(a.SealedAs(), a.SealedSecret)
 	}
 	return err
 }

@@ -252,3 +252,47 @@ func TestCreatorOfTheKeysLeadsLater(t *testing.T) {
 		}
 	})
 }
+
+func TestSecretKeyChangesWithRollingRestarts(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		g, admin := newGroup(t), filepath.Join(t.TempDir(), "admin.key")
+		oldKey, newKey := string(keyfile.New()), string(keyfile.New())
+		for id := range g.configs {
+			g.configure(id, func(c *Config) { c.Secure, c.AdminKeyFile, c.SecretKey = true, admin, oldKey })
+		}
+		g.form()
+		must := func(req *ompb.Request) *ompb.Response {
+			t.Helper()
+			resp, err := g.ask(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return resp
+		}
+		must(iamKey("AKIA1", "secret-of-AKIA1", nil))
+		must(secretRequest("alice", ompb.GetSecret_SET, "secret-of-alice"))
+		must(ompb.New(&ompb.CreateBucket{Volume: "s3v", Bucket: "photos", S3: true}))
+		target := &ompb.TargetAddress{Url: "http://other", Bucket: "copy", AccessKey: "a", Secret: "secret-of-target"}
+		must(ompb.New(&ompb.ChangeTargets{Ref: &ompb.BucketRef{Bucket: "photos"},
+			Change: &ompb.ChangeTargets_Address{Address: target}}))
+		for _, keys := range []string{oldKey + newKey, newKey + oldKey, newKey} {
+			if keys == newKey { // the fourth secret is the token key
+				if got := must(ompb.New(&ompb.ResealSecrets{})).GetResealedSecrets(); got.Count != 4 || got.Unreadable != nil {
+					t.Fatalf("resealed: %v", got)
+				}
+			}
+			for _, id := range []string{"om1", "om2", "om3"} {
+				g.stop(id)
+				g.configure(id, func(c *Config) { c.SecretKey = keys })
+				g.start(id)
+				g.until(id+" is open", g.servers[id].isOpen)
+				g.lead(id)
+				for _, user := range []string{"alice", "AKIA1"} {
+					if got := must(secretRequest(user, ompb.GetSecret_VERIFY, "")).GetUser().Secret; got != "secret-of-"+user {
+						t.Errorf("%s has the secret %q", user, got)
+					}
+				}
+			}
+		}
+	})
+}

@@ -77,19 +77,25 @@ func (s *Server) keepsBackups(node string) (keeps bool, err error) {
 	return keeps, err
 }
 
-// backupKeepers returns the ids of the datanodes that should keep copies of the metadata: the first
-// backupHolders that are in service, not dead, and have room, in the order of their ids.
+// backupKeepers returns the ids of the datanodes that should keep copies of the metadata: the first backupHolders that
+// are in service, not dead, and have room, in the order of their ids. Datanodes on different machines come first.
 func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
+	var neighbours []string
+	machines := map[fleet.FailureDomain]bool{}
 	for _, n := range table.Nodes.Scan(tx, nil, nil) {
-		st := s.view.Status(n.GetNode().GetId())
-		if n.State() == ompb.InService && st.Health != fleet.Dead && st.HasDisk(ombackup.MinRoom) {
-			ids = append(ids, st.ID)
+		st, machine := s.view.Status(n.GetNode().GetId()), fleet.DomainOf(n.GetNode())
+		switch {
+		case n.State() != ompb.InService || st.Health == fleet.Dead || !st.HasDisk(ombackup.MinRoom):
+		case machines[machine]:
+			neighbours = append(neighbours, st.ID)
+		default:
+			ids, machines[machine] = append(ids, st.ID), true
 		}
 		if len(ids) == backupHolders {
 			break
 		}
 	}
-	return ids
+	return append(ids, neighbours[:min(len(neighbours), backupHolders-len(ids))]...)
 }
 
 // makeBackup writes a backup of the current state. It does not block new changes.

@@ -58,6 +58,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Unconfirmed:  s.member.Clocks.Status().Late(),
 		OpenTo:       s.openTo(),
 		Unpatched:    !table.Patched(),
+		Gateways:     t.gateways.Heard(),
 		Growth:       s.growth.Rate(),
 		Reported:     s.reports.Current(time.Now()),
 		Jobs:         s.jobStatus(),
@@ -65,6 +66,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		UndoHeld:     s.history.Held(),
 		MassChanges:  s.history.MassChanges(),
 		Freeing:      t.blocks.Freeing(),
+		Balancing:    report.GetBalancer().GetRunning(),
 		LateTasks:    s.tasks.Late(),
 		DisksNamed:   s.cfg.Raft.Journal != nil,
 	}
@@ -97,7 +99,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	response := status.Assess(f)
 	room := s.roomFor(t, nil)
 	response.RoomBytes, response.RoomWhenEmptyBytes = room.Free, room.Capacity
-	response.Notes = status.Limits(f.Datanodes, t.gateways.Heard())
+	response.Notes = append(status.Limits(f.Datanodes, f.Gateways), s.keyNotes(t)...)
 	response.History = s.growth.Samples(shownSamples)
 	copies, bytes := t.repair.Running()
 	response.Copies, response.CopyBytes = uint32(copies), bytes

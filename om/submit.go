@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/takeback"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -37,6 +38,7 @@ func (s *Server) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		err = ozerr.FromProto(resp.Error)
 	}
 	span.End(err)
+	takeback.AuditRevocation(s.log, req, err)
 	s.metrics.request(op, err, time.Since(start))
 	if err != nil {
 		return nil, s.member.ExplainNoLeader(err)
@@ -186,6 +188,10 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	case *ompb.Request_AnnounceGateway:
 		t.gateways.Announce(op.AnnounceGateway)
 		return &ompb.Response{Result: &ompb.Response_KeyTrial{KeyTrial: t.keyTrials.Exchange(op.AnnounceGateway)}}, nil
+	case *ompb.Request_CountKeyUses:
+		return s.pollKeyUses(t, op.CountKeyUses), nil
+	case *ompb.Request_ResealSecrets:
+		return s.secrets.Reseal(ctx)
 	case *ompb.Request_CheckStore:
 		report, err := t.checks.Poll(ctx, op.CheckStore)
 		return &ompb.Response{Result: &ompb.Response_Check{Check: report}}, err

@@ -26,7 +26,9 @@ func (s *Server) takeBack(ctx context.Context, req *ompb.Request) (*ompb.Respons
 
 // chargeSettings returns an error if the user of a request floods the history of settings. Undos are exempt.
 func (s *Server) chargeSettings(req *ompb.Request) error {
-	if req.UndoesSetting || (req.GetSetBucket() == nil && req.GetChangeTargets() == nil && req.GetSetQuota() == nil) {
+	ofBucket := req.GetSetBucket() != nil || req.GetChangeTargets() != nil || req.GetSetQuota() != nil
+	ofIAM := req.GetChangeIam() != nil && req.HasSigner()
+	if req.UndoesSetting || (!ofBucket && !ofIAM) {
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {

@@ -2,7 +2,6 @@ package s3g
 
 import (
 	"context"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -11,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/bootid"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
@@ -23,11 +23,12 @@ type Announcer struct {
 
 	encryption *encryption.Service // knows the problems of the keys; may be nil
 	waits      func() client.Waits // may be nil
+	iam        *iam.Service        // knows the root credentials; may be nil
 }
 
 func (s *Server) announcer() Announcer {
 	self := client.Announcement{Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: bootid.Read()}
-	return Announcer{s.store, s.cfg.MasterKeys, self, s.gateway.encryption, s.waits}
+	return Announcer{s.store, s.cfg.MasterKeys, self, s.gateway.encryption, s.waits, s.gateway.access.IAM}
 }
 
 // Run announces the gateway regularly until ctx ends.
@@ -56,6 +57,9 @@ func (a Announcer) send(ctx context.Context, announcement client.Announcement) c
 		announcement.FailingKeys = a.encryption.MissingKeys()
 		announcement.KeyFileChanged = a.encryption.FileLacksKeys()
 	}
+	if a.iam != nil {
+		announcement.RootName, announcement.RootPasswordChanged = a.iam.RootPasswordChange()
+	}
 	if a.waits != nil {
 		announcement.Waits = a.waits()
 	}
@@ -63,7 +67,7 @@ func (a Announcer) send(ctx context.Context, announcement client.Announcement) c
 	return trial
 }
 
-// answer tells om which data keys of a trial this gateway can unwrap.
+// answer tells om which data keys of a trial this gateway can unwrap, or makes a step of a rewrap.
 func (a Announcer) answer(ctx context.Context, trial client.KeyTrial) {
 	answer := a.Self
 	answer.TrialID, answer.TrialErrors = trial.ID, make([]string, len(trial.Keys))
@@ -71,11 +75,14 @@ func (a Announcer) answer(ctx context.Context, trial client.KeyTrial) {
 	for i, key := range trial.Keys {
 		trying.Go(func() {
 			if err := a.Keys.Try(ctx, key); err != nil {
-				answer.TrialErrors[i] = strings.TrimPrefix(err.Error(), "sse: ")
+				answer.TrialErrors[i] = encryption.Reason(err)
 			}
 		})
 	}
 	trying.Wait()
+	if trial.RewrapFrom != nil {
+		answer.Rewrap = a.Store.RewrapStep(ctx, trial.RewrapFrom, a.Keys.Rewrapper())
+	}
 	if ctx.Err() == nil {
 		a.send(ctx, answer)
 	}

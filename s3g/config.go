@@ -66,6 +66,8 @@ type Config struct {
 	Process *memory.Process
 	// ReadOnly reports whether the store refuses all changes now, for a health check. It must not block. Optional.
 	ReadOnly func() bool
+	// MayStop reports whether the cluster can do without this machine now, for a health check. Optional.
+	MayStop func() bool
 }
 
 // DefaultConfig returns the default settings.
@@ -130,8 +132,17 @@ func ClientFromConf(c *conf.Config) client.Config {
 	return cfg
 }
 
-// encryption reads the settings of server-side encryption.
-func (cfg *Config) encryption(c *conf.Config) (err error) {
+// ClusterKeysFromConf returns the configured keys of server-side encryption, or nil. It leaves a pipe unread.
+func ClusterKeysFromConf(c *conf.Config) (*sse.Keyring, error) {
+	var cfg Config
+	if info, _ := os.Stat(c.String("ozone.s3g.sse.key.file")); info != nil && !info.Mode().IsRegular() {
+		return nil, nil
+	}
+	err := cfg.readClusterKeys(c)
+	return cfg.ClusterKeys, err
+}
+
+func (cfg *Config) readClusterKeys(c *conf.Config) (err error) {
 	keys, file := c.String("ozone.s3g.sse.keys"), c.String("ozone.s3g.sse.key.file")
 	switch {
 	case keys != "":
@@ -143,7 +154,12 @@ func (cfg *Config) encryption(c *conf.Config) (err error) {
 			cfg.ClusterKeysFile = file
 		}
 	}
-	if err != nil {
+	return err
+}
+
+// encryption reads the settings of server-side encryption.
+func (cfg *Config) encryption(c *conf.Config) (err error) {
+	if err := cfg.readClusterKeys(c); err != nil {
 		return fmt.Errorf("s3g: %w", err)
 	}
 	address := c.String("mini.s3g.kms.vault.address")

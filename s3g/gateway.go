@@ -23,6 +23,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/access/guessing"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/console"
 	"github.com/mini-ozone/mini-ozone/s3g/console/api"
@@ -70,7 +71,7 @@ type gateway struct {
 func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger) (*gateway, error) {
 	base := store
 	store = &history.Store{Store: withOptionalObjects(base), Base: base}
-	who, err := access.New(cfg.Security, store)
+	who, err := access.New(cfg.Security, store, guessing.NewBrake(cfg.MaxDelayed(), log))
 	if err != nil {
 		return nil, err
 	}

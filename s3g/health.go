@@ -70,6 +70,7 @@ var healthPaths = map[string]bool{
 //
 // The status is 200, or 503 if the gateway cannot serve requests. A process whose store has
 // stopped responding is still alive. As on MinIO, the check of the cluster also fails if the store is read-only.
+// With ?maintenance=true, its status is 412 if the cluster cannot do without this machine.
 func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
 	ofStore, ok := healthPaths[r.URL.Path]
 	if !ok || (r.Method != http.MethodGet && r.Method != http.MethodHead) || r.Header["Authorization"] != nil ||
@@ -84,6 +85,8 @@ func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
 	readOnly := r.URL.Path == "/minio/health/cluster" && g.cfg.ReadOnly != nil && g.cfg.ReadOnly()
 	if state.starting || (ofStore && state.err != nil) || readOnly {
 		w.WriteHeader(http.StatusServiceUnavailable)
+	} else if ofStore && r.URL.Query().Get("maintenance") == "true" && g.cfg.MayStop != nil && !g.cfg.MayStop() {
+		w.WriteHeader(http.StatusPreconditionFailed)
 	}
 	return true
 }

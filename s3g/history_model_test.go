@@ -27,10 +27,7 @@ var historySeed = flag.Uint64("history.seed", 1, "of TestHistoryAgainstAModel")
 type modelObject struct {
 	content     string
 	write, stay int
-	writer      string
-	restored    bool // by an undo
-	foreign     bool // of a deleted object: someone other than its writer has deleted it
-	since       int  // the step in which the key got it
+	since       int // the step in which the key got it
 }
 
 // modelChange is a write or a deletion of a key, but not an append.
@@ -39,7 +36,6 @@ type modelChange struct {
 	user   string
 	before *modelObject // nil: the key was missing
 	undo   bool
-	writes bool // false: it deletes the key
 }
 
 type modelState map[string]modelObject
@@ -117,17 +113,16 @@ func (m *historyModel) set(b *modelBucket, key string, o *modelObject) {
 		b.changes = map[string][]modelChange{}
 	}
 	if old, ok := b.now[key]; ok {
-		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, &old, m.undoing, o != nil})
+		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, &old, m.undoing})
 	} else if o != nil {
-		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, nil, m.undoing, true})
+		b.changes[key] = append(b.changes[key], modelChange{m.step, m.actor, nil, m.undoing})
 	}
 	if o != nil {
-		b.now[key] = modelObject{content: o.content, write: o.write, stay: m.Int(), writer: m.actor, restored: o.write != m.step, since: m.step}
+		b.now[key] = modelObject{content: o.content, write: o.write, stay: m.Int(), since: m.step}
 		return
 	}
 	if old, ok := b.now[key]; ok {
 		delete(b.now, key)
-		old.foreign = old.writer != m.actor
 		for _, s := range b.snapshots {
 			s.deleted[key] = old
 		}
@@ -152,9 +147,6 @@ func (m *historyModel) appendTo(b *modelBucket) {
 
 func (m *historyModel) remove(b *modelBucket) {
 	key := m.pickKey()
-	if b.versioned && b.now[key].restored { // the model does not know whether the undo has made a new version
-		m.actor = "root"
-	}
 	m.send("DELETE /"+b.name+"/"+key, "")
 	m.set(b, key, nil)
 }
@@ -177,9 +169,6 @@ func (m *historyModel) undoChanges(b *modelBucket) {
 	}
 	s, prefix, was := pick(m, b.snapshots), pick(m, []string{"", "", "dir/"}), maps.Clone(b.now)
 	mode := pick(m, []string{"", "&exact", "&all"})
-	if b.versioned && mode == "&all" {
-		mode = ""
-	}
 	var page struct{ Before, After, By string }
 	answer := m.send("POST /"+b.name+"?ozone-undo="+s.name+"&prefix="+prefix+mode, "")
 	if err := json.Unmarshal([]byte(answer), &page); err != nil || strings.Contains(answer, `"Error"`) {
@@ -208,7 +197,7 @@ func (m *historyModel) undoInModel(b *modelBucket, s *modelSnapshot, prefix, mod
 			m.set(b, key, &then)
 		case mode == "&exact" && !s.purged:
 			m.set(b, key, nil)
-		case mode != "&exact" && (mode == "&all" || last.foreign) && !exists && wasDeleted:
+		case mode != "&exact" && !exists && wasDeleted:
 			m.set(b, key, &last)
 		}
 	}
@@ -232,11 +221,10 @@ func (m *historyModel) undoSuspect(b *modelBucket) {
 		}
 	case found == nil && exists && mode == "&exact":
 		m.set(b, key, nil)
-	case found == nil && !exists && mode == "" && last.foreign && log[len(log)-1].user == m.suspect:
+	case found == nil && !exists && mode == "" && last.write != 0 && log[len(log)-1].user == m.suspect:
 		m.set(b, key, &last)
 	case found == nil, exists && found.content == now.content:
 	case mode == "" && exists && found.stay == now.stay: // only an exact undo cuts off appends
-	case mode == "" && found.since > s.step && found.writer == removal.user && !(removal.writes && exists): // a temporary key
 	default:
 		m.set(b, key, found)
 	}

@@ -1,9 +1,11 @@
 package s3g_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -212,4 +214,54 @@ func TestDeletedBucketThatS3NeverSaw(t *testing.T) {
 	w.fails("alice", fmt.Sprint("POST /logs?ozone-undo=@1&deleted=", hidden.ID), "", 404, "NoSuchBucket")
 	w.ok("alice", "DELETE /logs", "")
 	w.fails("alice", fmt.Sprint("POST /logs?ozone-undelete=", hidden.ID), "", 404, "NoSuchBucket")
+}
+
+func TestUndoWarnsOfAdjacentChangesOnlyWhereTheCallerMayList(t *testing.T) {
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "")
+	for _, key := range []string{"private/a", "public/a"} {
+		w.ok("root", "PUT /bucket/"+key, "")
+		w.ok("root", "DELETE /bucket/"+key, "")
+	}
+	undoLatest := func(folder string) string {
+		var list []struct {
+			At, Until, By, Prefix string
+			Scope                 json.RawMessage
+		}
+		answer := w.ok("root", "GET /bucket?ozone-accidents&prefix="+folder, "")
+		if err := json.Unmarshal([]byte(answer), &list); err != nil || len(list) == 0 {
+			t.Fatal(answer, err)
+		}
+		a := list[0]
+		return "POST /bucket?dry-run&" + url.Values{
+			"ozone-undo": {a.At}, "until": {a.Until}, "by": {a.By}, "prefix": {a.Prefix}, "scope": {string(a.Scope)},
+		}.Encode()
+	}
+	ofBucket, ofFolder, clerk := undoLatest(""), undoLatest("public/"), w.historian(w.clerk("s3:*"))
+	if page := w.ok(clerk, ofBucket, ""); !strings.Contains(page, `"adjacent"`) {
+		t.Errorf("no warning: %s", page)
+	}
+	w.ok("root", "PUT /bucket?policy", policyOf(`Deny * ListBucket . {"StringNotLike":{"s3:prefix":"public/*"}}`))
+	w.denied(clerk, ofBucket, "")
+	if page := w.ok(clerk, ofFolder, ""); strings.Contains(page, `"adjacent"`) {
+		t.Errorf("a warning about another folder: %s", page)
+	}
+}
+
+func TestUndoRefillsAnUndeletedBucketAndNamesTheDeletionsOfOthers(t *testing.T) {
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "")
+	w.ok("root", "PUT /bucket/k", treasure)
+	w.ok(w.clerk("s3:*"), "DELETE /bucket/k", "")
+	w.ok("root", "DELETE /bucket", "")
+	var deleted []struct{ ID, Full, DeletedBy string }
+	if err := json.Unmarshal([]byte(w.ok("root", "GET /?ozone-deleted", "")), &deleted); err != nil {
+		t.Fatal(err)
+	}
+	w.ok("root", "POST /bucket?ozone-undelete="+deleted[0].ID, "")
+	query := url.Values{"ozone-undo": {deleted[0].Full}, "deleted-by": {deleted[0].DeletedBy}}
+	if page := w.ok("root", "POST /bucket?"+query.Encode(), ""); !strings.Contains(page, "deleted-by-other") {
+		t.Errorf("no warning: %s", page)
+	}
+	w.reads("root", "/bucket/k", treasure)
 }

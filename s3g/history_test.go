@@ -129,7 +129,7 @@ func TestWithoutUndoWindow(t *testing.T) {
 	for _, op := range []string{"GET /bucket/.snapshot/" + before + "/lost", "GET /bucket?prefix=.snapshot/" + before + "/"} {
 		w.fails("root", op, "", 400, "InvalidRequest")
 	}
-	if doc := w.ok("root", "POST /bucket?dry-run&ozone-undo="+before, ""); !strings.Contains(doc, `"Incomplete":true`) {
+	if doc := w.ok("root", "POST /bucket?dry-run&ozone-undo="+before, ""); !strings.Contains(doc, `"Kind":"incomplete"`) {
 		t.Errorf("an undo does not say that something is missing: %s", doc)
 	}
 	w.reads("root", "/bucket/.snapshot/s/kept", "kept")
@@ -481,4 +481,22 @@ func TestUndoNamesChangesOfTheBucketItself(t *testing.T) {
 	says(merge, `"Settings":["policy"]`)
 	w.fails("root", "POST /bucket?ozone-undo="+merge, "", 400, "InvalidRequest")
 	w.undo("root", merge+"&keep-settings", "a")
+}
+
+func TestUndoHasTheWarningsOfTheCommand(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /bucket", "")
+	w.ok("alice", "PUT /bucket/k", "first")
+	w.snapshot("before")
+	w.ok("alice", "PUT /bucket/k", "second")
+	w.ok("root", "PUT /bucket/k", "third")
+	w.ok("alice", "POST /bucket/large?uploads", "")
+	got := w.ok("root", "POST /bucket?dry-run&ozone-undo=before&by=alice", "")
+	for _, want := range []string{
+		`"First":"k","Text":"Not restored, because users other than alice`, "large by alice",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the undo says %s, want %s", got, want)
+		}
+	}
 }

@@ -136,7 +136,16 @@ func TestIdleGatewayNoticesAFailingVault(t *testing.T) {
 		t.Fatal(err)
 	}
 	gatewayWithKeys(t, store, encryption.MasterKeys{KMS: vault})
-	awaitProblem(t, store, "encryption-keys-missing", true)
+	quotes := advice.Quotes{"vault-access-expiring": "Write a new token", "encryption-keys-missing": "token"}
+	statusOf(t, store).Follow(t, quotes, func() {
+		status, err := standalone.ClientOf(store).Status(t.Context())
+		if !strings.Contains(fmt.Sprint(status.Problems), "403 for transit/encrypt/main: permission denied") {
+			t.Errorf("the status lacks Vault's reason: %v, %v", status.Problems, err)
+		}
+		if err := os.WriteFile(cfg.TokenFile, []byte(ssetest.Token), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestDefaultKeyOfABucketIsTried(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -76,7 +77,7 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 		}
 		all = append(all, p)
 	}
-	all = slices.Concat(all, s.encryptionProblems(), s.loadProblems(now))
+	all = slices.Concat(all, s.encryptionProblems(), s.vaultProblems(now), s.loadProblems(now), s.signOnProblems())
 	for _, address := range [...]string{s.HTTPAddr(), s.HTTPSAddr()} {
 		host, _, err := net.SplitHostPort(address)
 		if ip := net.ParseIP(host); s.cfg.Secure || s.cfg.ChosenMode || err != nil || (ip != nil && ip.IsLoopback()) {
@@ -111,7 +112,11 @@ func (s *Server) encryptionProblems() (all []client.Problem) {
 				"For keys that are not kept in Vault, do the following. " + p.Action
 		}
 		for _, id := range missing {
-			p.Items = append(p.Items, fmt.Sprintf("key %s on %s", id, s.name()))
+			item := fmt.Sprintf("key %s on %s", id, s.name())
+			if reasons := s.gateway.encryption.WhyMissing(id); len(reasons) > 0 {
+				item += ": " + strings.Join(reasons, "; ")
+			}
+			p.Items = append(p.Items, item)
 		}
 		all = append(all, p)
 	}
@@ -126,6 +131,27 @@ func (s *Server) encryptionProblems() (all []client.Problem) {
 		})
 	}
 	return all
+}
+
+// vaultProblems reports that the token or the certificate of Vault expires soon.
+func (s *Server) vaultProblems(now time.Time) []client.Problem {
+	if s.cfg.KMS == nil {
+		return nil
+	}
+	p := client.Problem{
+		Kind:    "vault-access-expiring",
+		Title:   "Access to Vault is about to end",
+		Meaning: "Without Vault, objects with aws:kms cannot be read or written.",
+		Action: "Write a new token into the file: a periodic one with Vault's default policy is renewed for ever. " +
+			"Replace a certificate in Vault. The gateways need no restart.",
+	}
+	for _, warning := range s.cfg.KMS.Expiring(now) {
+		p.Items = append(p.Items, "on "+s.name()+", "+warning)
+	}
+	if len(p.Items) == 0 {
+		return nil
+	}
+	return []client.Problem{p}
 }
 
 // expiringKeys returns the problem of access keys that expire soon, or have expired lately.

@@ -277,7 +277,10 @@ func (g *gateway) bucketExtensionRows() []row {
 		{method: "GET", sub: "ozone-accidents", op: "ListAccidents", params: []string{"prefix"}, routine: always,
 			action: "s3:ListBucket", handle: h.ListAccidents},
 		{method: "POST", sub: "ozone-undo", op: "UndoChanges",
-			params: []string{"prefix", "by", "until", "exact", "all", "deleted", "keep-settings", "after", "dry-run"},
+			params: []string{
+				"prefix", "by", "until", "scope", "exact", "all", "deleted", "deleted-by", "keep-settings",
+				"after", "dry-run",
+			},
 			action: "s3:ListBucket", handle: h.UndoChanges},
 		{
 			method: "POST",

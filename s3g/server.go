@@ -91,6 +91,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	}
 	s.gateway.health.check(ctx, store) // so that a store that responds is ready on return
 	s.watcher.Go(func() { s.watch(ctx) })
+	s.watcher.Go(func() { s.watchSignIn(ctx) })
 	s.watcher.Go(func() { s.gateway.accessLogs.Run(ctx) })
 	s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
 	s.watcher.Go(func() { s.gateway.encryption.Watch(ctx) })

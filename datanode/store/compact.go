@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -145,17 +146,17 @@ func (s *Set) compact(ctx context.Context, c *container,
 	if err := c.verifyObstacle(ctx); err != nil {
 		return 0, err
 	}
-	c.mu.RLock()
-	need, before := c.liveSize(), c.allocated
-	c.mu.RUnlock()
-	if u, _, err := c.disk.space(true); err != nil || u.Free < c.disk.keptFrom(compaction, u)+uint64(need) {
-		return 0, errors.Join(err, ozerr.New(ozerr.DiskFull, "no room to compact container %d", c.id))
+	if err := c.checkRoomForRewrite(); err != nil {
+		return 0, err
 	}
+	c.mu.RLock()
+	before := c.allocated
+	c.mu.RUnlock()
 	to, err := s.startRewrite(ctx, c.name, s.nextBorn(c), c.disk)
 	if err != nil {
 		return 0, err
 	}
-	to.compacted = true
+	to.mayBorrow = math.MaxInt64
 	defer c.disk.borrowed.Store(0)
 	if err = s.copyLive(ctx, to, c, throttle); err == nil {
 		if err = to.setQuarantine(ctx, c.quarantine()); err == nil {
@@ -171,6 +172,22 @@ func (s *Set) compact(ctx context.Context, c *container,
 	to.mu.RLock()
 	defer to.mu.RUnlock()
 	return before - to.allocated, nil
+}
+
+// checkRoomForRewrite returns DiskFull if a copy of the live blocks does not fit on the disk of the log. The attempt
+// would take the room of writers and of om in vain.
+func (c *container) checkRoomForRewrite() error {
+	c.mu.RLock()
+	need := uint64(c.liveSize())
+	c.mu.RUnlock()
+	u, _, err := c.disk.space(true)
+	if err != nil && !errors.Is(err, errOldUsage) {
+		return err
+	}
+	if u.Free < c.disk.keptFrom(compaction, u)+need {
+		return ozerr.New(ozerr.DiskFull, "no room to rewrite the %d bytes of container %d", need, c.id)
+	}
+	return nil
 }
 
 // verifyObstacle returns an error while the block that has ended the last compaction is still bad. Otherwise a lost

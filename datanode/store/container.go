@@ -38,7 +38,7 @@ type container struct {
 	sizeStale   atomic.Bool   // allocated may be out of date
 	retiring    atomic.Bool   // this datanode is replacing or removing the file, perhaps during a sync
 
-	compacted        bool        // a compaction has created the log
+	mayBorrow        int64       // the size up to which a new log may lie in the reserve, in bytes
 	compactionFailed atomic.Bool // a compaction of this log has failed
 	obstacle         *row        // the bad block at which a compaction has ended; guarded by rebuildLock
 

@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 // Block identifies a stored block and its content.
@@ -104,6 +105,7 @@ func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) 
 	c.mu.RLock()
 	old, known := c.index.get(in.local)
 	broken := c.writeErr
+	in.heals = !c.building && (known || c.state == dnpb.ContainerState_UNHEALTHY)
 	c.mu.RUnlock()
 	if known && old.deleted() {
 		return true, nil

@@ -48,7 +48,7 @@ type disk struct {
 
 	runMemory    int64         // its share of Options.RunMemory
 	inRuns       atomic.Int64  // bytes of that in use
-	borrowed     atomic.Uint64 // bytes that the running compaction has written
+	borrowed     atomic.Uint64 // bytes that the running compaction or rewrite has written
 	copyTurn     ticks.Mutex   // see takeTurn
 	spareRecords sync.Pool     // for runs
 

@@ -66,17 +66,19 @@ type purpose uint64
 const (
 	ordinary purpose = 0
 	// A writer cannot take back a piece that other datanodes have committed, so its end must find room. And so must
-	// the shards of a full disk on its replacement.
+	// the shards of a full disk on its replacement, and a block that replaces a damaged one.
 	urgent purpose = 1
 	// A compaction only borrows space, and is the only way to free that of small blocks. om closes containers before
-	// they outgrow this share (om/blocks/when_to_close.go).
+	// they outgrow this share (om/blocks/when_to_close.go). The rewrite of a damaged log borrows in the same way.
 	compaction purpose = 3
 )
 
 func (c *container) purposeOf(p *pending, in *incoming) purpose {
 	switch {
-	case c.compacted && c.isBuilding():
+	case c.mayBorrow > 0 && c.isBuilding() && c.logEnd() < c.mayBorrow:
 		return compaction
+	case in.heals:
+		return urgent
 	case c.name.Shard != 0 && (c.isBuilding() || (in.commit && p.length > 0)):
 		return urgent
 	}

@@ -31,22 +31,54 @@ func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Contex
 	if err != nil {
 		return s.repairMissing(ctx, id, err, throttle)
 	}
-	if err := old.startRepair(); err != nil {
-		return nil, err
+	r, err := s.repairInPlace(old, throttle)
+	if err != nil || old.healthy() {
+		return r, err
 	}
-	r := &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantine()}
-	if old.healthy() {
-		return r, nil
-	}
-	d, err := s.pickDisk()
-	if err == nil {
-		r.to, err = s.startRewrite(ctx, id, s.nextBorn(old), d)
-	}
-	if err != nil {
+	if r.to, err = s.startReplacement(ctx, old); err != nil {
 		old.endRepair()
 		return nil, err
 	}
 	return r, nil
+}
+
+// RepairDamagedInPlace is like Repair for an unhealthy log, but builds no new log. The log stays unhealthy. The result
+// is nil if there is no such log.
+func (s *Set) RepairDamagedInPlace(id LogID, throttle func(context.Context, int) error) (*Repair, error) {
+	if old, err := s.find(id); err == nil && !old.healthy() && old.disk.usable() == nil {
+		return s.repairInPlace(old, throttle)
+	}
+	return nil, nil
+}
+
+func (s *Set) repairInPlace(old *container, throttle func(context.Context, int) error) (*Repair, error) {
+	if err := old.startRepair(); err != nil {
+		return nil, err
+	}
+	return &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantine()}, nil
+}
+
+// startReplacement creates the new log for an unhealthy one. On the same disk, the new log may borrow from the reserve
+// about as much as the old log will give back.
+func (s *Set) startReplacement(ctx context.Context, old *container) (*container, error) {
+	old.mu.RLock()
+	size, writable := max(old.allocated, old.liveSize()), old.writeErr == nil
+	old.mu.RUnlock()
+	d, err := s.pickDisk()
+	if errors.Is(err, ozerr.DiskFull) && old.disk.usable() == nil {
+		d, err = old.disk, nil
+	}
+	if err == nil && d == old.disk && writable { // an unwritable log still counts the blocks that om has freed
+		err = old.checkRoomForRewrite()
+	}
+	if err != nil {
+		return nil, err
+	}
+	to, err := s.startRewrite(ctx, old.name, s.nextBorn(old), d)
+	if err == nil && d == old.disk {
+		to.mayBorrow = size + copyStep
+	}
+	return to, err
 }
 
 // repairMissing starts to create a replica if err is ContainerNotFound. Otherwise it returns err.
@@ -140,9 +172,18 @@ func (r *Repair) Keep(ctx context.Context, local uint64) error {
 }
 
 // KeepDamaged copies a block to the new log as it is, with its good and its bad units. The error is ChecksumMismatch if
-// the current replica cannot find any of them.
+// the current replica cannot find any of them. A repair in place only looks for the units.
 func (r *Repair) KeepDamaged(ctx context.Context, local uint64) error {
-	return r.keep(ctx, local, r.old.readRemains)
+	x, ok := r.old.lookup(local)
+	if !ok || r.WritesNewLog() {
+		return r.keep(ctx, local, r.old.readRemains)
+	}
+	return r.old.disk.do(ctx, func() error {
+		if _, err := r.old.rememberedManifest(r.old.file, x); err != nil {
+			return r.old.readError(err)
+		}
+		return nil
+	})
 }
 
 func (r *Repair) keep(ctx context.Context, local uint64, read unitReader) error {
@@ -237,9 +278,7 @@ func (r *Repair) finish(ctx context.Context) error {
 	} else if err := r.to.punchReplaced(ctx); err != nil {
 		return r.fail(err)
 	}
-	if r.old != nil {
-		r.old.endRepair()
-	}
+	r.release()
 	return r.s.removeIfEmpty(ctx, r.to)
 }
 
@@ -261,17 +300,17 @@ func (r *Repair) Abort() {
 		delete(r.s.building, r.to.name)
 	}
 	r.s.mu.Unlock()
+	r.release()
+}
+
+// release lets the next repair or compaction begin.
+func (r *Repair) release() {
+	if r.WritesNewLog() && r.to.mayBorrow > 0 {
+		r.to.disk.borrowed.Store(0)
+	}
 	if r.old != nil {
 		r.old.endRepair()
 	}
-}
-
-// ContinueInPlace removes the new log of a replica that exists. Further blocks go to the old log, which stays
-// unhealthy.
-func (r *Repair) ContinueInPlace() error {
-	abandoned := r.to
-	r.to, r.quarantine = r.old, r.old.quarantine()
-	return abandoned.disk.do(context.Background(), func() error { return r.s.discardRewrite(abandoned) })
 }
 
 // isBuilding reports whether the log is not a replica yet.

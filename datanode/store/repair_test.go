@@ -375,3 +375,55 @@ func TestCompact(t *testing.T) {
 		t.Fatalf("compacted again: %d", n)
 	}
 }
+
+func TestDamageIsRepairedOnAFullDisk(t *testing.T) {
+	mem, data := vfstest.NewMem(12<<20), bytesFor(1, 50_000)
+	open := func() *store.Set {
+		s, err := store.Open([]store.Disk{{Dir: "/d1", FS: mem}}, store.DefaultOptions())
+		must(t, err)
+		return s
+	}
+	s := open()
+	keep(t, s, block(1, 1), data)
+	keep(t, s, block(2, 1), data)
+	must(t, errors.Join(s.CloseContainer(ctx, 1), s.CloseContainer(ctx, 2), s.Close(ctx)))
+	must(t, vfs.WriteFile(mem, "/d1/containers/0000000000000002.bad", []byte("suspect: damage")))
+	s = open()
+	defer func() { must(t, s.Close(ctx)) }()
+	must(t, vfs.WriteFile(mem, "/other", bytes.Repeat([]byte{1}, int(s.Disks()[0].Remaining))))
+
+	for id := uint64(1); id <= 2; id++ {
+		r := begin(t, s, id)
+		must(t, errors.Join(r.Put(ctx, stored(1, data), source(data)), r.Finish(ctx)))
+		holds(t, s, block(id, 1), data)
+		if r.WritesNewLog() != (id == 2) || reportOf(s, id).State != dnpb.ContainerState_CLOSED {
+			t.Errorf("after the repair: %v", reportOf(s, id))
+		}
+	}
+	r := begin(t, s, 1)
+	defer r.Abort()
+	if err := r.Put(ctx, stored(2, data), source(data)); !errors.Is(err, ozerr.DiskFull) {
+		t.Errorf("a block that replaces nothing has used the reserve: %v", err)
+	}
+}
+
+func TestARewriteBeginsOnlyIfItFits(t *testing.T) {
+	mem, data := vfstest.NewMem(12<<20), bytesFor(1, 1<<20)
+	disks := []store.Disk{{Dir: "/d1", FS: mem}}
+	s, err := store.Open(disks, store.DefaultOptions())
+	must(t, err)
+	keep(t, s, block(1, 1), data)
+	must(t, errors.Join(s.CloseContainer(ctx, 1), s.Close(ctx)))
+	must(t, vfs.WriteFile(mem, "/d1/containers/0000000000000001.bad", []byte("suspect: damage")))
+	s, err = store.Open(disks, store.DefaultOptions())
+	must(t, err)
+	defer func() { must(t, s.Close(ctx)) }()
+	must(t, vfs.WriteFile(mem, "/other", bytes.Repeat([]byte{1}, int(s.Disks()[0].Remaining))))
+	if _, err := s.Repair(ctx, store.LogID{Container: 1}, nil); !errors.Is(err, ozerr.DiskFull) {
+		t.Fatalf("a rewrite without room: %v", err)
+	}
+	must(t, mem.Remove("/other"))
+	r := begin(t, s, 1)
+	must(t, errors.Join(r.Keep(ctx, 1), r.Finish(ctx)))
+	holds(t, s, block(1, 1), data)
+}

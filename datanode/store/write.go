@@ -61,6 +61,7 @@ type incoming struct {
 	length   uint64 // of the block, with commit
 	blockCRC uint32
 	waits    bool // see joinsRun
+	heals    bool // the bytes replace damaged ones of the same log
 }
 
 // parseWrite checks everything in a request that does not depend on the container.

@@ -75,9 +75,11 @@ func ServerEnv() []string {
 	}
 }
 
-// startSeaweedFS runs SeaweedFS on its default ports, because it has a dozen of them.
+// startSeaweedFS runs SeaweedFS on its default ports, because it has a dozen of them. With the two variables,
+// it checks signatures like the other stores.
 func startSeaweedFS(ctx context.Context, binary, dir string) (*Server, error) {
-	return startAt(ctx, "127.0.0.1:8333", binary, "server", "-dir="+dir, "-ip=127.0.0.1", "-master.telemetry=false", "-s3")
+	return startAt(ctx, "127.0.0.1:8333", "env", "AWS_ACCESS_KEY_ID="+AccessKey, "AWS_SECRET_ACCESS_KEY="+SecretKey,
+		binary, "server", "-dir="+dir, "-ip=127.0.0.1", "-master.telemetry=false", "-s3")
 }
 
 // startAt is like Start, for a server that does not print its address.

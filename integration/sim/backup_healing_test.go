@@ -109,11 +109,11 @@ func TestLastingLossDoesNotStopTheHealing(t *testing.T) {
 		c.rot("x")
 		c.check()
 		c.awaitProblem(2*time.Minute, "cannot be read")
-		time.Sleep(20 * time.Second)
+		time.Sleep(8 * time.Minute) // the attempts slow down
 		c.putFilled(bucket, "a")
 		c.awaitBackup(2 * time.Minute)
 		c.rot("a")
-		c.awaitHealed("a", 10*time.Minute)
+		c.awaitHealed("a", 2*time.Minute)
 	})
 }
 

@@ -30,12 +30,12 @@ systemctl() {
 
 # start_service runs the command of a service with only the variables that its files set.
 start_service() {
-	local name value command variables=(HOME="$ROOT/var/lib/ozone" MINIO_ADDRESS="$S3_ADDRESS")
+	local name line value command variables=(HOME="$ROOT/var/lib/ozone" MINIO_ADDRESS="$S3_ADDRESS")
 	while IFS== read -r name value; do
 		case $name in
 		ExecStart) command=$value ;;
 		Environment) variables+=("$value") ;;
-		EnvironmentFile) variables+=($(grep '^[A-Z]' "${value#-}")) ;;
+		EnvironmentFile) while read -r line; do variables+=("$line"); done < <(grep '^[A-Z]' "${value#-}") ;;
 		esac
 	done <<<"$(package_file "$1.service")"
 	in_background "$1" env -i "${variables[@]}" $command
@@ -46,13 +46,14 @@ stop_service() {
 	wait "$(cat "$ROOT/$1.pid")"
 }
 
-# in_background NAME COMMAND... starts a server. Like a reader, it waits until "ozone server" has printed its addresses.
+# in_background NAME COMMAND... starts a server. Like a reader, it waits until "ozone server" has printed its addresses,
+# or whom it is waiting for.
 in_background() {
 	: >"$ROOT/$1.log"
 	"${@:2}" >>"$ROOT/$1.log" 2>&1 &
 	echo $! >"$ROOT/$1.pid"
 	if [ "$1" != ozone ]; then return; fi
-	until grep -q ^WebUI: "$ROOT/$1.log"; do
+	until grep -qE '^WebUI:|waiting: ' "$ROOT/$1.log"; do
 		kill -0 $!
 		sleep 0.05
 	done
@@ -61,7 +62,10 @@ in_background() {
 
 finish() {
 	if [ $? != 0 ]; then tail -n 20 "$HOME"/node*/*.log || true; fi
-	kill -KILL $(jobs -p) 2>/dev/null || true
+	for server in $(jobs -p); do # an om that outlives its server would write while its folder is removed
+		kill -STOP "$server" 2>/dev/null || continue
+		kill -KILL $(cat /proc/"$server"/task/*/children 2>/dev/null) "$server" 2>/dev/null || true
+	done
 	wait
 }
 trap finish EXIT

@@ -156,6 +156,7 @@ type fixture struct {
 	excluded           string // see ombackup.Header
 	abandoned          uint64 // a block that has other content than restoreBlock expects
 
+	secretKey   []byte
 	keysWritten uint64 // the index at which dataKeys were written
 	otherError  string // that the gateway with the lease reports
 	searchError error  // of each request for data keys
@@ -211,7 +212,7 @@ func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Respo
 		}
 		resp.Result = &ompb.Response_BackupState{BackupState: &ompb.BackupState{Cluster: "c", KeptNs: int64(time.Hour),
 			Restoring: f.restoring, Lacking: f.lacking, Gateways: f.gateways, Recovery: f.recovery,
-			DataKeys: page}}
+			DataKeys: page, SecretKey: f.secretKey}}
 		if f.lacking {
 			resp.GetBackupState().Restore = &ompb.RestoreInfo{}
 		}

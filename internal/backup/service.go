@@ -310,7 +310,8 @@ func (s *Service) note(change func()) {
 func (s *Service) report() client.JobReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := client.JobReport{Title: "Backup", Complete: s.complete, LateAfter: 2*s.cfg.Interval + 3*time.Minute}
+	r := client.JobReport{Title: "Backup", Complete: s.complete, LateAfter: 2*s.cfg.Interval + 3*time.Minute,
+		Keep: s.cfg.Keep}
 	if s.finishing.Err() == nil {
 		r.Heartbeat = rand.Uint64() | 1
 	}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -96,6 +97,8 @@ type Writer struct {
 
 	sent, needed atomic.Uint64
 	packs        atomic.Pointer[[]*backuppb.Pack] // of the catalog after the last round, for serveMissing
+
+	secretKey []byte // om's, in the last round
 }
 
 // OpenForWriting is like place.Open, but adds advice to the error if the repository has no backup yet.
@@ -230,6 +233,9 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 		if err := w.verifyMissing(ctx); err != nil {
 			return err
 		}
+	}
+	if !bytes.Equal(state.SecretKey, w.secretKey) {
+		w.header, w.secretKey = ombackup.Header{}, state.SecretKey // only a base stores the secret key
 	}
 	r := round{state, acceptLost}
 	if w.retryLost(ctx); w.failed { // while rounds keep failing, they must not fill the place with metadata

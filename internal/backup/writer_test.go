@@ -138,3 +138,14 @@ func TestANeededPackIsNotRetiredAfterAFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestNextPointHasANewSecretKey(t *testing.T) {
+	f := newFixture(t)
+	for i, key := range []string{"old", "new and old"} {
+		f.secretKey = []byte(key)
+		wantError(t, f.round(uint64(i+1)), nil)
+		if got := f.newest().Files[0].SecretKey; string(got) != key {
+			t.Errorf("a restore would get the secret key %q, want %q", got, key)
+		}
+	}
+}

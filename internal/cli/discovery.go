@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -28,6 +29,9 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 		return nil, err
 	}
 	chosen := slices.IndexFunc(stores, func(r discovery.Store) bool { return SameOM(r.OM, addresses[0]) })
+	if chosen < 0 && SameOM("localhost:9862", addresses[0]) { // as in the settings of a server before it has grown
+		chosen = slices.IndexFunc(stores, func(r discovery.Store) bool { return r.Cluster != nil })
+	}
 	if s.om == "" && host == "" && !c.IsSet(OMAddressKey) {
 		switch {
 		case len(stores) == 1:
@@ -43,6 +47,9 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 		return c, nil
 	}
 	settings := map[string]string{OMAddressKey: stores[chosen].OM}
+	if !s.ThisMachine {
+		maps.Copy(settings, stores[chosen].Cluster)
+	}
 	if key := stores[chosen].AdminKey; key != "" && !c.IsSet("ozone.admin.key.file") {
 		if stores[chosen].KeyLost {
 			return nil, ozerr.New(ozerr.Unavailable, "the server runs, but no disk has an intact copy of its admin "+

@@ -70,6 +70,8 @@ type Session struct {
 	defines  []string
 	om       string
 	Verbose  bool // --verbose
+	// ThisMachine makes a command call the server that runs here, and not the oms of its cluster.
+	ThisMachine bool
 }
 
 // Printf prints to standard output.

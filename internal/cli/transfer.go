@@ -17,11 +17,19 @@ import (
 
 // PutKey stores a body under a key. The ETag of the key is the MD5 of the body.
 func PutKey(ctx context.Context, c Cluster, ref client.KeyRef, body io.Reader, o client.PutOptions) error {
+	// om would refuse the key too, but only after the plain text has reached the disks.
+	bucket, err := c.StatBucket(ctx, ref.BucketRef, o.ExpectedOwner)
+	if err != nil {
+		return err
+	}
+	if bucket.Encryption != nil {
+		return ozerr.New(ozerr.EncryptionRequired, "bucket %q encrypts by default: write to it through S3", bucket.Name)
+	}
 	sum := md5.New()
 	o.Finish = func(int64) (client.Digests, error) {
 		return client.Digests{ETag: hex.EncodeToString(sum.Sum(nil))}, nil
 	}
-	_, err := c.PutObject(ctx, ref, io.TeeReader(body, sum), o)
+	_, err = c.PutObject(ctx, ref, io.TeeReader(body, sum), o)
 	return err
 }
 

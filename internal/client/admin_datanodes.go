@@ -21,6 +21,9 @@ type NodeInfo struct {
 	Replaced                              bool // it is dead, and other datanodes have all that it had
 }
 
+// IsBackup reports whether the datanode only stands for the backup, during a restore.
+func (n NodeInfo) IsBackup() bool { return n.ID == ompb.BackupNode }
+
 // DiskInfo is one disk of a datanode.
 type DiskInfo struct {
 	Path                      string

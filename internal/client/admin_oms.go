@@ -44,16 +44,25 @@ func (c *Client) Roles(ctx context.Context) (Roles, error) {
 	}, err
 }
 
-// TransferLeadership transfers the leadership to the om id, or with "" to the most up-to-date
-// follower. It returns when that om has been asked to start an election.
+// transferAttempts is the number of requests after which TransferLeadership gives up.
+const transferAttempts = 5
+
+// TransferLeadership transfers the leadership to the om id, and returns when that om has answered as the leader. With
+// "", the leader steps down in favour of the most up-to-date follower.
 func (c *Client) TransferLeadership(ctx context.Context, id string) error {
-	err := c.changeGroup(ctx, ompb.ChangeGroup_TRANSFER, id)
-	var e *ozerr.Error
-	if id == "" || !errors.As(err, &e) || e.Code != ozerr.Unavailable || e.Detail == "" || e.Detail == ozerr.Busy {
-		return err
+	for range transferAttempts {
+		resp, err := c.submit(ctx, ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_TRANSFER, Id: id}))
+		if id == "" || resp.GetGroup().GetId() == id || (err != nil && !namesNewLeader(err)) {
+			return err
+		}
 	}
-	// The error names a new leader, which was elected before the slow disk of the former leader let it answer.
-	return c.changeGroup(ctx, ompb.ChangeGroup_TRANSFER, id) // changes nothing if id leads
+	return ozerr.New(ozerr.Unavailable, "%s does not win the election; its log says why", id)
+}
+
+// namesNewLeader reports whether another om was elected before the slow disk of the former leader let it answer.
+func namesNewLeader(err error) bool {
+	e, ok := errors.AsType[*ozerr.Error](err)
+	return ok && e.Code == ozerr.Unavailable && e.Detail != "" && e.Detail != ozerr.Busy
 }
 
 // RemoveOM permanently removes an om from the group. It must not be the leader.

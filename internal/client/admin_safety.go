@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -107,8 +108,12 @@ type Announcement struct {
 	Keys            []string // the fingerprints of its keys of server-side encryption
 	Waits           Waits
 
-	TrialID     string   // of the KeyTrial that the gateway answers, if any
-	TrialErrors []string // one for each key of that trial; "": the gateway has unwrapped the key
+	TrialID     string         // of the KeyTrial that the gateway answers, if any
+	TrialErrors []string       // one for each key of that trial; "": the gateway has unwrapped the key
+	Rewrap      RewrapProgress // the answer to KeyTrial.RewrapFrom
+
+	RootName            string    // the access key of the root credentials
+	RootPasswordChanged time.Time // zero: never, or unknown
 }
 
 // Waits says for what the requests of a gateway have been waiting in the last seconds.
@@ -123,6 +128,8 @@ type Waits struct {
 type KeyTrial struct {
 	ID   string // "": om has no question
 	Keys []DataKey
+	// RewrapFrom, if it is set, asks for a call of RewrapStep instead.
+	RewrapFrom RewrapPosition
 }
 
 // AnnounceGateway tells om that a gateway takes requests. A later announcement must answer the returned trial.
@@ -131,11 +138,20 @@ func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial,
 		Ip: a.IP, HasVault: a.HasVault, FailingKeys: a.FailingKeys, KeyFileChanged: a.KeyFileChanged,
 		WaitsForMemory: a.Waits.Memory, WaitsForDatanodes: a.Waits.Datanodes, HasLocalDatanodes: a.Waits.Local,
 		WaitsForProcessors: a.Waits.Processors,
-		EncryptionKeys:     a.Keys, Answer: &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors}}
+		RootName:           a.RootName,
+		RootPasswordNs:     toNS(a.RootPasswordChanged),
+		EncryptionKeys:     a.Keys,
+		Answer:             &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors, Rewrap: a.Rewrap}}
 	resp, err := c.submit(ctx, ompb.New(op))
-	trial := KeyTrial{ID: resp.GetKeyTrial().GetId()}
+	trial := KeyTrial{ID: resp.GetKeyTrial().GetId(), RewrapFrom: resp.GetKeyTrial().GetRewrapFrom()}
 	for _, key := range resp.GetKeyTrial().GetKeys() {
 		trial.Keys = append(trial.Keys, dataKeyFrom(key))
 	}
 	return trial, err
+}
+
+// RunningGateways returns the last announcement of each gateway that takes requests.
+func (c *Client) RunningGateways(ctx context.Context) ([]*ompb.AnnounceGateway, error) {
+	state, err := c.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
+	return state.GetGateways(), err
 }

@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -31,6 +33,15 @@ type ClusterStatus struct {
 	Disks     []StoreDisk // only in a store on several disks of one machine
 	RoomBytes uint64      // the size of the large objects that still fit
 	Use       *SpaceUse   // nil if om has not said
+}
+
+// CheckFigures returns an Unavailable error if the counts, sizes and jobs of the status are unknown. A store on several
+// disks answers even while its om is down, but then knows only its disks, problems and notes.
+func (s ClusterStatus) CheckFigures() error {
+	if slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Kind == "metadata-unavailable" }) {
+		return ozerr.New(ozerr.Unavailable, `the metadata is not available: "ozone admin status" says what to do`)
+	}
+	return nil
 }
 
 // SpaceUse splits the bytes that the store takes on its disks, with replicas and parity.

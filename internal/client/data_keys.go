@@ -67,8 +67,12 @@ func (c *Client) UnusableKeys(ctx context.Context) ([]*ompb.KeyFailure, error) {
 	if _, err := c.EachDataKey(ctx, 0, func(key *ompb.DataKey) error { samples.Add(key); return nil }); err != nil {
 		return nil, err
 	}
-	return keytrial.Try(ctx, samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+	return keytrial.Try(ctx, samples, c.trialPoller(ctx))
+}
+
+func (c *Client) trialPoller(ctx context.Context) func(*ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
+	return func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
 		state, err := c.BackupState(ctx, &ompb.GetBackupState{KeyTrial: question})
 		return state.GetKeyTrial(), err
-	})
+	}
 }

@@ -56,7 +56,7 @@ func (c *Client) IAM(ctx context.Context, after uint64) (IAMChanges, error) {
 				Version: page.Version, Recovery: page.Recovery, Complete: page.Complete, Deleted: page.Deleted,
 			}
 		}
-		all.Documents = append(all.Documents, mapSlice(page.Documents, iamDocumentFrom)...)
+		all.Documents = append(all.Documents, mapSlice(page.Documents, IAMDocumentFrom)...)
 		if from = page.Next; from == "" {
 			return all, nil
 		}
@@ -72,12 +72,13 @@ func (c *Client) ChangeIAM(ctx context.Context, ifVersion uint64, documents []IA
 	return resp.GetIam().GetVersion(), err
 }
 
-func iamDocumentFrom(d *ompb.IAMDocument) IAMDocument {
+// IAMDocumentFrom converts a document of om, which may be nil.
+func IAMDocumentFrom(d *ompb.IAMDocument) IAMDocument {
 	return IAMDocument{
-		Name:    d.Name,
-		Content: d.Content,
-		Version: d.Version,
-		Keys: mapSlice(d.Keys, func(k *ompb.AccessKey) AccessKey {
+		Name:    d.GetName(),
+		Content: d.GetContent(),
+		Version: d.GetVersion(),
+		Keys: mapSlice(d.GetKeys(), func(k *ompb.AccessKey) AccessKey {
 			return AccessKey{ID: k.Id, Created: fromNS(k.CreatedNs), Inactive: k.Inactive}
 		}),
 	}

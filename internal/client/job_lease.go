@@ -20,6 +20,7 @@ type JobReport struct {
 	Text            string        // what the status says besides the fields below
 	Complete        time.Time     // everything before it is done; zero: unknown, or nothing is complete yet
 	LateAfter       time.Duration // the status warns when Complete is older
+	Keep            time.Duration // for how long a backup keeps its restore points
 	Waiting, Failed uint64        // items; the status warns if any have failed
 	Error           string        // the last one, if it still matters
 	Heartbeat       uint64        // differs in each report while the holder intends to continue; 0 while it stops
@@ -135,6 +136,7 @@ func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, e
 	short := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxReportText)], "?") }
 	op.Job, op.Holder, op.OwnProcess = l.job, l.holder, l.c.cfg.OwnsOM
 	op.Report = &ompb.JobReport{Title: r.Title, Text: short(r.Text), LateAfterNs: int64(r.LateAfter),
+		KeepNs:  int64(r.Keep),
 		Waiting: r.Waiting, Failed: r.Failed, Error: short(r.Error), Heartbeat: r.Heartbeat}
 	if !r.Complete.IsZero() {
 		op.Report.AgeNs = new(int64(time.Since(r.Complete)))

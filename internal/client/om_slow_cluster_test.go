@@ -99,14 +99,14 @@ func TestImpatientRequestLearnsOfProgressInTime(t *testing.T) {
 	})
 }
 
-// overtakenLeader is replaced before it answers the first request.
+// overtakenLeader is replaced before it answers the first request. The new leader, om2, answers the others.
 type overtakenLeader struct{ requests int }
 
 func (o *overtakenLeader) Submit(context.Context, *ompb.Request) (*ompb.Response, error) {
 	if o.requests++; o.requests == 1 {
 		return nil, &ozerr.Error{Code: ozerr.Unavailable, Detail: "om2:1000"}
 	}
-	return &ompb.Response{}, nil
+	return &ompb.Response{Result: &ompb.Response_Group{Group: &ompb.GroupInfo{Id: "om2"}}}, nil
 }
 
 func TestNewLeaderConfirmsTheTransfer(t *testing.T) {

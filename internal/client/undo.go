@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -52,9 +53,34 @@ type Accident struct {
 // ListAccidents returns the latest and the largest accidents that can be undone, the latest first. Of the options, it
 // uses Prefix, ExpectedOwner and DeletedID. The time that it takes grows with the history of the bucket.
 func (c *Client) ListAccidents(ctx context.Context, ref BucketRef, o UndoOptions) ([]Accident, error) {
-	prefix := o.Prefix
+	all, err := c.accidents(ctx, ref, o)
+	if err != nil {
+		return nil, err
+	}
+	slices.Reverse(all)
+	return mapSlice(all, func(a *ompb.Accident) Accident {
+		return Accident{Description: a.Describe(), Began: fromNS(a.FirstNs), Undo: undoOf(a, o.Prefix)}
+	}), nil
+}
+
+// undoOf returns the options that undo an accident from the list of a folder.
+func undoOf(a *ompb.Accident, folder string) UndoOptions {
+	undo := UndoOptions{
+		At: Moment{Index: a.FirstIndex - 1}, Until: Moment{Index: a.LastIndex}, By: a.User, Prefix: a.Prefix,
+		Scope: AccidentScope{
+			Folder: folder, Began: fromNS(a.FirstNs), Ended: fromNS(a.LastNs), OnlyDeleted: a.Overwritten == 0,
+		},
+	}
+	if len(folder) > len(a.Prefix) {
+		undo.Prefix = folder
+	}
+	return undo
+}
+
+// accidents returns om's list for ListAccidents, the oldest first.
+func (c *Client) accidents(ctx context.Context, ref BucketRef, o UndoOptions) ([]*ompb.Accident, error) {
 	op := &ompb.ListAccidents{
-		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, Prefix: prefix, DeletedId: o.DeletedID,
+		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, Prefix: o.Prefix, DeletedId: o.DeletedID,
 	}
 	for op.SoFar == nil || op.SoFar.More {
 		resp, err := c.submit(ctx, ompb.New(op))
@@ -63,14 +89,7 @@ func (c *Client) ListAccidents(ctx context.Context, ref BucketRef, o UndoOptions
 		}
 		op.SoFar = cmp.Or(resp.GetAccidents(), &ompb.AccidentList{})
 	}
-	slices.Reverse(op.SoFar.Accidents)
-	return mapSlice(op.SoFar.Accidents, func(a *ompb.Accident) Accident {
-		undo := UndoOptions{At: Moment{Index: a.FirstIndex - 1}, Until: Moment{Index: a.LastIndex}, By: a.User}
-		if undo.Prefix = a.Prefix; len(prefix) > len(a.Prefix) {
-			undo.Prefix = prefix
-		}
-		return Accident{Description: a.Describe(), Began: fromNS(a.FirstNs), Undo: undo}
-	}), nil
+	return op.SoFar.Accidents, nil
 }
 
 // UndoOptions select what an undo brings back: the objects that were deleted or overwritten after At.
@@ -84,42 +103,27 @@ type UndoOptions struct {
 	ExpectedOwner string
 	// AcceptIncomplete lets the undo restore what is left, even if some versions of the state At may be gone.
 	AcceptIncomplete bool
-	ShortLived       bool // also bring back lock files and temporary keys
+	LockFiles        bool // also bring back lock files
 	// Exact also deletes the keys that were created after At, and cuts off appends. If versions of
 	// that state were evicted or purged, it deletes only what By has uploaded. An exact undo is
 	// refused if At is outside the undo window.
 	Exact bool
-	// DeletedID names a deleted bucket with the same owner. Missing keys are restored from that bucket's history.
+	// DeletedID names a deleted bucket with the same owner. Its history restores the keys that are missing,
+	// or that have one of its later versions.
 	DeletedID uint64
+	// DeletedBy is History.DeletedBy of a bucket that was undeleted. The plan warns of keys that others have deleted.
+	DeletedBy string
 	// ByAdministrator lets the steps exceed quotas, and use the reserve of om's disk.
 	ByAdministrator bool
+	// Scope is set for the undo of an accident. The plan then warns of adjacent damage.
+	Scope AccidentScope
 }
 
 // UndoPlan is a page of the steps of an undo, in order of keys. It may be empty although more pages follow.
 type UndoPlan struct {
-	Steps      []UndoStep
-	Next       []byte    // empty on the last page
-	Incomplete bool      // see UndoOptions.AcceptIncomplete
-	ShortLived KeySample // left out, see UndoOptions.ShortLived
-	Newer      KeySample // were overwritten, but stay because they were created after At
-	Taken      KeySample // with DeletedID: not restored, because the new bucket has other objects under these keys
-	Shared     KeySample // with By: that user and another one have changed them, and the change of the other stays
-	Relabelled KeySample // keep tags or an ACL from after At; without Exact, only restored keys are counted
-
-	LostVersions  bool   // noncurrent versions that existed at At may have been evicted from the history
-	LostDeletions bool   // with Exact: deletions that replication targets may have missed were evicted
-	At, Until     Moment // those of the options, as raft indexes
-}
-
-// KeySample is a number of keys, and the first of them.
-type KeySample struct {
-	Count uint64
-	First string
-}
-
-// Add counts more keys.
-func (s *KeySample) Add(more KeySample) {
-	s.Count, s.First = s.Count+more.Count, cmp.Or(s.First, more.First)
+	Steps    []UndoStep
+	Next     []byte // empty on the last page
+	Warnings undowarning.List
 }
 
 // UndoStep brings back one version, or deletes one.
@@ -155,9 +159,13 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 	op := &ompb.PlanUndo{
 		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, At: momentTo(o.At), Until: momentTo(o.Until),
 		Prefix: o.Prefix, By: o.By, After: o.After, Limit: limit32(o.Limit), AcceptIncomplete: o.AcceptIncomplete,
-		ShortLived: o.ShortLived, Exact: o.Exact, DeletedId: o.DeletedID, LastVersions: o.At.Emptied,
+		LockFiles: o.LockFiles, Exact: o.Exact, DeletedId: o.DeletedID, LastVersions: o.At.Emptied,
+		DeletedBy: o.DeletedBy, OnlyDeleted: o.Scope.OnlyDeleted,
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
+	if err != nil {
+		return UndoPlan{}, err
+	}
 	plan := resp.GetUndoPlan()
 	steps := mapSlice(plan.GetSteps(), func(s *ompb.UndoStep) UndoStep {
 		step := UndoStep{
@@ -170,16 +178,8 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		step.Version.Key, step.Resends = s.GetRestore().GetKey(), s.GetRestore().GetResend()
 		return step
 	})
-	return UndoPlan{
-		Steps: steps, Next: plan.GetNext(), Incomplete: plan.GetIncomplete(),
-		LostVersions: plan.GetLostVersions(), LostDeletions: plan.GetLostDeletions(),
-		At: Moment{Index: plan.GetAtIndex()}, Until: Moment{Index: plan.GetUntilIndex()},
-		ShortLived: KeySample{plan.GetShortLived().GetCount(), plan.GetShortLived().GetFirst()},
-		Newer:      KeySample{plan.GetNewer().GetCount(), plan.GetNewer().GetFirst()},
-		Taken:      KeySample{plan.GetTaken().GetCount(), plan.GetTaken().GetFirst()},
-		Shared:     KeySample{plan.GetShared().GetCount(), plan.GetShared().GetFirst()},
-		Relabelled: KeySample{plan.GetRelabelled().GetCount(), plan.GetRelabelled().GetFirst()},
-	}, err
+	warnings, err := c.undoWarnings(ctx, ref, o, plan)
+	return UndoPlan{Steps: steps, Next: plan.GetNext(), Warnings: warnings}, err
 }
 
 // Restored is the result of Restore.

@@ -42,6 +42,7 @@ var rules = []rule{
 		why: "the other parts of om build on the fleet"},
 	{from: []string{"om/check"}, to: []string{"om/...", "internal/client/...", "datanode/...", "internal/crc32c", "internal/s3rules/...", "internal/ombackup"},
 		why: "the check shares no code with what it checks"},
+	{from: []string{"om/undoplan"}, to: []string{"om/..."}, why: "the planner of an undo knows no tables"},
 	{from: []string{"om/blocks"}, to: []string{"om/repair/...", "om/membership", "om/lifecycle", "om/events"}, why: "om's parts are joined by om alone"},
 	{from: []string{"om/repair"}, to: []string{"om/blocks", "om/membership", "om/lifecycle", "om/events"}, why: "om's parts are joined by om alone"},
 	{from: []string{"om/membership", "om/history", "om/lifecycle", "om/events", "om/secrets"}, to: []string{"om/fleet", "om/blocks", "om/repair/..."}, why: "om's parts are joined by om alone"},

@@ -12,12 +12,13 @@ import (
 )
 
 // Versions change in one way: a handler describes edits, and the function change in om/state makes them. Only the
-// expiry of the history, the release of its locks, and the parts of uploads, which are no versions, have writers of
-// their own.
+// expiry of the history, the release of its locks, the rewrap of data keys, and the parts of uploads, which are no
+// versions, have writers of their own.
 var (
-	changeFiles = []string{"om/state/change.go", "om/state/change_rows.go", "om/state/past_keep.go"}
-	pastFiles   = append([]string{"om/state/past_drop.go"}, changeFiles...)
-	blockFiles  = []string{"om/state/block_references.go"}
+	changeFiles = []string{"om/state/change.go", "om/state/change_rows.go", "om/state/past_keep.go",
+		"om/state/change_data_keys.go"}
+	pastFiles  = append([]string{"om/state/past_drop.go"}, changeFiles...)
+	blockFiles = []string{"om/state/block_references.go"}
 )
 
 // tableWriters has the only files that may write each table.

@@ -13,8 +13,8 @@ var keys = []Key{
 		Unstable: true,
 		Doc:      "Maximum amount of data that the container balancer moves in one iteration."},
 	{Name: "hdds.container.balancer.utilization.threshold", Kind: KindFloat, Default: "10", Min: "0.1", Max: "99",
-		Doc: "The container balancer moves containers until no datanode's used space, in percent of its capacity, " +
-			"differs from the average by more than this."},
+		Doc: "The container balancer moves containers until no datanode's used space, in percent of its used " +
+			"and free space, differs from the average by more than this."},
 	{Name: "hdds.container.close.threshold", Kind: KindFloat, Default: "0.9", Min: "0.01", Max: "1", Unstable: true,
 		Doc: "A container is closed when this fraction of ozone.scm.container.size is used."},
 	{Name: "hdds.container.ipc.port", Kind: KindInt, Default: "9859", Min: "0", Max: "65535",

@@ -25,6 +25,9 @@ type Store struct {
 	S3       string `json:"s3,omitempty"`       // the URL of S3
 	AdminKey string `json:"adminKey,omitempty"` // path of its admin key; "" in open mode
 	Data     string `json:"data"`               // its data folder
+	// Cluster has the settings that name the oms, if the store has several machines. OM is then the address at which
+	// this machine manages its disks.
+	Cluster map[string]string `json:"cluster,omitempty"`
 	// EncryptionKeys is the path of the keys of server-side encryption; "" if its settings have them.
 	EncryptionKeys string `json:"encryptionKeys,omitempty"`
 	// Spares are copies of the admin key on other disks. Find returns one of them if AdminKey is lost or damaged.

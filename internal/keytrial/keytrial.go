@@ -1,5 +1,6 @@
 // Package keytrial finds out whether the gateways can decrypt the objects of a store. om has no encryption keys, so it
-// asks every gateway to unwrap some data keys, which also tests the gateway's access to Vault.
+// asks every gateway to unwrap some data keys, which also tests the gateway's access to Vault. The steps of a rewrap
+// reach a gateway in the same way.
 package keytrial
 
 import (
@@ -31,12 +32,8 @@ var ErrNoGateway = errors.New("no gateway runs, so it is unknown whether the enc
 func Try(ctx context.Context, samples ompb.KeySamples,
 	poll func(*ompb.KeyTrial) (*ompb.KeyTrialResult, error)) (failures []*ompb.KeyFailure, _ error) {
 	for keys := range slices.Chunk(samples.List(), keysPerTrial) {
-		question := &ompb.KeyTrial{Id: rand.Text(), Keys: keys}
-		result, err := poll(question)
-		for err == nil && result == nil && ticks.Sleep(ctx, pollEvery) {
-			result, err = poll(question)
-		}
-		if err := cmp.Or(err, ctx.Err()); err != nil {
+		result, err := Ask(ctx, &ompb.KeyTrial{Keys: keys}, poll)
+		if err != nil {
 			return nil, err
 		}
 		if result.NoGateway {
@@ -45,6 +42,17 @@ func Try(ctx context.Context, samples ompb.KeySamples,
 		failures = append(failures, result.Failures...)
 	}
 	return failures, nil
+}
+
+// Ask gives a question an id, and polls until the gateways have answered.
+func Ask(ctx context.Context, question *ompb.KeyTrial,
+	poll func(*ompb.KeyTrial) (*ompb.KeyTrialResult, error)) (*ompb.KeyTrialResult, error) {
+	question.Id = rand.Text()
+	result, err := poll(question)
+	for err == nil && result == nil && ticks.Sleep(ctx, pollEvery) {
+		result, err = poll(question)
+	}
+	return result, cmp.Or(err, ctx.Err())
 }
 
 // Trials holds a leader's questions to the gateways. om cannot call a gateway, so the questions and answers travel with
@@ -58,6 +66,9 @@ type trial struct {
 	question *ompb.KeyTrial
 	began    time.Time
 	errors   map[gatewayID][]string // as in ompb.KeyTrialAnswer
+
+	worker   gatewayID            // the only gateway that gets a step of a rewrap
+	progress *ompb.RewrapProgress // its answer
 }
 
 type gatewayID struct{ name, bootID string }
@@ -71,10 +82,11 @@ func (all *Trials) Exchange(gateway *ompb.AnnounceGateway) *ompb.KeyTrial {
 	defer all.mu.Unlock()
 	maps.DeleteFunc(all.byID, func(_ string, t *trial) bool { return time.Since(t.began) > 2*answerTimeout })
 	if t := all.byID[gateway.Answer.GetId()]; t != nil && len(gateway.Answer.GetErrors()) == len(t.question.Keys) {
-		t.errors[idOf(gateway)] = gateway.Answer.GetErrors()
+		t.errors[idOf(gateway)], t.progress = gateway.Answer.GetErrors(), gateway.Answer.GetRewrap()
 	}
 	for _, t := range all.byID {
-		if _, answered := t.errors[idOf(gateway)]; !answered {
+		asked := t.question.RewrapFrom == nil || t.worker == idOf(gateway)
+		if _, answered := t.errors[idOf(gateway)]; asked && !answered {
 			return t.question
 		}
 	}
@@ -90,8 +102,16 @@ func (all *Trials) Poll(question *ompb.KeyTrial, running []*ompb.AnnounceGateway
 	}
 	t := all.byID[question.Id]
 	if t == nil {
-		t = &trial{question, time.Now(), map[gatewayID][]string{}}
+		t = &trial{question: question, began: time.Now(), errors: map[gatewayID][]string{}}
 		all.byID[question.Id] = t
+	}
+	if question.RewrapFrom != nil {
+		progress := t.pollRewrap(running)
+		if progress == nil {
+			return nil
+		}
+		delete(all.byID, question.Id)
+		return &ompb.KeyTrialResult{Rewrap: progress}
 	}
 	for _, gateway := range running {
 		if _, answered := t.errors[idOf(gateway)]; answered {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -133,26 +134,39 @@ func TestAdviceForAnUnusedFolder(t *testing.T) {
 	})
 }
 
+// useSmallDisks puts each folder on a file system of 150 MiB.
+func useSmallDisks(t *testing.T, o *Options) {
+	for i, dir := range o.DataDirs {
+		if err := os.Mkdir(dir, 0o750); err != nil {
+			t.Fatal(err)
+		}
+		testenv.MountTmpfs(t, dir, "150m")
+		o.DataDirs[i] += "/store"
+	}
+}
+
+// fillWithOtherFile leaves 2 MiB free on a member of the store. The file has the folder's path and the suffix ".other".
+func (m *machine) fillWithOtherFile(member int) {
+	var st syscall.Statfs_t
+	path := m.disks.members()[member].Path
+	m.must(syscall.Statfs(path, &st))
+	m.must(os.WriteFile(path+".other", make([]byte, st.Bavail*uint64(st.Bsize)-2<<20), 0o600))
+	testenv.Eventually(m.t, "the disk is known to be full", func() bool {
+		return m.disks.members()[member].Free < 3<<20
+	})
+}
+
 // A disk with the journal is lost while other files fill the only disk without the journal.
 func TestAdviceWithoutRoomForTheJournal(t *testing.T) {
 	testenv.Slow(t)
 	m := newMachine(t, 4, func(o *Options) {
 		o.TablesDir = t.TempDir()
-		for i, dir := range o.DataDirs {
-			if err := os.Mkdir(dir, 0o750); err != nil {
-				t.Fatal(err)
-			}
-			testenv.MountTmpfs(t, dir, "150m")
-			o.DataDirs[i] += "/store"
-		}
+		useSmallDisks(t, o)
 	})
 	m.await("store:ok store:ok store:ok store:ok")
 	members := m.disks.members()
 	spare := slices.IndexFunc(members, func(d disks.Info) bool { return !d.Journal })
-	var st syscall.Statfs_t
-	m.must(syscall.Statfs(members[spare].Path, &st))
-	m.must(os.WriteFile(members[spare].Path+".other", make([]byte, st.Bavail*uint64(st.Bsize)-2<<20), 0o600))
-	testenv.Eventually(t, "the disk is known to be full", func() bool { return m.disks.members()[spare].Free < 3<<20 })
+	m.fillWithOtherFile(spare)
 	m.unplug(members[(spare+1)%len(members)].Path)
 	m.follow(advice.Quotes{"no-room-for-journal": "Free space on one of these disks"}, func() {
 		m.must(os.Remove(m.itemsOf("no-room-for-journal")[0] + ".other"))
@@ -178,6 +192,32 @@ func TestAdviceForUnavailableMetadata(t *testing.T) {
 	m.must(syscall.Kill(m.omPID(), syscall.SIGSTOP))
 	m.follow(advice.Quotes{"metadata-unavailable": "restart the server"}, func() { m.restart(func() {}) })
 	m.put()
+}
+
+// Other programs have filled all disks, and om fails at every start until there is room again.
+func TestAdviceForUnavailableMetadataOnFullDisks(t *testing.T) {
+	testenv.Slow(t)
+	var isFull atomic.Bool
+	m := newMachine(t, 2, func(o *Options) {
+		useSmallDisks(t, o)
+		o.OM = func() *exec.Cmd {
+			if isFull.Load() {
+				return exec.Command("false")
+			}
+			return omCommand()
+		}
+	})
+	m.await("store:ok store:ok")
+	isFull.Store(true)
+	m.must(syscall.Kill(m.omPID(), syscall.SIGKILL))
+	m.fillWithOtherFile(0)
+	m.fillWithOtherFile(1)
+	m.follow(advice.Quotes{"metadata-unavailable": "Free space on the disks"}, func() {
+		for _, dir := range m.o.DataDirs {
+			m.must(os.Remove(dir + ".other"))
+		}
+		isFull.Store(false)
+	})
 }
 
 func TestAdviceForADamagedJournal(t *testing.T) {

@@ -111,9 +111,8 @@ func (s *diskStore) removeDisk(ctx context.Context, old disks.Info) error {
 		return err
 	}
 	staying := slices.DeleteFunc(s.members(), func(d disks.Info) bool { return d.ID == old.ID || leaving(d, nodes) })
-	if len(staying) < disks.Fewest {
-		return ozerr.New(ozerr.InvalidRequest, "a store on several disks needs at least %d; replace the disk instead",
-			disks.Fewest)
+	if err := s.set.CheckEnough(len(staying)); err != nil {
+		return err
 	}
 	if !slices.ContainsFunc(staying, func(d disks.Info) bool { return !d.Added }) { // no start would find a label
 		return ozerr.New(ozerr.InvalidRequest, "%s stays, because the command line of the server names no other disk. "+
@@ -143,11 +142,22 @@ func leaving(d disks.Info, nodes []client.NodeInfo) bool {
 	})
 }
 
+// machineLeaves reports whether a whole machine is being decommissioned. Such a machine keeps its disks, because it may
+// be recommissioned.
+func machineLeaves(members []disks.Info, nodes []client.NodeInfo) bool {
+	return !slices.ContainsFunc(members, func(d disks.Info) bool { return !leaving(d, nodes) })
+}
+
 // removeEmptied removes the disks whose datanodes are decommissioned.
 func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo) {
 	needed := func(n client.NodeInfo) bool { return n.OpState != string(ompb.Decommissioned) }
-	for _, d := range s.members() {
-		if own := nodesOf(d, nodes); leaving(d, nodes) && !slices.ContainsFunc(own, needed) {
+	members := s.members()
+	if machineLeaves(members, nodes) {
+		return
+	}
+	for _, d := range members {
+		isEmptied := leaving(d, nodes) && !slices.ContainsFunc(nodesOf(d, nodes), needed)
+		if isEmptied && (s.c.member == nil || s.c.member.om.vacate(d.Path)) {
 			s.c.opts.Log.Warn().AnErr("error", s.set.Remove(ctx, d.ID)).Str("folder", d.Path).
 				Msg("the store no longer needs the data of this disk, and removes it")
 		}
@@ -162,6 +172,9 @@ func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo) {
 		return
 	}
 	for _, n := range nodes {
+		if s.c.member != nil && !s.c.member.hasHosted(n) {
+			continue
+		}
 		_, runs := s.c.nodes.byID.Load(n.ID)
 		runs = runs && !onlyReads(n)
 		if runs || slices.ContainsFunc(members, func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) }) {

@@ -18,7 +18,7 @@
 //	DIR/datanode-2/    and so on
 //
 // With several data directories, each of them is a disk of package disks and holds a datanode. om is then a process of
-// its own. DESIGN.md describes this.
+// its own. With Options.Machine, such a server is one machine of a cluster. DESIGN.md describes both.
 //
 // The om and datanode programs use the same layout, so data can be moved between them and this package. A
 // cluster can be started with more datanodes than before. Existing datanodes are always started, because
@@ -55,6 +55,7 @@ type Cluster struct {
 	om     metadata
 	nodes  *nodes
 	disks  *diskStore // nil with one folder
+	member *member    // nil unless this process is one machine of a cluster
 	client *client.Client
 	s3g    *s3g.Server
 
@@ -74,23 +75,38 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{opts: o, nodes: &nodes{}, failed: make(chan error, 1), ending: make(chan struct{})}
+	c := newCluster(o)
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(daemon.ExplainPermission(err), c.Close())
 	}
 	return c, nil
 }
 
-func (c *Cluster) start(ctx context.Context) error {
+func newCluster(o Options) *Cluster {
+	c := &Cluster{opts: o, nodes: &nodes{}, failed: make(chan error, 1), ending: make(chan struct{})}
+	if o.Machine != nil {
+		c.member = &member{Machine: *o.Machine, c: c, given: o.Conf.Clone()}
+	}
+	return c
+}
+
+// startStore starts everything except the gateway.
+func (c *Cluster) startStore(ctx context.Context) error {
 	if err := cmp.Or(om.CheckBuild(c.Secure()), c.setDefaults()); err != nil { // before any disk is touched
 		return err
 	}
 	c.divideMemory()
-	start := c.startInFolder
-	if c.several() {
-		start = c.startOnDisks
+	switch {
+	case c.member != nil:
+		return c.member.start(ctx)
+	case c.several():
+		return c.startOnDisks(ctx)
 	}
-	if err := start(ctx); err != nil {
+	return c.startInFolder(ctx)
+}
+
+func (c *Cluster) start(ctx context.Context) error {
+	if err := c.startStore(ctx); err != nil {
 		return err
 	}
 	if c.opts.Prepare != nil {
@@ -108,20 +124,23 @@ func (c *Cluster) start(ctx context.Context) error {
 	if !c.several() && !c.opts.Ephemeral {
 		c.updateKeyCopies()
 	}
-	c.announce(gateway.AdminKey)
+	c.parts = append(c.parts, c.announce(gateway.AdminKey, c.Endpoint()))
+	if c.member != nil {
+		c.parts = append(c.parts, c.member.beginFinishing)
+	}
 	return nil
 }
 
-// several reports whether the store has several disks.
-func (c *Cluster) several() bool { return len(c.opts.DataDirs) > 1 }
+// several reports whether the store has several disks, on this machine or in a cluster.
+func (c *Cluster) several() bool { return len(c.opts.DataDirs) > 0 }
 
 // openClient makes the gateway's client.
 func (c *Cluster) openClient() {
 	cfg := s3g.ClientFromConf(c.opts.Conf)
 	cfg.Memory = c.memory.Budget.Gateway()
-	cfg.LocalOM, cfg.OwnsOM = !c.several(), true
+	cfg.LocalOM, cfg.OwnsOM = !c.several(), c.member == nil
 	cfg.OMProgress = c.om.progress
-	if c.several() {
+	if c.several() && c.member == nil {
 		cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
 	}
 	c.client = client.New(c.om, c.nodes, cfg)
@@ -137,12 +156,16 @@ func (c *Cluster) background(f func(context.Context)) {
 }
 
 // announce publishes om's address and the path of the admin key, so that local commands work without these options.
-func (c *Cluster) announce(adminKey []byte) {
+func (c *Cluster) announce(adminKey []byte, s3 string) (withdraw func() error) {
+	nothing := func() error { return nil }
 	if len(c.opts.Announce) == 0 {
-		return
+		return nothing
 	}
-	store := discovery.Store{OM: c.OMAddress(), S3: c.Endpoint(), AdminKey: c.AdminKeyFile(), Data: c.DataDir(),
+	store := discovery.Store{OM: c.OMAddress(), S3: s3, AdminKey: c.AdminKeyFile(), Data: c.DataDir(),
 		AdminKeyChecksum: discovery.KeyChecksum(adminKey)}
+	if c.member != nil {
+		store.Cluster = c.member.role.Settings(c.member.Line)
+	}
 	if !c.sseKeyConfigured() {
 		store.EncryptionKeys = filepath.Join(c.DataDir(), disks.SSEKey)
 	}
@@ -154,9 +177,9 @@ func (c *Cluster) announce(adminKey []byte) {
 	withdraw, err := discovery.Announce(c.opts.Announce, store)
 	if err != nil {
 		c.opts.Log.Warn().Err(err).Msg("ozone commands on this machine need --om and OZONE_ADMIN_KEY_FILE")
-		return
+		return nothing
 	}
-	c.parts = append(c.parts, withdraw)
+	return withdraw
 }
 
 // startTimeout is how long the servers may take to find each other.
@@ -184,6 +207,9 @@ func (c *Cluster) Folders() []string {
 	return []string{c.opts.DataDir}
 }
 
+// HasOneFolder reports whether the whole store is in DataDir.
+func (c *Cluster) HasOneFolder() bool { return !c.several() }
+
 // Datanodes returns the number of datanodes.
 func (c *Cluster) Datanodes() int { return len(c.nodes.all()) }
 
@@ -204,4 +230,9 @@ func (c *Cluster) Close() error {
 }
 
 // DrainTimeout implements daemon.Drainer.
-func (c *Cluster) DrainTimeout() time.Duration { return c.s3g.DrainTimeout() }
+func (c *Cluster) DrainTimeout() time.Duration {
+	if nodes := c.nodes.all(); c.member != nil && len(nodes) > 0 {
+		return c.s3g.DrainTimeout() + finishWait + nodes[0].DrainTimeout()
+	}
+	return c.s3g.DrainTimeout()
+}

@@ -36,9 +36,12 @@ func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, rea
 	}
 	cfg.Dirs = []string{own["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
 	cfg.Address, cfg.ReadOnly = c.freePort(), readOnly
+	if c.member != nil {
+		cfg.Address, cfg.Cluster = c.member.datanodeAddress(cfg.Dirs[0]), c.disks.leader
+	}
 	cfg.Leader, cfg.Nodes = c.om, c.nodes
 	cfg.Memory = c.memory.Budget.Datanode(max(len(c.Folders()), c.opts.Datanodes))
-	d, err := datanode.OpenOn(files, cfg, []datanode.OM{c.om.heartbeats}, c.log(name))
+	d, err := datanode.OpenOn(files, cfg, c.om.heartbeats, c.log(name))
 	if err == nil {
 		c.nodes.byID.Store(d.ID(), namedNode{d, name})
 	}
@@ -102,6 +105,7 @@ func (c *Cluster) waitDatanodes(ctx context.Context) error {
 type nodes struct {
 	byID   sync.Map                      // namedNode
 	backup atomic.Pointer[client.Blocks] // ompb.BackupNode
+	remote client.Nodes                  // those of the other machines of a cluster; nil on one machine
 }
 
 type namedNode struct {
@@ -119,6 +123,9 @@ func (n *nodes) all() (list []namedNode) {
 func (n *nodes) Node(node *commonpb.Node) client.Blocks {
 	if b, ok := n.byID.Load(node.GetId()); ok {
 		return b.(namedNode).Server
+	}
+	if n.remote != nil {
+		return n.remote.Node(node)
 	}
 	if b := n.backup.Load(); b != nil && node.GetId() == ompb.BackupNode {
 		return *b

@@ -134,9 +134,7 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 			"for good, stop the server and run: ozone admin disk recover "+strings.Join(
 			slices.Concat(items[client.DiskOK], going), " "))
 	add(down != nil, "metadata-unavailable", ompb.Problem_ERROR, "The metadata is not available",
-		fmt.Sprintf("Requests fail for now: %v.", down),
-		"Wait: a metadata server that fails is restarted, on another disk if necessary, and the log has the details. "+
-			"If it has not answered for minutes, restart the server, unless other advice says not to stop it.")
+		fmt.Sprintf("Requests fail for now: %v.", down), s.adviceWithoutOM(now))
 	add(now.Damaged, "journal-copying", ompb.Problem_ERROR, "The copies of the metadata are incomplete",
 		"A file of the journal is deleted or damaged on all disks. "+
 			"It is being written again from the metadata database.",
@@ -176,10 +174,31 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		"journal-copying", ompb.Problem_WARNING, "The metadata is being copied",
 		"A disk with a copy was lost or slow, so another disk gets one.",
 		"Wait. If this lasts, the log of the server says why.")
-	add(s.om.displaced(), "tables-displaced", ompb.Problem_WARNING,
+	add(s.isOMDisplaced(), "tables-displaced", ompb.Problem_WARNING,
 		"The metadata database is not in the folder for metadata",
 		"That folder could not be used, so the metadata server keeps its database on a disk for data, "+
 			"which may be slower.",
 		"Check its disk, then restart the server.", s.c.opts.TablesDir)
 	return all
+}
+
+// adviceWithoutOM says what to do while om does not answer. om itself cannot report full disks then.
+func (s *diskStore) adviceWithoutOM(now disks.Status) string {
+	working := slices.DeleteFunc(slices.Clone(now.Disks), func(d disks.Info) bool { return d.Trouble != nil })
+	hasRoom := func(d disks.Info) bool { return d.Free >= s.c.omReserve(d.Capacity) }
+	if len(working) > 0 && !slices.ContainsFunc(working, hasRoom) {
+		return "Free space on the disks, which are all full, but delete no files of the store. " +
+			"The metadata server then starts by itself."
+	}
+	return "Wait: a metadata server that fails is restarted, on another disk if necessary, " +
+		"and the log has the details. If it has not answered for minutes, restart the server, " +
+		"unless other advice says not to stop it."
+}
+
+// isOMDisplaced reports whether om works outside the folder that the user has chosen with Options.TablesDir.
+func (s *diskStore) isOMDisplaced() bool {
+	if s.c.member != nil {
+		return s.c.member.om.displaced()
+	}
+	return s.om.displaced()
 }

@@ -44,7 +44,9 @@ func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error
 		return err
 	}
 	cfg.Traces, cfg.Metrics, cfg.Process = c.opts.Traces, c.metrics(), c.memory
-	if c.disks != nil {
+	if c.member != nil {
+		cfg.MayStop = c.member.mayStop
+	} else if c.disks != nil {
 		cfg.Metrics = append(cfg.Metrics, named("om", c.disks.om.restarts.metrics()))
 		cfg.ReadOnly = func() bool { _, stuck := c.disks.set.Limits(); return stuck != nil }
 	}

@@ -2,10 +2,13 @@ package standalone
 
 import (
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -35,5 +38,27 @@ func TestKeysSurviveZeroedSectorsOnOneDisk(t *testing.T) {
 	restart()
 	if _, err := os.Stat(filepath.Join(dir, "sse.key.copy")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the copy of a key that was moved away: %v", err)
+	}
+}
+
+func TestOverwrittenMasterKeyIsNotLost(t *testing.T) {
+	dir := t.TempDir()
+	var keys []string
+	for _, letter := range []string{"a", "b", "c"} {
+		key := "k1:" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32))) + "\n"
+		keys = append(keys, key)
+		err := os.WriteFile(filepath.Join(dir, "sse.key"), []byte(key), 0o600)
+		if err = errors.Join(err, start(t, Options{DataDir: dir}).Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var saved []string
+	files, _ := filepath.Glob(filepath.Join(dir, "sse.key.removed-*"))
+	for _, file := range files {
+		content, _ := os.ReadFile(file)
+		saved = append(saved, string(content))
+	}
+	if slices.Sort(saved); !slices.Equal(saved, keys[:2]) {
+		t.Errorf("the saved keys are %q, want %q", saved, keys[:2])
 	}
 }

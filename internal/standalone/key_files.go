@@ -51,14 +51,18 @@ func (c *Cluster) checkSSEKey(has func(name string) bool) error {
 	if !has(disks.SSEKeyNeeded) || c.sseKeyConfigured() || has(disks.SSEKey) {
 		return nil
 	}
+	var from string
+	if spare := disks.KeyCopy(disks.SSEKey); has(spare) {
+		from = " from " + spare
+	}
 	var notes []string
 	for _, dir := range c.Folders() {
 		notes = append(notes, filepath.Join(dir, disks.SSEKeyNeeded))
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s is missing, and encrypted objects cannot be read without it. "+
-		"Put it back, or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
+		"Put it back%s, or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
 		"If it is lost for good or nothing is encrypted, delete %s to get a new key",
-		filepath.Join(c.Folders()[0], disks.SSEKey), strings.Join(notes, " "))
+		filepath.Join(c.Folders()[0], disks.SSEKey), from, strings.Join(notes, " "))
 }
 
 // checkConfiguredSSEKeys returns an error if the configured keys would hide a key that the store has in its folders.

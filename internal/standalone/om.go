@@ -16,7 +16,7 @@ import (
 // of its own.
 type metadata struct {
 	client.Submitter
-	heartbeats datanode.OM
+	heartbeats []datanode.OM
 	address    string // for the command line
 	pages      func() string
 	metrics    prometheus.Gatherer
@@ -49,8 +49,8 @@ func (c *Cluster) startOM() error {
 	if err != nil {
 		return err
 	}
-	c.om = metadata{Submitter: s, heartbeats: s, address: s.RPCAddr(), pages: s.HTTPAddr, metrics: s.Metrics(),
-		progress: s.SlowProgress}
+	c.om = metadata{Submitter: s, heartbeats: []datanode.OM{s}, address: s.RPCAddr(), pages: s.HTTPAddr,
+		metrics: s.Metrics(), progress: s.SlowProgress}
 	c.omRuns.Store(true)
 	c.watch("om", s.Failed())
 	c.parts = append(c.parts, func() error {

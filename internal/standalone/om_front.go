@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net"
 
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
@@ -34,20 +36,33 @@ func (s *diskStore) startOM(ctx context.Context) error {
 	if s.om, err = startOMProcess(ctx, c, s.set, key); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	c.om = metadata{Submitter: s, heartbeats: s.om.client.OMs()[0], address: listener.Addr().String(),
+	c.om = metadata{Submitter: s, heartbeats: heartbeatsOf(s.om.client), address: listener.Addr().String(),
 		pages: s.om.pagesAddress, metrics: remoteMetrics(s.om.pagesAddress, adminkey.PagesToken(key)),
 		progress: s.set.SlowProgress}
+	s.leader = s.om.client
 	c.openClient()
+	c.serve(listener, key, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
+	return nil
+}
+
+func heartbeatsOf(leader *omclient.Client) (oms []datanode.OM) {
+	for _, om := range leader.OMs() {
+		oms = append(oms, om)
+	}
+	return oms
+}
+
+// serve answers the calls that register adds, until the cluster closes.
+func (c *Cluster) serve(listener net.Listener, key []byte, register func(*rpc.Server)) {
 	server := rpc.NewServer(c.log("om"))
 	server.Key, server.Traces = key, c.opts.Traces
-	rpc.Unary(server, "om.Submit", s.Submit)
+	register(server)
 	c.background(func(context.Context) {
 		if err := server.Serve(listener); err != nil {
 			c.fail(err)
 		}
 	})
 	c.parts = append(c.parts, server.Close)
-	return nil
 }
 
 // Submit answers the requests about disks, refuses changes that would not be safe, and passes the rest on to om.

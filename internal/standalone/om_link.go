@@ -191,7 +191,11 @@ func RunOM(environ []string, out, errout io.Writer) int {
 		cfg.Traces, dir = traces, cfg.Dir
 		// The level of the program hides warnings about the settings, which the server has already given.
 		// The warnings of om itself, such as those about damaged replicas, must reach the server's log.
-		return openLinkedOM(cfg, log.Level(min(log.GetLevel(), zerolog.WarnLevel)))
+		log = log.Level(min(log.GetLevel(), zerolog.WarnLevel))
+		if len(cfg.Peers) > 1 {
+			return om.Open(InCluster(cfg), log)
+		}
+		return openLinkedOM(cfg, log)
 	}
 	code := program.Run(ctx, nil, environ, out, errout)
 	if ctx.Err() == nil && raftnode.Refused(dir) {

@@ -120,21 +120,35 @@ func (p *omProcess) run(ctx context.Context, place tablesPlace, report func()) e
 	if err != nil {
 		return err
 	}
-	output := &omOutput{log: p.log}
-	cmd.Stderr = output
-	input, err := cmd.StdinPipe()
-	if err != nil {
-		return err
-	}
 	disconnect, err := p.connect(cmd, place, report)
 	defer disconnect()
-	if err == nil {
-		err = cmd.Start()
+	if err != nil {
+		closeInherited(cmd)
+		return err
 	}
+	return superviseOM(ctx, cmd, p.log, func(ctx context.Context) error { return p.watchDisk(ctx, place) })
+}
+
+func closeInherited(cmd *exec.Cmd) {
 	for _, f := range cmd.ExtraFiles {
 		_ = f.Close() // om has its own
 	}
-	if err != nil {
+}
+
+// superviseOM runs the process of an om until it exits or watch returns, and returns the reason. If watch returns an
+// error, the om is killed, and otherwise stopped. The context of watch ends with ctx or with the process.
+func superviseOM(ctx context.Context, cmd *exec.Cmd, log zerolog.Logger, watch func(context.Context) error) error {
+	output := &omOutput{log: log}
+	cmd.Stderr = output
+	if ctx.Err() != nil { // the caller could not examine the disks, so cmd may name the wrong directory
+		closeInherited(cmd)
+		return ctx.Err()
+	}
+	input, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if closeInherited(cmd); err != nil {
 		return err
 	}
 	alive, ended := context.WithCancelCause(context.Background())
@@ -143,7 +157,7 @@ func (p *omProcess) run(ctx context.Context, place tablesPlace, report func()) e
 	watching, stop := context.WithCancel(ctx)
 	defer context.AfterFunc(alive, stop)()
 	defer stop()
-	if err := p.watchDisk(watching, place); err != nil {
+	if err := watch(watching); err != nil {
 		return err
 	}
 	_ = input.Close() // tells om to stop
@@ -299,13 +313,17 @@ func (o *omOutput) Write(p []byte) (int, error) {
 		if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") {
 			o.panic = o.last
 		}
-		var entry struct{ Level, Message, Error string }
+		var entry struct{ Level, Message, Error, Lib string }
 		if json.Unmarshal([]byte(line), &entry) != nil {
 			o.log.Warn().Msg(o.last)
 			continue
 		}
+		level := zerolog.WarnLevel
+		if entry.Lib == "raft" { // its lines about elections and retries are routine, and om reports what lasts
+			level = zerolog.InfoLevel
+		}
 		if entry.Message != "ended" { // keepRunning reports that
-			o.log.Warn().RawJSON("line", []byte(o.last)).Msg(entry.Message)
+			o.log.WithLevel(level).RawJSON("line", []byte(o.last)).Msg(entry.Message)
 		}
 		o.last = cmp.Or(entry.Error, entry.Message)
 		if entry.Level == zerolog.LevelWarnValue { // a warning is no reason to exit

@@ -36,22 +36,15 @@ var (
 // choosePlace decides where the next om keeps its tables. failures counts the consecutive failures so
 // far, and last is the location that the previous om used.
 func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures int) (tablesPlace, error) {
-	works := func(d *disks.Disk) bool { return d != nil && d.Trouble() == nil && p.checkDisk(ctx, d) == nil }
+	works := func(d *disks.Disk) bool { return d != nil && d.Trouble() == nil && checkDisk(ctx, p.set, d) == nil }
 	if failures == 1 && works(last.disk) {
 		return last, nil
 	}
 	p.dropOldTables(last) // those of a failed attempt
 	candidates, fresh := p.set.InUse(), (*disks.Disk)(nil)
-	if dir := p.c.opts.TablesDir; dir != "" && failures <= 2 {
-		fast := disks.Folder(dir)
-		err := p.set.Do(ctx, fast, func() error {
-			if err := disks.CheckMounted(dir, p.c.opts.fstab); err != nil {
-				return err
-			}
-			return os.MkdirAll(dir, 0o750)
-		})
-		if err == nil && works(fast) {
-			candidates, fresh = []*disks.Disk{fast}, fast
+	if failures <= 2 {
+		if fresh = p.c.metadataFolder(ctx); fresh != nil {
+			candidates = []*disks.Disk{fresh}
 		}
 	}
 	for _, d := range candidates {
@@ -67,9 +60,24 @@ func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures 
 	return tablesPlace{fresh, filepath.Join(fresh.Path, disks.TablesPrefix+strings.ToLower(rand.Text()[:8]))}, nil
 }
 
+// metadataFolder returns Options.TablesDir, or nil if there is none or it cannot be used.
+func (c *Cluster) metadataFolder(ctx context.Context) *disks.Disk {
+	folder := disks.Folder(c.opts.TablesDir)
+	create := func() error {
+		if err := disks.CheckMounted(folder.Path, c.opts.fstab); err != nil {
+			return err
+		}
+		return atomicfile.MkdirAll(folder.Path, 0o750)
+	}
+	if folder.Path == "" || c.disks.set.Do(ctx, folder, create) != nil || checkDisk(ctx, c.disks.set, folder) != nil {
+		return nil
+	}
+	return folder
+}
+
 // checkDisk returns an error if a disk cannot be written to, unless it is only full.
-func (p *omProcess) checkDisk(ctx context.Context, d *disks.Disk) error {
-	return p.set.Do(ctx, d, func() error {
+func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
+	return set.Do(ctx, d, func() error {
 		if err := d.Ended(); err != nil {
 			return err
 		}
@@ -97,7 +105,7 @@ func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
 		}
 		err, busy := place.disk.Ended(), p.changed.Swap(false)
 		if err == nil && (p.trouble() != nil || p.quiet() > shortSilence || (busy && p.set.Asleep(place.disk))) {
-			err = p.checkDisk(ctx, place.disk)
+			err = checkDisk(ctx, p.set, place.disk)
 		} else if err == nil && p.shouldMove(ctx, place) {
 			return errTablesFull
 		}
@@ -108,13 +116,18 @@ func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
 	return nil
 }
 
+// omReserve returns how many bytes om keeps free on a disk with this capacity.
+func (c *Cluster) omReserve(capacity uint64) uint64 {
+	return om.Reserve(uint64(c.opts.Conf.Size("mini.om.min.free.space")), capacity)
+}
+
 // shouldMove reports whether om refuses new objects for lack of space while another disk has room for twice the
 // size of the tables. After the move, the old disk has less room than that, so the tables do not move back. The
 // tables never move out of Options.TablesDir for lack of space, because that folder's free space is not tracked.
 func (p *omProcess) shouldMove(ctx context.Context, place tablesPlace) bool {
 	spare := func(d *disks.Disk) int64 {
 		capacity, free := d.Space()
-		reserve := om.Reserve(uint64(p.c.opts.Conf.Size("mini.om.min.free.space")), capacity)
+		reserve := p.c.omReserve(capacity)
 		return int64(free) - int64(reserve+reserve/8) // once om refuses writes, it goes on only with an eighth more
 	}
 	to, size := p.set.Roomiest(place.disk.Path), int64(0)

@@ -11,9 +11,6 @@ import (
 // replicateOldBuckets gives three replicas to the buckets of a store that had one folder until now, unless one
 // replica was chosen for them.
 func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
-	if !c.disks.set.Grown() {
-		return nil
-	}
 	for after, more := "", true; more; {
 		var volumes []client.Volume
 		var err error

@@ -19,7 +19,7 @@ func (c *Cluster) startInFolder(ctx context.Context) error {
 	if err := c.lockFolder(); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.checkAlone(), c.checkSSEKey(c.has)); err != nil {
+	if err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), c.checkAlone(), c.checkSSEKey(c.has)); err != nil {
 		return err
 	}
 	if err := c.recoverKeyFiles(); err != nil {

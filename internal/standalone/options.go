@@ -28,6 +28,8 @@ type Options struct {
 	DataDir string
 	// DataDirs are 2 to 60 folders on different disks, in any order, which replace DataDir.
 	DataDirs []string
+	// Machine makes this process one machine of a cluster, whose folders replace DataDirs; nil: the store is all here.
+	Machine *Machine
 	// TablesDir is an optional folder on a fast disk for om's tables, and requires DataDirs. Losing it
 	// loses no data. If it is "", the tables are kept in one of DataDirs.
 	TablesDir string
@@ -60,6 +62,9 @@ type Options struct {
 func (o Options) complete() (Options, error) {
 	o.Datanodes = cmp.Or(o.Datanodes, 1)
 	o.Conf = cmp.Or(o.Conf, conf.Default()).Clone()
+	if o.Machine != nil {
+		o.DataDirs = o.Machine.Self.Folders
+	}
 	if len(o.DataDirs) > 0 {
 		return o.completeForDisks()
 	}
@@ -83,7 +88,7 @@ func (o Options) complete() (Options, error) {
 }
 
 func (o Options) completeForDisks() (_ Options, err error) {
-	if n := len(o.DataDirs); n < disks.Fewest || n > disks.Most {
+	if n := len(o.DataDirs); (n < disks.Fewest && o.Machine == nil) || n > disks.Most {
 		return o, ozerr.New(ozerr.InvalidArgument, "%d folders: name one, or %d to %d on different disks",
 			n, disks.Fewest, disks.Most)
 	}

@@ -27,7 +27,7 @@ func WhyUnused(key string) string {
 		return "this store keeps everything in the folders with which it is started"
 	case isOneOf("ozone.om.service.ids", "ozone.om.internal.service.id", "ozone.om.nodes", "ozone.om.ratis.port",
 		"ozone.om.address.", "ozone.om.http-address."):
-		return "this store has only one metadata server"
+		return "the command line of this store says where its metadata servers are"
 	case isOneOf("hdds.container.ipc.port", "hdds.datanode.http-address", "hdds.datanode.use.datanode.hostname",
 		"ozone.client.read.short-circuit", "ozone.domain.socket.path"):
 		return "the datanodes of this store run in the process of its gateway"
@@ -38,6 +38,9 @@ func WhyUnused(key string) string {
 // setDefaults adds the defaults that all servers of the store share.
 func (c *Cluster) setDefaults() error {
 	settings := c.opts.Conf
+	if c.member != nil {
+		return c.member.setDefaults()
+	}
 	if err := settings.SetDefaults(map[string]string{omAddressKey: "127.0.0.1:0"}); err != nil {
 		return err
 	}

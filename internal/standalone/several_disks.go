@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -31,8 +32,11 @@ const (
 type diskStore struct {
 	c       *Cluster
 	set     *disks.Set
-	om      *omProcess
+	om      *omProcess // nil in a cluster
+	leader  *omclient.Client
 	reserve int64 // bytes that datanodes leave free
+
+	firstServer int // the parts of the cluster from this index on use the disks
 
 	membersMu ticks.Mutex             // held while datanodes or members change; guards the rest
 	running   map[string]*diskServers // by path
@@ -54,25 +58,36 @@ type diskServers struct {
 // startOnDisks starts om and the datanodes of a store on several disks.
 func (c *Cluster) startOnDisks(ctx context.Context) error {
 	scheme, _ := client.ParseScheme(c.scheme())
-	set, err := disks.Open(ctx, disks.Options{Paths: c.opts.DataDirs, Parity: scheme.Parity, Keys: c.completeKeys,
+	err := c.openDisks(ctx, disks.Options{Paths: c.opts.DataDirs, Parity: scheme.Parity, Keys: c.completeKeys,
 		Fstab: c.opts.fstab, Log: c.opts.Log})
 	if err != nil {
 		return err
 	}
-	c.parts = append(c.parts, set.Close)
-	s := &diskStore{c: c, set: set, running: map[string]*diskServers{}}
-	if c.disks = s; len(set.InUse()) == 0 {
-		return ozerr.New(ozerr.Unavailable, "all disks have failed during the start")
-	}
-	c.opts.DataDir = set.Roomiest("").Path
+	s, set := c.disks, c.disks.set
 	if err := s.start(ctx); err != nil {
 		return err
 	}
-	if err := c.replicateOldBuckets(ctx); err != nil {
-		return err
+	if set.Grown() {
+		if err := c.replicateOldBuckets(ctx); err != nil {
+			return err
+		}
 	}
 	set.DropOldOM()
 	c.background(s.watch)
+	return nil
+}
+
+func (c *Cluster) openDisks(ctx context.Context, o disks.Options) error {
+	set, err := disks.Open(ctx, o)
+	if err != nil {
+		return err
+	}
+	c.parts = append(c.parts, set.Close)
+	c.disks = &diskStore{c: c, set: set, firstServer: len(c.parts), running: map[string]*diskServers{}}
+	if len(set.InUse()) == 0 {
+		return ozerr.New(ozerr.Unavailable, "all disks have failed during the start")
+	}
+	c.opts.DataDir = set.Roomiest("").Path
 	return nil
 }
 
@@ -138,7 +153,7 @@ func isClosed(c <-chan struct{}) bool {
 // watch keeps the datanodes, the labels and om's list of datanodes in step with the disks, until ctx ends.
 func (s *diskStore) watch(ctx context.Context) {
 	var logged []string
-	for range ticks.Every(ctx, watchInterval) {
+	for range ticks.Every(ctx, s.roundInterval()) {
 		status := s.set.Status()
 		now := troubles(status.Disks)
 		for _, trouble := range now {
@@ -159,6 +174,9 @@ func (s *diskStore) watch(ctx context.Context) {
 		}
 		nodes, err := s.c.client.ListNodes(round)
 		if err == nil && s.recordNodes(ctx) == nil {
+			if s.c.member != nil {
+				s.c.member.reportDisks(round, nodes)
+			}
 			s.retireNodes(round, nodes)
 			s.tendReadOnly(nodes)
 			s.removeEmptied(ctx, nodes)
@@ -167,6 +185,15 @@ func (s *diskStore) watch(ctx context.Context) {
 		cancel()
 		s.membersMu.Unlock()
 	}
+}
+
+// roundInterval returns the time between two rounds of watch. In a cluster, it grows with the number of machines,
+// because each of them lists the datanodes of all.
+func (s *diskStore) roundInterval() time.Duration {
+	if s.c.member == nil {
+		return watchInterval
+	}
+	return watchInterval * time.Duration(1+len(s.c.member.Line)/5)
 }
 
 // startDatanodes stops the datanodes of disks that are gone, and starts the datanodes of new disks. A
@@ -270,7 +297,7 @@ func (s *diskStore) stopDatanodes() error {
 
 // recordNodes writes the ids of the datanodes to the labels, so that they are known when a disk is lost.
 func (s *diskStore) recordNodes(ctx context.Context) error {
-	cluster, err := s.om.client.Cluster(ctx)
+	cluster, err := s.leader.Cluster(ctx)
 	if err != nil {
 		return err
 	}

@@ -196,7 +196,7 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 		out.Leases = append(out.Leases, &ompb.BlockLease{
 			Id:          &commonpb.BlockID{Container: c.info.Id, Local: first + uint64(i)},
 			Replicas:    c.nodes,
-			MinReplicas: uint32(min(r.min, len(c.nodes))),
+			MinReplicas: uint32(min(max(r.min, a.leastAcks(r, c.nodes)), len(c.nodes))),
 			Encoding:    c.info.Encoding,
 		})
 	}
@@ -244,7 +244,7 @@ func (a *allocator) usable(r allocRequest) []*openContainer {
 	defer a.mu.Unlock()
 	var out []*openContainer
 	for _, c := range a.open {
-		if r.matches(c.info) && len(c.nodes) >= least &&
+		if r.matches(c.info) && len(c.nodes) >= max(least, a.leastAcks(r, c.nodes)) &&
 			!slices.Contains(r.excludedContainers, c.info.Id) && !c.isOn(r.excludedNodes) &&
 			a.view.AllUsable(c.info.Nodes, a.cfg.MinFree) && !a.isFull(c) {
 			out = append(out, c)
@@ -296,6 +296,9 @@ func (a *allocator) create(ctx context.Context, r allocRequest) error {
 	nodes, err := a.pick(r)
 	if err != nil {
 		return err
+	}
+	if a.leastAcks(r, nodes) > len(nodes) {
+		return a.explainOneMachine(r)
 	}
 	ids := make([]string, len(nodes))
 	for i, n := range nodes {

@@ -9,9 +9,11 @@ import (
 
 // Config of the allocation and deletion of blocks. internal/conf/settings.go describes the settings.
 type Config struct {
-	Replication int    `conf:"ozone.server.default.replication"`
-	MinReplicas int    `conf:"ozone.replication.min"` // see LeastReplicas
-	Scheme      string // the default of the cluster, see repair.Config
+	Replication int `conf:"ozone.server.default.replication"`
+	MinReplicas int `conf:"ozone.replication.min"` // see LeastReplicas
+	// AcrossMachines refuses redundant blocks that would not survive the loss of a machine.
+	AcrossMachines bool
+	Scheme         string // the default of the cluster, see repair.Config
 
 	BlockSize      uint64        `conf:"ozone.scm.block.size"`
 	ContainerSize  uint64        `conf:"ozone.scm.container.size"`

@@ -59,6 +59,9 @@ func (a *allocator) layout(r allocRequest) (ompb.Scheme, error) {
 		return wanted, nil
 	}
 	tolerance := fleet.ToleranceOf(fleet.BestDomains(a.cluster(), wanted), wanted.Parity)
+	if a.cfg.AcrossMachines {
+		tolerance.Machines = max(tolerance.Machines, 1)
+	}
 	roomy := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
 	s := fleet.Widest(roomy, wanted, tolerance)
 	switch {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/mini-ozone/mini-ozone/internal/security/blocktoken"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/secrets"
@@ -13,7 +15,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/truetime"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/rs/zerolog"
 )
 
 // TokenKeys manages the token keys, which sign block tokens. They are in the metadata, encrypted with om's secret key.
@@ -77,7 +78,7 @@ func (k *TokenKeys) usable(rows []*ompb.SealedTokenKey) (usable []*ompb.SealedTo
 		if r.ExpiresNs <= expired || r.CreatedNs > future {
 			continue
 		}
-		secret, err := k.sealer.Open(tokenKeyName(r.Id), r.Sealed)
+		secret, err := k.sealer.Open(ompb.TokenKeyName(r.Id), r.Sealed)
 		if err != nil {
 			k.log.Error().Err(err).Uint64("key", r.Id).Msg("could not decrypt a token key")
 			continue
@@ -97,11 +98,8 @@ func (k *TokenKeys) make(last uint64, now time.Time) (*ompb.SealedTokenKey, *dnp
 	key := &dnpb.TokenKey{Id: id, Secret: secret, ExpiresNs: now.Add(k.cfg.TokenKeyExpiry).UnixNano()}
 	return &ompb.SealedTokenKey{
 		Id:        id,
-		Sealed:    k.sealer.Seal(tokenKeyName(id), string(secret)),
+		Sealed:    k.sealer.Seal(ompb.TokenKeyName(id), string(secret)),
 		CreatedNs: now.UnixNano(),
 		ExpiresNs: key.ExpiresNs,
 	}, key
 }
-
-// tokenKeyName returns the name under which a token key is encrypted. No user has such a name.
-func tokenKeyName(id uint64) string { return fmt.Sprintf("block token key/%d", id) }

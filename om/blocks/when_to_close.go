@@ -9,9 +9,9 @@ import (
 )
 
 // due returns the open containers that should close: those that are full, old or largely dead, those with
-// fewer replicas or less parity than is possible now, and those on a node that gets no new blocks.
+// fewer replicas, less parity or fewer machines than is possible now, and those on a node that gets no new blocks.
 func (a *allocator) due(now time.Time) []uint64 {
-	healthy := a.view.Usable(nil, a.cfg.MinFree)
+	healthy, isConcentrated := a.view.Usable(nil, a.cfg.MinFree), a.concentration()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []uint64
@@ -25,7 +25,7 @@ func (a *allocator) due(now time.Time) []uint64 {
 	}
 	for id, c := range a.open {
 		factor, err := fleet.ReplicationFactor(c.info.Replication, a.cfg.Replication)
-		if err == nil && (a.isFull(c) || a.isOld(c, now) || a.needsCompaction(c) ||
+		if err == nil && (a.isFull(c) || a.isOld(c, now) || a.needsCompaction(c) || isConcentrated(c.info) ||
 			len(c.info.Nodes) < min(factor, healthy) || a.view.AnyBarred(c.info.Nodes) || lacksParity(c.info)) {
 			out = append(out, id)
 		}

@@ -143,7 +143,11 @@ func (p *pass) settingChange(row, value []byte) error {
 	if err = cmp.Or(err, proto.Unmarshal(value, &change)); err != nil {
 		return err
 	}
-	if change.Before.GetValue() == nil || !slices.Equal(change.By.GetPosition(), position) {
+	complete := change.Before.GetValue() != nil || (id == 0 && change.Iam != nil) || string(name) == "creation"
+	if strings.HasPrefix(string(name), "revoked ") { // such a row has a period in place of a value
+		complete = len(change.RevokedFrom) == positionSize && slices.Compare(change.RevokedFrom, position) < 0
+	}
+	if !complete || !slices.Equal(change.By.GetPosition(), position) {
 		p.invalid(p.names.bucket(id), "a change of the setting %q has no earlier value, or is in another row", name)
 	}
 	return nil

@@ -97,7 +97,7 @@ func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b b
 			flaws = append(flaws, m.flaw(KindRedundancy, "has blocks with another length or checksum"))
 		default:
 			if good = append(good, m); m.damage != "" {
-				flaws = append(flaws, m.flaw(KindDamagedCopy, "is damaged: "+m.damage))
+				flaws = append(flaws, m.flaw(KindDamagedCopy, fileIsDamaged+m.damage))
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -18,6 +19,16 @@ type flaw struct {
 type tally struct {
 	finding *ompb.Finding
 	blocks  int
+}
+
+// fileIsDamaged introduces a datanode's description of damage to the file of a replica or shard.
+const fileIsDamaged = "is damaged: "
+
+// needsWholeRepair reports whether the repair of single blocks does not end the flaw. om rewrites damaged files by
+// itself, but pauses for an hour after several failures, and their cause may be gone by now.
+func (f flaw) needsWholeRepair() bool {
+	return (f.kind == KindRedundancy && f.node != "") ||
+		(f.kind == KindDamagedCopy && strings.Contains(f.text, fileIsDamaged))
 }
 
 // maxDamagedContainers is the number of containers that the next check reads again.
@@ -54,7 +65,7 @@ func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
 	}
 	if d.open[f] == nil {
 		d.open[f] = &tally{finding: d.add(f.severity, f.kind, "container %d: %s", container, f.text)}
-		if f.kind == KindRedundancy && f.node != "" {
+		if f.needsWholeRepair() {
 			d.store.RepairContainer(container)
 		}
 		damaged := d.report.DamagedContainers

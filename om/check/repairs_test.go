@@ -49,3 +49,14 @@ func TestAFailedCheckIsRepeatedOnceWhenTheStoreHasSettled(t *testing.T) {
 		}
 	}
 }
+
+func TestACheckAsksForTheRewriteOfADamagedFile(t *testing.T) {
+	for text, whole := range map[string]bool{fileIsDamaged + "a bad record": true, "has bad bytes": false} {
+		store := &repairer{}
+		d := &data{metadata: &metadata{}, store: store, report: &ompb.CheckReport{}, open: map[flaw]*tally{}}
+		d.note(1, flaw{ompb.Finding_WARNING, KindDamagedCopy, "a", "the replica " + text}, 1)
+		if store.completing != whole {
+			t.Errorf("the replica %s; the check asks for a rewrite: %v", text, store.completing)
+		}
+	}
+}

@@ -23,8 +23,7 @@ type source struct {
 	dataKey func(*table.Iter) *ompb.DataKey
 }
 
-// sources returns the tables in the order in which an object passes through them, so that an object that is completed
-// or overwritten between two pages is not missed.
+// sources returns the tables in the order of ompb.InUploads and the following constants.
 func sources() []source {
 	ofUpload := func(row *table.Iter) *ompb.DataKey { return table.Uploads.Decode(row).DataKey() }
 	all := []source{{table.Uploads.IterSince, ofUpload}}
@@ -46,6 +45,9 @@ func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
 	more, size := rows.Seek(from.Row), 0
 	for n := 0; more && n < pageRows && size < pageBytes; n, more = n+1, rows.Next() {
 		if key := all[from.Table].dataKey(rows); key != nil {
+			if from.WantPositions {
+				key.Position = &ompb.DataKeyPosition{Table: from.Table, Row: slices.Clone(rows.Key())}
+			}
 			page.Keys = append(page.Keys, key)
 			size += proto.Size(key)
 		}

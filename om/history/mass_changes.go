@@ -22,13 +22,19 @@ type watched struct {
 	ompb.AccidentList
 	objects, bytes uint64 // of the history when the list was last complete
 	verdicts       map[accidentID]*verdict
+	series         series
 	slow           slowChanges
 	unsaved        bool // the list has changed since its routines were stored
 }
 
+func newWatched() *watched {
+	return &watched{series: series{latest: map[string]*ompb.Accident{}}, slow: slowChanges{}}
+}
+
 type accidentID struct {
-	user  string
-	index uint64
+	user     string
+	index    uint64
+	isSeries bool
 }
 
 // verdict caches whether an accident is a mass change. A positive verdict stands even if the bucket grows later.
@@ -55,7 +61,7 @@ func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 			if !s.watches(b) {
 				continue
 			}
-			w := cmp.Or(s.watched[b.id], &watched{slow: slowChanges{}})
+			w := cmp.Or(s.watched[b.id], newWatched())
 			w.read(tx, b, a.old)
 			all[b.id], more = w, more || w.More
 			changes, learned := w.massChanges(tx, b, since)
@@ -95,7 +101,8 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64) {
 	if !w.More && w.objects == b.Objects && w.bytes == b.Bytes {
 		return
 	}
-	state.FindAccidents(tx, b.id, "", &w.AccidentList, func(r *ompb.Removal, past []byte) {
+	state.FindAccidents(tx, b.id, "", &w.AccidentList, func(r *ompb.Removal, index uint64, past []byte) {
+		w.series.add(r, index)
 		if r.AddedIndex <= old { // so the removal of a young object costs no read
 			w.slow.add(r, table.Past.Head(tx, past))
 		}
@@ -106,32 +113,26 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64) {
 // massChanges describes the mass changes of a bucket that ended after the time since, except for routine changes such
 // as those of a cache. It also returns the routines that are not stored yet.
 func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []string, learned routines) {
-	verdicts, known := map[accidentID]*verdict{}, routines(slices.Clone(b.Routines))
-	isMass := func(a *ompb.Accident) bool {
-		if a.Objects() < leastMassChange {
-			return false
-		}
-		id := accidentID{a.User, a.FirstIndex}
-		v := w.verdicts[id]
-		if v == nil || a.Objects() < v.objects { // the sum of a day falls again
-			v = &verdict{}
-		}
-		if verdicts[id] = v; !v.mass && a.Objects() > v.objects+v.objects/10 {
-			v.mass, v.objects = isMassChange(tx, b, a), a.Objects()
-		}
-		return v.mass
-	}
+	known, isMass := routines(slices.Clone(b.Routines)), w.newJudge(tx, b)
 	shown := map[string]bool{} // by user
-	for _, a := range w.Accidents {
-		if !isMass(a) {
-			known = known.with(a, routineDelay)
-			continue
+	var alarming []*ompb.Accident
+	report := func(accidents []*ompb.Accident, advice string) {
+		for _, a := range accidents {
+			if !isMass(a) {
+				known = known.with(a, routineDelay)
+				continue
+			}
+			if !known.excuse(a) {
+				if alarming = append(alarming, a); a.LastNs >= since {
+					found, shown[a.User] = append(found, b.path+": "+a.Describe()+advice), true
+				}
+			}
+			known = known.with(a, 0)
 		}
-		if a.LastNs >= since && !known.excuse(a) {
-			found, shown[a.User] = append(found, b.path+": "+a.Describe()), true
-		}
-		known = known.with(a, 0)
 	}
+	report(state.Accidents(&w.AccidentList), "")
+	report(w.series.besides(alarming), " in several steps (undo that with --at and --by)")
+	w.series.forget(since)
 	for _, a := range w.slow.sums(since + int64(massChangeShown-state.Guarded)) {
 		if isMass(a) && a.LastNs >= since && !shown[a.User] && !known.excuse(a) {
 			found = append(found, b.path+": "+a.Describe()+" within a day (undo that with --at and --by)")
@@ -139,8 +140,27 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 		a.FirstIndex, a.LastIndex = state.IndexAt(tx, a.FirstNs), tx.Index()
 		known = known.with(a, routineDelay)
 	}
-	w.verdicts = verdicts
 	return found, known[len(b.Routines):]
+}
+
+// newJudge returns isMassChange with a cache. Only the verdicts that the function is asked for stay in the cache.
+func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.Accident) bool {
+	earlier := w.verdicts
+	w.verdicts = map[accidentID]*verdict{}
+	return func(a *ompb.Accident) bool {
+		if a.Objects() < leastMassChange {
+			return false
+		}
+		id := accidentID{a.User, a.FirstIndex, slices.Contains(w.series.large, a)}
+		v := earlier[id]
+		if v == nil || a.Objects() < v.objects { // the sum of a day falls again
+			v = &verdict{}
+		}
+		if w.verdicts[id] = v; !v.mass && a.Objects() > v.objects+v.objects/10 {
+			v.mass, v.objects = isMassChange(tx, b, a), a.Objects()
+		}
+		return v.mass
+	}
 }
 
 // isMassChange reports whether an accident has changed a third of the keys of a bucket. For lifecycle

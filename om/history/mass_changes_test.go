@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -155,5 +156,18 @@ func TestUndoneChangeIsNoRoutine(t *testing.T) {
 	r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: r.putMany("one", "a/", 110)}))
 	if r.work(); len(r.MassChanges()) != 1 {
 		t.Errorf("got %q, want a warning about the second attack", r.MassChanges())
+	}
+}
+
+// Each request also deletes a new object, and so is an accident of its own.
+func TestWipeInSmallSteps(t *testing.T) {
+	r := newRigInThePast(t, 10*time.Minute)
+	for keys := range slices.Chunk(r.putMany("one", "a/", 120), 6) {
+		r.behind.Add(-int64(2 * time.Second))
+		r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: append(keys, r.putMany("one", "new/", 1)...)}))
+		r.work()
+	}
+	if got := r.MassChanges(); len(got) != 1 || !strings.Contains(got[0], "deleted 121 objects") {
+		t.Errorf("got %q, want one warning about the whole wipe", got)
 	}
 }

@@ -22,6 +22,9 @@ type routines []*ompb.Routine
 func (rs routines) excuse(a *ompb.Accident) bool {
 	return slices.ContainsFunc(rs, func(r *ompb.Routine) bool {
 		age := time.Duration(a.FirstNs - r.FromNs)
+		if a.Overwritten == 0 && r.FirstIndex < a.FirstIndex && a.FirstIndex <= r.LastIndex {
+			return false // the record may count the start of this very burst, before it became an accident of its own
+		}
 		return r.User == a.User && r.UndoneNs == 0 && r.Objects > a.Objects()/2 && age > 0 && age < routineLasts
 	})
 }

@@ -27,8 +27,12 @@ func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
 		return
 	}
 	id := userHour{r.User, r.TimeNs / int64(time.Hour)}
-	a := cmp.Or(s[id], &ompb.Accident{FirstNs: r.TimeNs})
-	s[id], a.LastNs, a.Bytes = a, r.TimeNs, a.Bytes+r.Size
+	s[id] = cmp.Or(s[id], &ompb.Accident{FirstNs: r.TimeNs})
+	countRemoval(s[id], r)
+}
+
+func countRemoval(a *ompb.Accident, r *ompb.Removal) {
+	a.LastNs, a.Bytes = r.TimeNs, a.Bytes+r.Size
 	if r.Overwritten {
 		a.Overwritten++
 	} else {

@@ -96,6 +96,11 @@ func (m *Member) verdict(responses map[string]peerResponse) (leader, why string)
 	case len(begun) > 0:
 		return "", fmt.Sprintf("%s %s part of a group that has no leader at the moment", strings.Join(begun, ", "),
 			english.PluralWord(len(begun), "is", "are"))
+	case len(silent) > 0 && m.cfg.JoinOnly:
+		return "", "no answer from " + strings.Join(silent, ", ")
+	case m.cfg.JoinOnly:
+		return "", "no metadata server has the metadata of this cluster: mount their disks, " +
+			"or if those are lost, see docs/metadata-recovery.md"
 	case len(silent) > 0:
 		return "", "no answer from " + strings.Join(silent, ", ") +
 			"; a new group starts only when all its metadata servers answer, because a silent one may have data"
@@ -201,7 +206,8 @@ func (m *Member) EarlyResponse(req *ompb.Request) (*ompb.Response, error) {
 		return nil, ozerr.New(ozerr.Unavailable, "%s is not ready: %s", m.cfg.ID, m.Status())
 	}
 	info := &ompb.GroupInfo{Process: m.process, Id: m.cfg.ID, SecretKey: m.cfg.SecretKey, Fresh: true,
-		Members: m.members(), WaitsFor: m.Status()}
+		FurtherSecretKeys: m.cfg.FurtherSecretKeys,
+		Members:           m.members(), WaitsFor: m.Status()}
 	m.Clocks.report(info)
 	return &ompb.Response{Result: &ompb.Response_Group{Group: info}}, nil
 }

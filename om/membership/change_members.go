@@ -61,14 +61,14 @@ func (m *Member) Info() (*ompb.Response, error) {
 	recovery := m.node.Identity().Recovery
 	info := &ompb.GroupInfo{Process: m.process, Recovery: recovery, FeatureLevel: m.supportedLevel(), Id: m.cfg.ID,
 		ClusterId: id, Fresh: g.Fresh && id == "", Leader: g.Leader, Term: g.Term, Applied: g.Applied,
-		SecretKey: m.cfg.SecretKey, Machine: m.cfg.Machine,
+		SecretKey: m.cfg.SecretKey, FurtherSecretKeys: m.cfg.FurtherSecretKeys, Machine: m.cfg.Machine,
 		Acknowledged: m.progress.fromDatanodes()}
 	if info.Sums, err = m.node.RowSums(); err != nil {
 		return nil, err
 	}
 	m.Clocks.report(info)
 	info.Disk, info.Replaced = m.diskTrouble(), raftnode.DescribeDamaged(m.cfg.Dir)
-	info.Place = m.place
+	info.Place, info.Joined = m.place, m.joined()
 	info.CaughtUp = m.peers != nil && g.Leader != "" && m.node.CaughtUp() == nil && m.Incomplete() == nil
 	for _, r := range g.Members {
 		info.Members = append(info.Members, RoleOf(r))
@@ -227,6 +227,9 @@ func (m *Member) watchMembership() {
 			m.recordAddresses()
 		}
 		if !m.learns() {
+			if m.cfg.JoinOnly && m.Voters() < len(m.node.Roles()) { // another om is about to get its vote
+				m.noteDirectories(m.askPeers(m.ctx))
+			}
 			continue
 		}
 		if err := m.askForVote(); err != nil && m.ctx.Err() == nil {
@@ -260,6 +263,9 @@ func (m *Member) askForVote() error {
 	defer cancel()
 	g, err := m.node.Group()
 	if err != nil || g.Leader == "" {
+		return err
+	}
+	if err := m.checkRecorded(ctx); err != nil {
 		return err
 	}
 	_, err = m.ask(ctx, g.Leader, ompb.New(&ompb.ChangeGroup{

@@ -115,6 +115,7 @@ func (m *Member) watchClocks() {
 		if ask {
 			responses := m.askPeers(m.ctx) // they include the time
 			m.noteForeign(responses)
+			m.noteDirectories(responses)
 			m.compareRows(responses)
 		}
 		m.Clocks.Passed(m.node.Earliest())

@@ -32,8 +32,10 @@ type progress struct {
 	datanodes map[string]heard  // by id: the latest index that the leader sent to the datanode
 	oms       map[string]uint64 // by id: the same of a peer and its datanodes
 
-	known    atomic.Bool // enough oms or datanodes have reported
-	complete atomic.Bool // this om's log contains everything
+	known     atomic.Bool // enough oms or datanodes have reported
+	replaced  atomic.Bool // this om must not vote, because it has used a newer directory
+	unchecked atomic.Bool // likewise, because no other om has said yet whether it has
+	complete  atomic.Bool // this om's log contains everything
 }
 
 type heard struct {
@@ -94,19 +96,28 @@ func (p *progress) acknowledged() (index uint64, known bool) {
 	for _, i := range p.oms {
 		index = max(index, i)
 	}
-	return index, p.known.Load()
+	return index, p.known.Load() && !p.unchecked.Load() && !p.replaced.Load()
 }
 
 // learnProgress asks the other oms until this one has all acknowledged changes and knows a leader.
 func (m *Member) learnProgress() {
 	began, noticed := time.Now(), time.Now()
+	records := map[string]*ompb.GroupInfo{} // see wasReplaced
 	for m.ctx.Err() == nil {
 		answered := 1
-		for _, a := range m.askPeers(m.ctx) {
-			if a.err == nil {
-				m.progress.peer(a.info)
-				answered++
+		for id, a := range m.askPeers(m.ctx) {
+			if a.err != nil {
+				continue
 			}
+			m.progress.peer(a.info)
+			answered++
+			if a.info.Joined[m.cfg.ID] != 0 {
+				records[id] = a.info
+			}
+		}
+		m.progress.replaced.Store(wasReplaced(m.cfg.ID, m.joined(), records) && m.node.CaughtUp() != nil)
+		if len(records) > 0 || m.Voters() == 1 {
+			m.progress.unchecked.Store(false)
 		}
 		if answered == len(m.cfg.Peers) || time.Since(began) > progressWait {
 			m.progress.known.Store(true)
@@ -129,6 +140,10 @@ func (m *Member) Incomplete() error {
 	index, known := m.progress.acknowledged()
 	last := m.node.LastIndex()
 	switch {
+	case m.progress.replaced.Load():
+		return fmt.Errorf("this metadata server has used a newer directory than %s; mount that disk and restart, "+
+			"or start all other metadata servers with their latest disks; "+
+			"if those are lost for good, see docs/metadata-recovery.md", m.cfg.Dir)
 	case !known:
 		return errors.New("waiting for the other metadata servers or a datanode to report the last acknowledged change")
 	case last < index:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -13,9 +14,16 @@ import (
 // decrypt neither secrets nor the keys of block tokens. So it refuses to start, or stops as soon as it
 // finds out.
 
-// otherKey reports whether another om has a different key.
+// otherKey reports whether this om or another one could not decrypt what the other of the two encrypts.
 func (m *Member) otherKey(info *ompb.GroupInfo) bool {
-	return len(info.GetSecretKey()) > 0 && !bytes.Equal(info.SecretKey, m.cfg.SecretKey)
+	if len(info.GetSecretKey()) == 0 || bytes.Equal(info.SecretKey, m.cfg.SecretKey) {
+		return false
+	}
+	return !hasKey(m.cfg.FurtherSecretKeys, info.SecretKey) || !hasKey(info.FurtherSecretKeys, m.cfg.SecretKey)
+}
+
+func hasKey(names [][]byte, name []byte) bool {
+	return slices.ContainsFunc(names, func(other []byte) bool { return bytes.Equal(other, name) })
 }
 
 // ErrOtherSecretKey is the reason why an om does not start beside oms with another key of S3 secrets.

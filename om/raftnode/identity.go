@@ -32,20 +32,38 @@ func (i Identity) String() string {
 // damaged, or still catching up with the recovery. Even then the node must not join another history.
 const identityFile = "cluster"
 
-// NoteIdentity writes the identity of the directory.
+// NoteIdentity writes the identity of the directory, and the present time for JoinedAt.
 func NoteIdentity(dir string, i Identity) error {
-	line := crc32c.FormatLine(fmt.Sprintf("%s %d", i.Cluster, i.Recovery))
+	line := crc32c.FormatLine(fmt.Sprintf("%s %d %d", i.Cluster, i.Recovery, time.Now().UnixNano()))
 	return atomicfile.ReplaceFile(filepath.Join(dir, identityFile), []byte(line), atomicfile.Sync)
+}
+
+// readIdentityFile returns the fields of the identityFile, and zero for those that it lacks.
+func readIdentityFile(dir string) (i Identity, joinedNanos int64) {
+	note, _ := os.ReadFile(filepath.Join(dir, identityFile))
+	if line, ok := crc32c.ParseLine(string(note)); ok {
+		_, _ = fmt.Sscan(line, &i.Cluster, &i.Recovery, &joinedNanos) // the checksum vouches for the line
+	}
+	return i, joinedNanos
 }
 
 // NotedIdentity returns what NoteIdentity has written. It returns the zero value if the file is missing or damaged: a
 // damaged file must not keep a node with damaged state from its own cluster.
-func NotedIdentity(dir string) (i Identity) {
-	note, _ := os.ReadFile(filepath.Join(dir, identityFile))
-	if line, ok := crc32c.ParseLine(string(note)); ok {
-		_, _ = fmt.Sscan(line, &i.Cluster, &i.Recovery) // the checksum vouches for the line
+func NotedIdentity(dir string) Identity {
+	identity, _ := readIdentityFile(dir)
+	return identity
+}
+
+// JoinedAt returns when the node in a directory last joined its group or was recovered, by the clock of this machine.
+// A copy of the directory has the same time. The time is zero if the directory has never been part of a group.
+func JoinedAt(dir string) time.Time {
+	if _, nanos := readIdentityFile(dir); nanos != 0 {
+		return time.Unix(0, nanos)
 	}
-	return i
+	if info, err := os.Stat(filepath.Join(dir, identityFile)); err == nil { // damaged, or of an earlier version
+		return info.ModTime()
+	}
+	return time.Time{}
 }
 
 // ForgetIdentity removes the identityFile, so that a directory without state can start or join any cluster.
@@ -74,9 +92,10 @@ func (n *Node) rememberIdentity() {
 	}
 }
 
-// noteIdentity writes the identity if it is known and not yet in the identityFile.
+// noteIdentity writes the identity if it is known and not yet in the identityFile with a time.
 func (n *Node) noteIdentity() error {
-	if i := n.Identity(); i.Cluster != "" && i != NotedIdentity(n.cfg.Dir) {
+	noted, joinedNanos := readIdentityFile(n.cfg.Dir)
+	if i := n.Identity(); i.Cluster != "" && (i != noted || joinedNanos == 0) {
 		return NoteIdentity(n.cfg.Dir, i)
 	}
 	return nil

@@ -62,7 +62,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 			return err
 		}
 	}
-	if err := newCheckpoint(building, id, index, term); err != nil {
+	if err := newCheckpoint(building, id, index, index, term); err != nil {
 		return err
 	}
 	if err := Recover(building, now); err != nil {
@@ -99,8 +99,8 @@ func editTables(dir string, index, term uint64, edit func(*table.Txn) error) (ui
 	return index, errors.Join(err, db.Close())
 }
 
-// newCheckpoint writes the other files for an imported table: checkpoint, term and id.
-func newCheckpoint(dir, id string, index, term uint64) (err error) {
+// newCheckpoint writes the other files for an imported table: checkpoint, term and id. The log continues after index.
+func newCheckpoint(dir, id string, tableIndex, index, term uint64) (err error) {
 	if err := writeID(dir, id); err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func newCheckpoint(dir, id string, index, term uint64) (err error) {
 	if err != nil {
 		return err
 	}
-	return snaps.setCheckpoint(&checkpoint{TableIndex: index, Meta: raft.SnapshotMeta{
+	return snaps.setCheckpoint(&checkpoint{TableIndex: tableIndex, Meta: raft.SnapshotMeta{
 		Version: 1, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
 		Configuration: onlyMember(id), ConfigurationIndex: index,
 	}})

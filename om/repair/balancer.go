@@ -20,7 +20,7 @@ import (
 const offersKept = 64
 
 // balancer evens out the use of datanodes by moving closed, healthy containers: a copy on a new node
-// replaces the old replica. An administrator or balanceIfFull starts it. It stops when all nodes are within
+// replaces the old replica. An administrator or balanceIfDue starts it. It stops when all nodes are within
 // the threshold of the mean, when nothing more can be moved, or when the term ends. Each start creates a
 // new balancer.
 type balancer struct {
@@ -73,6 +73,13 @@ func (b *balancer) stop(why string) {
 		defer b.mu.Unlock()
 		b.stopped = cmp.Or(b.stopped, why)
 	}
+}
+
+// endPause lets the next iteration begin at once.
+func (b *balancer) endPause() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.pause = time.Time{}
 }
 
 func (b *balancer) arrived(bytes uint64) {
@@ -163,7 +170,7 @@ func (o *offers) add(s *survey, c evaluation.Container, v evaluation.Verdict) {
 // uses holds the disk utilization of the nodes that take part in balancing.
 type uses struct {
 	share map[string]float64
-	size  map[string]float64 // capacity
+	size  map[string]float64 // the capacity without the reserve and the files of other programs
 	mean  float64
 }
 
@@ -172,12 +179,12 @@ func (s *survey) uses(leaving map[string]uint64) uses {
 	var used, capacity float64
 	for id, n := range s.datanodes {
 		st := s.used[id]
-		if n.Health != fleet.Healthy || n.State != ompb.InService || !n.Known || st.Capacity == 0 {
+		own, size := float64(st.Used-min(leaving[id], st.Used)), float64(st.Used+st.Remaining)
+		if n.Health != fleet.Healthy || n.State != ompb.InService || !n.Known || size == 0 {
 			continue
 		}
-		own := float64(st.Used - min(leaving[id], st.Used))
-		u.share[id], u.size[id] = own/float64(st.Capacity), float64(st.Capacity)
-		used, capacity = used+own, capacity+float64(st.Capacity)
+		u.share[id], u.size[id] = own/size, size
+		used, capacity = used+own, capacity+size
 	}
 	if capacity > 0 {
 		u.mean = used / capacity
@@ -205,16 +212,18 @@ func (u uses) far(threshold float64) bool {
 	return false
 }
 
-// fullest returns the nodes above the mean that offer containers, the fullest first.
-func (u uses) fullest(offers map[string][]offer) []string {
-	ids := slices.DeleteFunc(slices.Collect(maps.Keys(offers)), func(id string) bool { return u.share[id] <= u.mean })
-	slices.SortFunc(ids, func(a, b string) int {
-		return cmp.Or(-cmp.Compare(u.share[a], u.share[b]), cmp.Compare(a, b))
-	})
-	return ids
+// fullest returns the fullest node above the mean that offers containers, or "".
+func (u uses) fullest(offers map[string][]offer) (fullest string) {
+	most := u.mean
+	for id, list := range offers {
+		if share := u.share[id]; len(list) > 0 && (share > most || (share == most && id < fullest)) {
+			fullest, most = id, share
+		}
+	}
+	return fullest
 }
 
-// balance plans moves, starting with the fullest node.
+// balance plans moves. Each is from the node that is then the fullest, because writes need room on several nodes.
 func (p *plan) balance(b *balancer) {
 	left, active := b.left(p.at)
 	if !active {
@@ -229,20 +238,16 @@ func (p *plan) balance(b *balancer) {
 	for _, s := range p.moves {
 		u.shift(s.Replaces, s.Node, s.bytes)
 	}
-	held := false
-	for _, from := range u.fullest(p.offers.byNode) {
-		for _, o := range p.offers.byNode[from] {
-			if !far || u.share[from] <= u.mean || o.bytes > left-p.balanced.ordered {
-				break
-			}
-			to := p.receiver(u, o, from)
-			if to == "" {
-				continue
-			}
-			if p.move(o.c, from, to) == nil {
-				held = true // other work uses up a limit; try again later
-				continue
-			}
+	held, offers := false, maps.Clone(p.offers.byNode)
+	for from := u.fullest(offers); far && from != ""; from = u.fullest(offers) {
+		o := offers[from][0]
+		offers[from] = offers[from][1:]
+		to := p.receiver(u, o, from)
+		switch {
+		case to == "" || o.bytes > left-p.balanced.ordered:
+		case p.move(o.c, from, to) == nil:
+			held = true // other work uses up a limit; try again later
+		default:
 			u.shift(from, to, o.bytes)
 			p.balanced.ordered += o.bytes
 		}

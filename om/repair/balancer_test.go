@@ -133,3 +133,23 @@ func (s *simulation) enough() {
 		}
 	}
 }
+
+// In a cluster that balances by itself, the administrator's stop holds until a datanode is added.
+func TestStoppedBalancerStaysStopped(t *testing.T) {
+	c := newCluster(t, "abc", 1)
+	c.cfg.AlwaysBalance, c.cfg.Scheme, c.cfg.BalancerMaxBytes = true, "none", 20*blockBytes
+	for range 40 {
+		c.write("THREE")
+	}
+	runs := func() bool { return c.repl.Status().Balancer.Running }
+	c.addDisk("d")
+	c.until("the balancer starts", runs)
+	if err := c.repl.Control(&ompb.ControlReplication{Action: ompb.ControlReplication_STOP_BALANCER}); err != nil {
+		t.Fatal(err)
+	}
+	if c.pass(time.Hour); runs() {
+		t.Fatal("the balancer has started again")
+	}
+	c.addDisk("e")
+	c.until("the balancer starts for the new datanode", runs)
+}

@@ -121,7 +121,7 @@ func (m *Manager) arrivals(ctx context.Context) error {
 				return err
 			}
 		}
-		if report == nil && known && (t.converts || t.Kind == evaluation.Rebuild || fetched) {
+		if report == nil && known && (t.converts || t.Kind == evaluation.Rebuild || t.lacks || fetched) {
 			m.running.cameToNothing(p, t) // no block was left, and datanodes remove empty logs
 			continue
 		}

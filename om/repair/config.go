@@ -34,6 +34,7 @@ type Config struct {
 	BalancerThreshold float64       `conf:"hdds.container.balancer.utilization.threshold"` // percent
 	BalancerMaxBytes  uint64        `conf:"hdds.container.balancer.size.moved.max.per.iteration"`
 	BalancerInterval  time.Duration `conf:"hdds.container.balancer.balancing.iteration.interval"`
+	AlwaysBalance     bool          // the balancer starts by itself even if no datanode is nearly full
 }
 
 // DefaultConfig returns the defaults.

@@ -20,6 +20,7 @@ type disk struct {
 	readOnly bool // repairs of replicas fail
 	hangs    bool // orders are never carried out
 	capacity uint64
+	foreign  uint64 // bytes of other programs, beside the capacity
 	replicas map[uint64]*replica
 	shards   map[shardKey]*shard
 	written  map[shardKey]uint64 // the latest order to write a replica or shard
@@ -106,7 +107,9 @@ func (d *disk) heartbeat() {
 		return
 	}
 	c := d.c
-	hb := &dnpb.Heartbeat{Node: d.node, FullReport: true, Capacity: d.capacity, Remaining: d.capacity - d.used()}
+	hb := &dnpb.Heartbeat{
+		Node: d.node, FullReport: true, Capacity: d.capacity + d.foreign, Remaining: d.capacity - d.used(),
+	}
 	for id, r := range d.replicas {
 		hb.Containers = append(hb.Containers, &dnpb.ContainerReport{Id: id, State: dnpb.ContainerState_CLOSED,
 			Blocks: r.blocks.count(), UsedBytes: r.blocks.bytes(), Content: uint64(r.blocks), Quarantined: r.quarantined.count()})

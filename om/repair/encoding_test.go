@@ -366,6 +366,55 @@ func TestANewDiskInAFullStore(t *testing.T) {
 	})
 }
 
+// A large disk has room for a replica of every container, but the other disks must share that room.
+func TestALargeDiskInAFullStoreWithCopies(t *testing.T) {
+	c := encoded(t, "aaa", "none", 2)
+	size := c.disks[0].used()
+	for _, d := range c.disks {
+		d.capacity = size
+	}
+	c.pass(time.Minute)
+	c.addDisk("a").capacity = 10 * size
+	c.pass(10 * time.Minute)
+	c.wantRoomOn(3)
+}
+
+// The balancer cannot move containers that lack a replica, so it has to try again when they are complete.
+func TestNewDisksInAFullMirror(t *testing.T) {
+	c := encoded(t, "aaa", "none", 10)
+	size := c.disks[0].used()
+	for _, d := range c.disks {
+		d.capacity = size
+	}
+	c.disks[2].power(false)
+	c.pass(20 * time.Minute)
+	c.addDisk("a").capacity = 10 * size
+	c.addDisk("a").capacity = 10 * size
+	c.pass(15 * time.Minute)
+	c.wantRoomOn(4)
+}
+
+func TestANewDiskBesideDisksThatOtherProgramsFill(t *testing.T) {
+	c := encoded(t, "aaaa", rs22, 20)
+	size := c.disks[0].used()
+	for _, d := range c.disks {
+		d.capacity, d.foreign = size, 20*size
+	}
+	c.pass(time.Minute)
+	c.addDisk("a").capacity = 21 * size
+	c.pass(20 * time.Minute)
+	c.wantRoomOn(5)
+}
+
+// wantRoomOn fails the test unless at least so many disks can take new blocks.
+func (c *cluster) wantRoomOn(disks int) {
+	c.Helper()
+	isFull := func(d *disk) bool { return d.used() > d.capacity*95/100 }
+	if roomy := slices.DeleteFunc(slices.Clone(c.disks), isFull); len(roomy) < disks {
+		c.Errorf("only %d disks have room\n%s", len(roomy), c.describe())
+	}
+}
+
 // TestTheReplacementOfAFullDisk takes all its shards, although that leaves less room than new blocks would need.
 func TestTheReplacementOfAFullDisk(t *testing.T) {
 	c := encoded(t, "aaaa", rs22, 10)

@@ -14,7 +14,7 @@ import (
 // schemes is the part of a survey that says which schemes the buckets want and which the cluster can provide.
 type schemes struct {
 	// cluster lists the permanent datanodes regardless of health, so that an outage does not change any scheme. A dead
-	// datanode counts until it has been replaced in all non-empty containers.
+	// datanode counts until it has been replaced in all non-empty containers, or while its whole machine is down.
 	cluster    []fleet.Candidate
 	replicated fleet.Tolerance // of three replicas in the cluster
 	layouts    map[ompb.Scheme]layout
@@ -37,10 +37,10 @@ type layout struct {
 }
 
 func (s *survey) surveySchemes() {
-	last := s.last.Load()
+	last, down := s.last.Load(), s.machinesDown()
 	for _, registered := range s.nodes.All() {
 		n := s.datanode(registered.Node.Id)
-		replaced := n.Health == fleet.Dead && !last.made.IsZero() && last.needed[n.ID] == 0
+		replaced := n.Health == fleet.Dead && !last.made.IsZero() && last.needed[n.ID] == 0 && !down[n.Domain]
 		if n.State != ompb.Decommissioning && n.State != ompb.Decommissioned && !replaced {
 			s.cluster = append(s.cluster, fleet.Candidate{ID: n.ID, Domain: n.Domain})
 		}
@@ -54,6 +54,22 @@ func (s *survey) surveySchemes() {
 	for _, w := range s.resolved {
 		s.mixed = s.mixed || w.scheme != s.common.scheme || w.raises() != s.common.raises()
 	}
+}
+
+// machinesDown returns the machines that have several datanodes, all of them dead. The other machines can take over all
+// shards of such a machine, but its outage is no reason to convert the whole store to a scheme for fewer machines.
+func (s *survey) machinesDown() map[fleet.FailureDomain]bool {
+	all, dead := map[fleet.FailureDomain]int{}, map[fleet.FailureDomain]int{}
+	for _, n := range s.datanodes {
+		if all[n.Domain]++; n.Health == fleet.Dead {
+			dead[n.Domain]++
+		}
+	}
+	down := map[fleet.FailureDomain]bool{}
+	for machine, count := range dead {
+		down[machine] = count > 1 && count == all[machine]
+	}
+	return down
 }
 
 func (s *survey) resolve(c choice) wish {

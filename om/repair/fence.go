@@ -22,16 +22,27 @@ func (s *survey) fenceDue(info *ompb.ContainerInfo) bool {
 }
 
 // earlyFence is how long after its closing an empty container waits for a dead member, which may only be rebooting.
+// A dead member that is being decommissioned is not expected to return.
 const earlyFence = 15 * time.Minute
 
 // onlyKeepsTheDead reports whether an empty container should be fenced early, so that a dead member can leave it. The
 // living members have no blocks, so the fence refuses only commits that nobody could read.
 func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
-	isDead := func(id string) bool {
-		return s.datanode(id).Health == fleet.Dead && s.datanode(id).State != ompb.InMaintenance
+	if v.Health != evaluation.Empty || info.Fenced || info.Preserved || !s.ready {
+		return false
 	}
-	return v.Health == evaluation.Empty && !info.Fenced && !info.Preserved && s.ready &&
-		slices.ContainsFunc(info.Nodes, isDead) && s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= earlyFence
+	hasDead, wait := false, s.cfg.Settle // a report of a living member may be late
+	for _, id := range info.Nodes {
+		n := s.datanode(id)
+		if n.Health != fleet.Dead {
+			continue
+		}
+		hasDead = hasDead || n.State != ompb.InMaintenance
+		if n.State != ompb.Decommissioning {
+			wait = earlyFence
+		}
+	}
+	return hasDead && s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= wait
 }
 
 // closeAndFence fences a container without waiting for its dead members to close it. They may only be cut off and still

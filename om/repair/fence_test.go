@@ -4,6 +4,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // TestAnEmptyContainerIsForgotten: but not while a replica may return, which nobody would delete then.
@@ -41,17 +44,44 @@ func TestShardsOfARetiredContainerAreErased(t *testing.T) {
 	}
 }
 
-func TestAnEmptyContainerKeepsNoDeadDatanode(t *testing.T) {
-	c := newCluster(t, "abcd", 1)
-	c.cfg.FenceAfter, c.cfg.Scheme = 24*time.Hour, "none"
-	id, kept := c.write("THREE"), c.write("THREE")
+// writeEmpty returns a closed container in which no block was written.
+func (c *cluster) writeEmpty() uint64 {
+	id := c.write("THREE")
 	c.listed[id] = 0
 	for _, d := range c.disks {
 		delete(d.replicas, id)
 	}
+	return id
+}
+
+func TestAnEmptyContainerKeepsNoDeadDatanode(t *testing.T) {
+	c := newCluster(t, "abcd", 1)
+	c.cfg.FenceAfter, c.cfg.Scheme = 24*time.Hour, "none"
+	id, kept := c.writeEmpty(), c.write("THREE")
 	dead := c.member(id, 0)
 	dead.power(false)
 	if c.pass(time.Hour); slices.Contains(c.log[id].GetNodes(), dead.node.Id) || c.log[kept].Fenced {
 		t.Error(c.describe())
+	}
+}
+
+func TestAnEmptyContainerWaitsOnlyForDatanodesThatMayReturn(t *testing.T) {
+	c := newCluster(t, "abcde", 1)
+	c.cfg.FenceAfter, c.cfg.Scheme = 24*time.Hour, "none"
+	id := c.writeEmpty()
+	first, second := c.member(id, 0), c.member(id, 1)
+	first.power(false)
+	second.power(false)
+	c.setState(first, ompb.Decommissioning)
+	c.until("both datanodes are dead", func() bool { return c.view.Health(second.node.Id) == fleet.Dead })
+	if c.pass(time.Minute); c.log[id].GetFenced() {
+		t.Fatalf("the container was fenced while a member may be rebooting:\n%s", c.describe())
+	}
+	c.setState(second, ompb.Decommissioning)
+	c.pass(time.Minute)
+	for _, d := range []*disk{first, second} {
+		if state := c.repl.nodes.State(d.node.Id); state != ompb.Decommissioned {
+			t.Errorf("%s is %s:\n%s", d.node.Id, state, c.describe())
+		}
 	}
 }

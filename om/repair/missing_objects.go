@@ -211,14 +211,6 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 	return checking, fetching, nil
 }
 
-// FetchMissing schedules one repair of each container with missing blocks, using a backup as an additional source.
-func (m *Manager) FetchMissing(backup *commonpb.Node) error {
-	missing, err := m.findMissing()
-	m.damage.begin(slices.Collect(maps.Keys(missing)), true, backup)
-	m.RunSoon()
-	return err
-}
-
 // mayHold returns the datanodes that may bring back a replica or a shard of the container: members with a
 // failed disk or with shards that they have not reported yet, and dead datanodes that are members, have
 // reported a replica, or have not sent a full report to this om.
@@ -369,6 +361,9 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	if logged > maxMissingLogged {
 		m.log.Error().Int("objects", logged).Int("logged", maxMissingLogged).
 			Msg("more objects cannot be read; see ozone admin container report")
+	}
+	if m.MissingObjectCount() > 0 && len(found)+len(past.Objects) == 0 {
+		m.running.retryAfterGivingUp()
 	}
 	m.missing.logged = loggedMissing{m.now(), version, found, containers}
 	m.missing.past.Store(int64(len(past.Objects)))

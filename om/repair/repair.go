@@ -61,6 +61,8 @@ type Manager struct {
 	requested atomic.Bool  // the next round is due
 	stopped   atomic.Bool  // by an administrator
 
+	balancerHeld atomic.Bool // an administrator has stopped the balancer; see balanceIfDue
+
 	mu  sync.Mutex
 	bal *balancer // the last one that was started, or nil
 	// The capacity of the cluster, and the time, when the balancer last started by itself.
@@ -142,7 +144,7 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 		return errors.Join(append(errs, err)...)
 	}
 	s := m.survey(now, nil)
-	s.balanceIfFull()
+	s.balanceIfDue()
 	stopped, bal := m.stopped.Load(), m.balancing()
 	a, err := s.assessChanged(bal != nil)
 	if err != nil {
@@ -186,6 +188,7 @@ func (m *Manager) ReportBadBlock(node string, id *commonpb.BlockID) {
 		return
 	}
 	m.damage.note(replicaKey{id.GetContainer(), node}, []uint64{id.GetLocal()})
+	m.running.retryForNewDamage(replicaKey{id.GetContainer(), node}, id.GetLocal())
 	m.RunSoon()
 }
 

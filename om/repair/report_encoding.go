@@ -38,10 +38,10 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 	if v.Waits != "" && !v.Degraded {
 		r.WaitingFor[string(v.Waits)]++
 	}
-	if c.Info.Encoding == nil {
+	if st.exposed = s.exposed(c); c.Info.Encoding == nil {
 		return st
 	}
-	st.scheme, st.exposed = c.Scheme(), s.exposed(c)
+	st.scheme = c.Scheme()
 	st.saved = 3*bytes - min(3*bytes, c.RebuildBytes()*uint64(st.scheme.Shards()))
 	if s.lacksSpare(c, v) {
 		r.WithoutSpare++
@@ -67,6 +67,9 @@ func (t *tally) countStored(st *stored, n uint64) {
 	default:
 		add(r.Replicated)
 	}
+	if st.exposed {
+		r.Exposed += n
+	}
 	if !encoded {
 		return
 	}
@@ -77,9 +80,7 @@ func (t *tally) countStored(st *stored, n uint64) {
 	if add(r.ByScheme[name]); r.ByScheme[name].Containers == 0 {
 		delete(r.ByScheme, name)
 	}
-	if r.SavedBytes += n * st.saved; st.exposed {
-		r.Exposed += n
-	}
+	r.SavedBytes += n * st.saved
 }
 
 // diskBytes returns the space that all replicas and shards of a container take on living datanodes.
@@ -116,13 +117,17 @@ func (s *survey) lacksSpare(c *evaluation.Container, v evaluation.Verdict) bool 
 	return need > 0 && !c.Goal.Converting && c.Arriving == 0
 }
 
-// exposed reports whether the loss of one machine or rack would destroy an encoded container, although three replicas
-// would survive that loss.
+// exposed reports whether the loss of one machine would destroy a container that should have redundancy, although three
+// replicas would survive that loss. For an encoded container, the same goes for one rack.
 func (s *survey) exposed(c *evaluation.Container) bool {
-	domains := make([]fleet.FailureDomain, len(c.Shards))
-	for i, sh := range c.Shards {
-		domains[i] = sh.Node.Domain
+	var domains []fleet.FailureDomain
+	for _, member := range c.Members() {
+		domains = append(domains, member.Node.Domain)
 	}
 	one := fleet.Tolerance{Machines: min(s.replicated.Machines, 1), Racks: s.replicated.Racks}
-	return !fleet.ToleranceOf(domains, c.Scheme().Parity).Covers(one)
+	if c.Info.Encoding != nil {
+		return !fleet.ToleranceOf(domains, c.Scheme().Parity).Covers(one)
+	}
+	isRedundant := (c.Factor > 1 || c.Goal.Raise) && !c.Info.InBackup()
+	return isRedundant && fleet.ReplicaTolerance(domains).Machines < one.Machines
 }

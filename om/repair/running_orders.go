@@ -249,6 +249,8 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 	lost := f.GetCode() == string(ozerr.BlockNotFound)
 	if len(f.GetLost()) > 0 {
 		r.missing.note(p.container, t.locals, f.Lost)
+	} else if f.GetReadable() && t.Encoding == nil { // the pieces of one shard do not make a block readable
+		r.missing.note(p.container, nil, nil)
 	}
 	defer r.ended()
 	r.mu.Lock()
@@ -293,6 +295,40 @@ func (r *running) giveUp(p replicaKey, t *task, now time.Time) {
 	f.until = now.Add(min(wait, max(maxRetryDelay, r.cfg.Interval)))
 	r.failures[p] = f
 	r.damage.note(p, t.locals)
+}
+
+// retryForNewDamage shortens the delay of a replica whose repairs have failed because other blocks are lost. If very
+// many are lost, om may not know them all, and cannot tell new damage from old.
+func (r *running) retryForNewDamage(p replicaKey, local uint64) {
+	missing := r.missing.of(p.container)
+	if len(missing) >= maxBadOrdered || slices.Contains(missing, local) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if f := r.failures[p]; len(f.lost) > 0 {
+		r.retrySoon(p)
+	}
+}
+
+// retryAfterGivingUp shortens the delay of all replicas whose repairs have failed because of lost blocks, now that
+// objects with such blocks are gone.
+func (r *running) retryAfterGivingUp() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for p, f := range r.failures {
+		if len(f.lost) > 0 {
+			r.retrySoon(p)
+		}
+	}
+}
+
+// retrySoon treats the last failure of a replica as its first. The caller holds mu.
+func (r *running) retrySoon(p replicaKey) {
+	if f := r.failures[p]; f.count > 1 {
+		f.count, f.until = 1, r.now().Add(r.cfg.Interval)
+		r.failures[p] = f
+	}
 }
 
 // progress notes that a datanode is copying, so its tasks do not time out.

@@ -5,13 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/rs/zerolog"
 )
 
 // A copy to a slow disk takes long. It is given up only if its datanode makes no progress, not after a
@@ -91,5 +92,42 @@ func TestAnIntactShardDoesNotAcquitLostBlocks(t *testing.T) {
 	}
 	if m.running.carriedOut(fetch("damaged")); m.missing.has(1) {
 		t.Error("the fetched block still counts as lost")
+	}
+}
+
+func TestOnlyNewsShortenTheDelayAfterALoss(t *testing.T) {
+	cfg, at := DefaultConfig(), replicaKey{1, "dn1"}
+	for name, test := range map[string]struct {
+		event   func(*running)
+		retries bool
+	}{
+		"the same block": {func(r *running) { r.retryForNewDamage(at, 7) }, false},
+		"another block":  {func(r *running) { r.retryForNewDamage(at, 8) }, true},
+		"a purge":        {(*running).retryAfterGivingUp, true},
+	} {
+		view := fleet.NewView(fleet.DefaultConfig(), time.Now)
+		m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
+		m.missing.note(1, nil, []uint64{7})
+		for range 10 {
+			m.running.giveUp(at, &task{lost: []uint64{7}}, time.Now())
+		}
+		test.event(m.running)
+		if f := m.running.failures[at]; (f.count < hopelessAfter && time.Until(f.until) < time.Minute) != test.retries {
+			t.Errorf("after %s: %+v", name, f)
+		}
+	}
+}
+
+func TestHealedBlocksAreNotMissingWhileTheirLogAwaitsRoom(t *testing.T) {
+	cfg := DefaultConfig()
+	for _, readable := range []bool{false, true} {
+		view := fleet.NewView(fleet.DefaultConfig(), time.Now)
+		m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
+		m.missing.note(1, nil, []uint64{7})
+		failure := &dnpb.OrderFailure{Code: string(ozerr.DiskFull), Readable: readable}
+		m.running.failed(replicaKey{1, "dn1"}, &task{}, failure)
+		if m.missing.has(1) == readable {
+			t.Errorf("after %v, the missing blocks are %v", failure, m.missing.of(1))
+		}
 	}
 }

@@ -20,6 +20,7 @@ func (m *Manager) Control(c *ompb.ControlReplication) error {
 	case ompb.ControlReplication_START_BALANCER:
 		return m.startBalancer(c.GetBalancer())
 	case ompb.ControlReplication_STOP_BALANCER:
+		m.balancerHeld.Store(true)
 		m.lastBalancer().stop("stopped by the administrator")
 	default:
 		return ozerr.New(ozerr.InvalidArgument, "unknown action on replication: %d", c.Action)
@@ -38,6 +39,7 @@ func (m *Manager) startBalancer(o *ompb.Balancer) error {
 		return ozerr.New(ozerr.InvalidRequest, "the container balancer is running")
 	}
 	m.bal = b
+	m.balancerHeld.Store(false)
 	return nil
 }
 
@@ -59,21 +61,30 @@ func (m *Manager) balancing() *balancer {
 // A datanode with less than this share of its capacity left is about to refuse blocks.
 const nearlyFull = 0.05
 
-// balanceIfFull starts the balancer if some datanodes are nearly full while others are much emptier. Adding one disk to
-// a full store does not help by itself, because a stripe needs room on several disks. The balancer is started at most
-// once an hour, unless the total capacity changes.
-func (s *survey) balanceIfFull() {
+// balanceAgain is the time after which the balancer gets another try. It cannot move the containers that are being
+// closed or repaired, which may be all of them just after a disk or a machine was added.
+const balanceAgain = 5 * time.Minute
+
+// balanceIfDue starts the balancer if some datanodes are nearly full while others are much emptier. Adding one disk to
+// a full store does not help by itself, because a stripe needs room on several disks. With Config.AlwaysBalance, the
+// difference alone is enough, unless an administrator has stopped the balancer and no disk has been added since.
+// A running balancer ends its pause for a full datanode, or if the capacity has changed.
+func (s *survey) balanceIfDue() {
 	capacity, full := uint64(0), false
 	for _, n := range s.targets {
 		size := s.used[n.ID].Capacity
 		capacity, full = capacity+size, full || float64(n.Remaining) < nearlyFull*float64(size)
 	}
-	tried := capacity == s.balancedCapacity && s.at.Sub(s.balancedAt) < time.Hour
-	if !full || tried || !s.ready || s.stopped.Load() || !s.uses(nil).far(s.cfg.BalancerThreshold/100) {
+	resized := capacity != s.balancedCapacity
+	wanted := full || (s.cfg.AlwaysBalance && (capacity > s.balancedCapacity || !s.balancerHeld.Load()))
+	due := wanted && (resized || s.at.Sub(s.balancedAt) >= balanceAgain)
+	if !due || !s.ready || s.stopped.Load() || !s.uses(nil).far(s.cfg.BalancerThreshold/100) {
 		return
 	}
+	s.balancedCapacity, s.balancedAt = capacity, s.at
 	if s.startBalancer(nil) == nil { // an error means that the balancer is already running
-		s.balancedCapacity, s.balancedAt = capacity, s.at
-		s.log.Info().Msg("container balancer started, because some datanodes are nearly full and others are not")
+		s.log.Info().Msg("container balancer started, because some datanodes are much fuller than others")
+	} else if b := s.balancing(); b != nil && (full || resized) {
+		b.endPause()
 	}
 }

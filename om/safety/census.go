@@ -86,6 +86,8 @@ type Service struct {
 
 	// Full holds the servers that work, but have no room. Only failures lower the need from Wanted to Need.
 	Full []Copy
+	// AcrossMachines says that the servers of one machine are not enough, however many they are.
+	AcrossMachines bool
 }
 
 // GoodCopies returns a good copy on each of the servers.

@@ -58,11 +58,25 @@ func (x *index) objections(stopped []int) (reasons []string) {
 	}
 	for _, service := range x.Services {
 		service.Need = x.needWithout(service, stopped)
-		if x.dependsOn(service.Group, stopped) {
+		if x.dependsOn(service.Group, stopped) || (service.AcrossMachines && x.leavesOneMachine(service, stopped)) {
 			reasons = append(reasons, service.Outage)
 		}
 	}
 	return reasons
+}
+
+// leavesOneMachine reports whether a service loses servers, and the rest are on a single machine. Like the block
+// allocator, it goes by the configured names, so containers on one host are separate machines.
+func (x *index) leavesOneMachine(s Service, stopped []int) bool {
+	loses, machines := false, map[string]bool{}
+	for _, i := range x.holders(s.Group, Good) {
+		if slices.Contains(stopped, i) {
+			loses = true
+		} else {
+			machines[x.Servers[i].Machine] = true
+		}
+	}
+	return loses && len(machines) < 2
 }
 
 // needWithout returns how many servers a service would need after some have stopped. It follows the rule of the block

@@ -213,6 +213,17 @@ func TestFullDatanodeRaisesTheNeedOfWrites(t *testing.T) {
 	}
 }
 
+func TestWritesAcrossMachinesNeedTwoWithRoom(t *testing.T) {
+	c := threeMachines()
+	c.Services = []Service{{Group: Group{GoodCopies([]string{"dn0", "dn3", "dn1", "dn4"}), 2, 2},
+		AcrossMachines: true, Outage: "Uploads would fail."}}
+	for names, want := range map[string]bool{"dn0": true, "host0": false, "host2": true} {
+		if answer, err := c.MayStop(strings.Fields(names)); err != nil || answer.Ok != want {
+			t.Errorf("%s: %v, %v", names, answer, err)
+		}
+	}
+}
+
 func TestDiskWithTheBackupIsNeededDuringARestore(t *testing.T) {
 	c := threeMachines()
 	c.Data = append(c.Data, Group{GoodCopies([]string{"backup"}), 1, 1})

@@ -19,10 +19,9 @@ func keyNameOf(sealed []byte) string {
 // MissingSecretKey returns the name of the secret key that encrypted the secrets in the state if this om's can
 // decrypt none of them. It is "" if some can be decrypted, if there are none, and if all their secret keys are lost.
 func (s Sealer) MissingSecretKey(tx *table.Txn, lost []string) (missing string) {
-	own := hex.EncodeToString(s.name)
 	for _, sealed := range state.Secrets(tx) {
 		switch name := keyNameOf(sealed); {
-		case name == own:
+		case s.keyFor(sealed) != nil:
 			return ""
 		case !slices.Contains(lost, name):
 			missing = name
@@ -33,9 +32,8 @@ func (s Sealer) MissingSecretKey(tx *table.Txn, lost []string) (missing string) 
 
 // Unreadable returns the ids of the access keys whose secrets were encrypted with another secret key.
 func (s Sealer) Unreadable(tx *table.Txn) (ids []string) {
-	own := hex.EncodeToString(s.name)
 	for id, sealed := range state.Secrets(tx) {
-		if keyNameOf(sealed) != own {
+		if s.keyFor(sealed) == nil {
 			ids = append(ids, id)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/hex"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
@@ -21,17 +22,48 @@ const (
 type Sealer struct {
 	aead cipher.AEAD
 	name []byte // of the secret key
+
+	further []Sealer // have the keys that only decrypt
 }
 
-// NewSealer returns a Sealer with a secret key of 32 bytes.
-func NewSealer(key []byte) (Sealer, error) {
+// NewSealer returns a Sealer with secret keys of 32 bytes. The first key encrypts, and all keys decrypt.
+func NewSealer(key []byte, further ...[]byte) (s Sealer, _ error) {
+	for _, key := range further {
+		other, err := NewSealer(key)
+		if err != nil {
+			return Sealer{}, err
+		}
+		s.further = append(s.further, other)
+	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return Sealer{}, err
 	}
-	aead, err := cipher.NewGCM(block)
 	name := sha256.Sum256(append([]byte("mini-ozone secret key "), key...))
-	return Sealer{aead: aead, name: name[:keyNameBytes]}, err
+	s.name = name[:keyNameBytes]
+	s.aead, err = cipher.NewGCM(block)
+	return s, err
+}
+
+// FurtherKeyNames is like SecretKeyName for the keys that only decrypt.
+func (s Sealer) FurtherKeyNames() (names [][]byte) {
+	for _, other := range s.further {
+		names = append(names, other.name)
+	}
+	return names
+}
+
+// hasSealed reports whether the first key has encrypted a secret.
+func (s Sealer) hasSealed(sealed []byte) bool { return keyNameOf(sealed) == hex.EncodeToString(s.name) }
+
+// keyFor returns the key that has encrypted a secret, or nil.
+func (s Sealer) keyFor(sealed []byte) cipher.AEAD {
+	for _, key := range append([]Sealer{s}, s.further...) {
+		if key.hasSealed(sealed) {
+			return key.aead
+		}
+	}
+	return nil
 }
 
 // SecretKeyName returns bytes that identify the secret key without revealing it, nil if there is none.
@@ -53,12 +85,13 @@ func (s Sealer) Open(user string, sealed []byte) (string, error) {
 		return "", ozerr.New(ozerr.Internal,
 			"the secret of user %s is in a form this metadata server does not know", user)
 	}
-	if string(sealed[1:1+keyNameBytes]) != string(s.name) {
+	key := s.keyFor(sealed)
+	if key == nil {
 		return "", ozerr.New(ozerr.Internal,
 			"the secret of user %s was sealed with another secret key than this metadata server's: "+
 				"all metadata servers need the same file ozone.om.s3.secret.key.file", user)
 	}
-	secret, err := s.aead.Open(nil, sealed[head-s.aead.NonceSize():head], sealed[head:], []byte(user))
+	secret, err := key.Open(nil, sealed[head-s.aead.NonceSize():head], sealed[head:], []byte(user))
 	if err != nil {
 		return "", ozerr.New(ozerr.Internal, "the secret of user %s is damaged", user)
 	}

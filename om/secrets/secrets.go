@@ -67,7 +67,7 @@ func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response
 	// The change carries the caller's own sequence, so a retry gets the first response with its secret.
 	resp, err := s.Node.Change(ctx, &ompb.Request{
 		ClientId: req.ClientId, Sequence: req.Sequence, AckedBelow: req.AckedBelow, RequestId: req.RequestId,
-		User: req.User, Op: &ompb.Request_SetUser{SetUser: change},
+		User: req.User, Actor: req.Actor, AccessKey: req.AccessKey, Op: &ompb.Request_SetUser{SetUser: change},
 	})
 	if err != nil {
 		return nil, err

@@ -4,19 +4,16 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/undoplan"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Accidents are computed on demand from the removals of a bucket. They therefore add no cost to a deletion, and
 // describe only what can still be restored.
-
-const (
-	accidentPause = time.Minute // the longest pause between two changes of an accident
-	maxAccidents  = 200         // the limit while a list is being built
-)
 
 func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
@@ -25,59 +22,69 @@ func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
 	}
 	list := cmp.Or(r.SoFar, &ompb.AccidentList{})
 	FindAccidents(c.tx, b.Id, r.Prefix, list, nil)
+	if !list.More {
+		list = &ompb.AccidentList{Accidents: Accidents(list)}
+	}
 	return &ompb.Response{Result: &ompb.Response_Accidents{Accidents: list}}, nil
 }
 
 // FindAccidents adds the next page of the removals of a bucket to a list. Only keys with the prefix count. If each is
-// not nil, it is called with every such removal and the name of its row in table.Past.
+// not nil, it is called with every such removal, its raft index, and the name of its row in table.Past.
 func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.AccidentList,
-	each func(r *ompb.Removal, past []byte)) {
+	each func(r *ompb.Removal, index uint64, past []byte)) {
 	if len(list.Next) == 0 {
 		list.Next = table.RemovalKey(bucket, table.Histories.Get(tx, table.U64(bucket)).GetOldestIndex(), 0)
 	}
-	examined := 0
+	var entry []removal // the listed removals of one raft entry, which no page splits
+	examined, index := 0, uint64(0)
 	list.More = false
 	for row, r := range table.Removals.Scan(tx, table.U64(bucket), slices.Clone(list.Next)) {
-		if examined++; examined > maxExamined {
-			list.More = true
-			return
-		}
 		rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
-		if strings.HasPrefix(r.Key, prefix) && !r.Unlisted && !r.Retagged && !rm.releasesLock(tx) {
-			addToAccident(list, r, rm.removed.index)
+		if examined++; rm.removed.index != index {
+			addEntry(list, entry)
+			entry, index = entry[:0], rm.removed.index
+			if list.More = examined > maxExamined; list.More {
+				return
+			}
+		}
+		switch {
+		case !strings.HasPrefix(r.Key, prefix):
+		case rm.erasesMarker(tx):
+			entry = append(entry, rm)
+		case !r.Unlisted && !r.Retagged && !rm.releasesLock(tx):
+			entry = append(entry, rm)
 			if each != nil {
-				each(r, rm.row())
+				each(r, index, rm.row())
 			}
 		}
 		list.Next = append(append(list.Next[:0], row...), 0)
 	}
+	addEntry(list, entry)
 	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents, ompb.LatestAccidents)
 }
 
-// addToAccident adds the removal r, made at the given raft index, to the oldest matching accident, or begins a new
-// accident. An accident matches if it has the same user, has paused for at most accidentPause, and began after the
-// removed version was written. The last condition is needed because an undo returns to the start of the accident, and
-// would not restore an object that was written later. That condition does not apply to noncurrent versions.
-func addToAccident(list *ompb.AccidentList, r *ompb.Removal, index uint64) {
-	i := slices.IndexFunc(list.Accidents, func(a *ompb.Accident) bool {
-		existed := r.AddedIndex < a.FirstIndex || r.CurrentSince == index // the latter: a noncurrent version
-		return r.TimeNs-a.LastNs <= int64(accidentPause) && existed && a.User == r.User
+// Accidents returns the latest and the largest accidents that FindAccidents has found so far, the oldest first. The
+// list does not change, so that its bursts can go on.
+func Accidents(list *ompb.AccidentList) []*ompb.Accident {
+	list = proto.CloneOf(list)
+	endBursts(list, func(*ompb.Accident) bool { return true })
+	slices.SortStableFunc(list.Accidents, func(a, b *ompb.Accident) int {
+		return cmp.Compare(a.FirstIndex, b.FirstIndex)
 	})
-	var a *ompb.Accident
-	if i < 0 {
-		forgetSmallAccidents(list, maxAccidents-1, maxAccidents/2)
-		a = &ompb.Accident{User: r.User, FirstIndex: index, FirstNs: r.TimeNs, Prefix: r.Key}
-		list.Accidents = append(list.Accidents, a)
-	} else {
-		a = list.Accidents[i]
-		a.Prefix = commonFolder(a.Prefix, r.Key)
-	}
-	a.LastIndex, a.LastNs, a.Bytes = index, r.TimeNs, a.Bytes+r.Size
-	if r.Overwritten {
-		a.Overwritten++
-	} else {
-		a.Deleted++
-	}
+	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents, ompb.LatestAccidents)
+	return list.Accidents
+}
+
+// erasesMarker reports whether a client has deleted a delete marker by its id.
+func (r removal) erasesMarker(tx *table.Txn) bool {
+	return r.Unlisted && r.Erased && !r.ByUndo && !r.Overwritten && r.User != ompb.LifecycleActor &&
+		table.Past.Head(tx, r.row()).GetDeleteMarker()
+}
+
+// releasesLock reports whether a removal is the deletion of a lock file by the program that has held it.
+func (r removal) releasesLock(tx *table.Txn) bool {
+	return !r.Overwritten && undoplan.IsLockFile(r.Key, r.Size) &&
+		undoplan.ReleasesLock(r.Removal, table.Past.Head(tx, r.row()))
 }
 
 // commonFolder returns the longest prefix of both keys that ends with a slash, or "".

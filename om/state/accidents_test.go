@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -30,7 +31,10 @@ func (m *machine) wantAccidents(prefix string, want ...string) []*ompb.Accident 
 }
 
 func undoOf(a *ompb.Accident) *ompb.PlanUndo {
-	return &ompb.PlanUndo{Ref: ref("bkt"), At: atIndex(a.FirstIndex - 1), Until: atIndex(a.LastIndex), By: a.User, Prefix: a.Prefix}
+	return &ompb.PlanUndo{
+		Ref: ref("bkt"), At: atIndex(a.FirstIndex - 1), Until: atIndex(a.LastIndex), By: a.User, Prefix: a.Prefix,
+		OnlyDeleted: a.Overwritten == 0,
+	}
 }
 
 func TestAccidents(t *testing.T) {
@@ -135,5 +139,181 @@ func TestAccidentWithUncoveredVersions(t *testing.T) {
 	m.undo(undoOf(m.wantAccidents("", "alice deleted 3 objects (6 B)")[0]))
 	if m.wantKeys("bkt", nil, "k 3"); len(m.versionsOf()) != 3 {
 		t.Error(m.versionsOf())
+	}
+}
+
+// busyApplication writes segments, rewrites its manifest, and deletes its oldest segments.
+type busyApplication struct {
+	*machine
+	segments []string
+}
+
+// after sends a request after a pause.
+func (a *busyApplication) after(pause time.Duration, req *ompb.Request) {
+	a.now += int64(pause - time.Second)
+	a.must(req)
+}
+
+func (a *busyApplication) write(key string) {
+	a.after(0, commit("bkt", key, nil, block(a.index, a.index)))
+}
+
+func (a *busyApplication) addSegment() {
+	a.segments = append(a.segments, fmt.Sprint("data/", a.index))
+	a.write(a.segments[len(a.segments)-1])
+}
+
+func newBusyApplication(t *testing.T, interval time.Duration) *busyApplication {
+	a := &busyApplication{machine: undoMachine(t)}
+	for range 60 {
+		a.addSegment()
+	}
+	for range 20 {
+		a.after(interval, remove("bkt", a.segments[0]))
+		a.segments = a.segments[1:]
+		a.addSegment()
+		a.write("manifest")
+	}
+	return a
+}
+
+func (m *machine) undoLargestAccident() {
+	all, _ := m.accidents("")
+	m.undo(undoOf(slices.MaxFunc(all, func(a, b *ompb.Accident) int {
+		return cmp.Or(cmp.Compare(a.Deleted, b.Deleted), cmp.Compare(a.Overwritten, b.Overwritten))
+	})))
+}
+
+func TestBurstOfDeletionsAmongRoutineWork(t *testing.T) {
+	for _, interval := range []time.Duration{300 * time.Millisecond, 1100 * time.Millisecond, 30 * time.Second} {
+		for _, perRequest := range []int{1, 25, 1000} {
+			t.Run(fmt.Sprint(interval, "/", perRequest), func(t *testing.T) {
+				a := newBusyApplication(t, interval)
+				want := a.listAt("bkt", "", nil, 0)
+				a.now += int64(interval)
+				for keys := range slices.Chunk(append(a.segments, "manifest"), perRequest) {
+					a.after(10*time.Millisecond, remove("bkt", keys...))
+				}
+				a.undoLargestAccident()
+				a.wantKeys("bkt", nil, want...)
+			})
+		}
+	}
+}
+
+// The application goes on while its segments are deleted. All of them come back, and its manifest is not reverted.
+func TestWritesDuringABurstOfDeletions(t *testing.T) {
+	a := newBusyApplication(t, 2*time.Second)
+	a.now += int64(2 * time.Second)
+	a.write("manifest")
+	for i := 0; i < len(a.segments); i++ {
+		a.after(50*time.Millisecond, remove("bkt", a.segments[i]))
+		if i%20 == 0 {
+			a.addSegment()
+			a.write("manifest")
+		}
+	}
+	manifest := a.listAt("bkt", "", nil, 0)[0]
+	a.undoLargestAccident()
+	if got := a.listAt("bkt", "", nil, 0); len(got) != len(a.segments)+1 || !slices.Contains(got, manifest) {
+		t.Errorf("got %q, want %d segments and %s", got, len(a.segments), manifest)
+	}
+}
+
+// The application updates other records and deletes old ones, before and after one request has deleted a folder.
+func TestRoutineWorkAfterABurstOfDeletions(t *testing.T) {
+	for _, before := range []int{0, 1, 4} {
+		for _, interval := range []time.Duration{400 * time.Millisecond, 3 * time.Second, 20 * time.Second} {
+			t.Run(fmt.Sprint(before, "/", interval), func(t *testing.T) {
+				a := &busyApplication{machine: undoMachine(t)}
+				for range 200 {
+					a.addSegment()
+				}
+				for n := range 30 {
+					a.write(fmt.Sprint("records/", n))
+					a.write(fmt.Sprint("logs/", n))
+				}
+				var deleted []string
+				for n := range 30 {
+					if n == before {
+						deleted = a.listAt("bkt", "", nil, 0)[:len(a.segments)]
+						a.after(interval/2, remove("bkt", a.segments...))
+					}
+					a.after(interval, commit("bkt", fmt.Sprint("records/", n), nil, block(a.index, a.index)))
+					if n >= 15 && n%5 == 0 { // an earlier deletion would continue the burst
+						a.after(0, remove("bkt", fmt.Sprint("logs/", n)))
+					}
+				}
+				want := append(deleted, a.listAt("bkt", "", nil, 0)...)
+				a.undoLargestAccident()
+				a.wantKeys("bkt", nil, want...)
+			})
+		}
+	}
+}
+
+// The application's own key overwrites all segments. The undo must not revert the routine work of the minute before.
+func TestMassOverwriteAfterRoutineWork(t *testing.T) {
+	for name, c := range map[string]struct {
+		records         int // that the routine work updates in turn
+		routine, attack time.Duration
+	}{
+		"a manifest":                   {1, 5 * time.Second, 20 * time.Millisecond},
+		"a manifest and a slow attack": {1, 5 * time.Second, 2 * time.Second},
+		"many records":                 {20, 5 * time.Second, 20 * time.Millisecond},
+		"many records without a pause": {20, 400 * time.Millisecond, 20 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := &busyApplication{machine: undoMachine(t)}
+			for n := range 150 {
+				a.addSegment()
+				a.write(fmt.Sprint("records/", n))
+			}
+			a.now += int64(time.Hour)
+			for n := range 20 {
+				a.write(fmt.Sprint("records/", n%c.records))
+				a.now += int64(c.routine)
+			}
+			want := a.listAt("bkt", "", nil, 0)
+			for _, key := range a.segments {
+				a.after(c.attack, commit("bkt", key, nil, block(a.index, a.index)))
+			}
+			a.undoLargestAccident()
+			a.wantKeys("bkt", nil, want...)
+		})
+	}
+}
+
+// A wrong sync sends the manifest first, which by itself looks like routine work.
+func TestMassOverwriteBeginsWithTheManifest(t *testing.T) {
+	a := newBusyApplication(t, 2*time.Second)
+	a.now += int64(2 * time.Second)
+	want := a.listAt("bkt", "", nil, 0)
+	for _, key := range append([]string{"manifest"}, a.segments...) {
+		a.after(20*time.Millisecond, commit("bkt", key, nil, block(a.index, a.index)))
+	}
+	all, _ := a.accidents("")
+	a.undo(undoOf(all[len(all)-1]))
+	a.wantKeys("bkt", nil, want...)
+}
+
+// A script erases all versions and delete markers one by one. A key that had been deleted before must stay deleted.
+func TestWipeOfVersionsIncludesItsDeleteMarkers(t *testing.T) {
+	for name, order := range map[string][]int{"marker first": {0, 1, 2}, "marker last": {1, 2, 0}} {
+		t.Run(name, func(t *testing.T) {
+			a := &busyApplication{machine: undoMachine(t)}
+			a.must(setVersions("bkt", enabled))
+			a.write("deleted")
+			a.write("kept")
+			a.must(remove("bkt", "deleted"))
+			a.now += int64(time.Hour)
+			want := a.listAt("bkt", "", nil, 0)
+			versions := a.must(listVersions(&ompb.ListVersions{Ref: ref("bkt")})).GetVersions().Versions
+			for _, i := range order {
+				a.after(10*time.Millisecond, removeVersion("bkt", versions[i].Key, versionName(versions[i])))
+			}
+			a.undoLargestAccident()
+			a.wantKeys("bkt", nil, want...)
+		})
 	}
 }

@@ -101,7 +101,7 @@ func (t *trial) undo() {
 	b := t.target().bucketView
 	r := &ompb.PlanUndo{
 		Ref: ref(b.info.Name), At: t.pastState(b), Prefix: oneOf(t, "", "", "", "k/"), By: oneOf(t, "", "", "mallory"),
-		AcceptIncomplete: t.chance(80), Exact: t.chance(50), ShortLived: true,
+		AcceptIncomplete: t.chance(80), Exact: t.chance(50), LockFiles: true,
 	}
 	if deleted := oneOf(t, t.seen.deleted()...); deleted != nil && t.chance(30) {
 		r.DeletedId, r.At, r.Exact = deleted.info.Id, atIndex(deleted.info.History.EmptiedIndex), false

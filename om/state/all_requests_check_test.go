@@ -131,7 +131,7 @@ func (t *trial) acceptUndo(want *expectedBucket, before, got *bucketView) {
 	for key, named := range sources {
 		kept := slices.DeleteFunc(want.versions[key], func(v *seenVersion) bool {
 			hasFormerID := func(now *seenVersion) bool {
-				return v.FormerId != "" && now.VersionId == v.FormerId && sameVersion(now.KeyInfo, v.KeyInfo) && sameForClients(now.KeyInfo, v.KeyInfo)
+				return v.FormerId != "" && now.VersionId == v.FormerId && now.KeyInfo.SameVersion(v.KeyInfo) && sameForClients(now.KeyInfo, v.KeyInfo)
 			}
 			return v.DeleteMarker || got.info.Versioning == "" || slices.ContainsFunc(got.versions[key], hasFormerID)
 		})

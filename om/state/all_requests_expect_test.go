@@ -104,6 +104,11 @@ func (t *trial) expectOfKeys(req *ompb.Request, resp *ompb.Response) {
 				t.expectDeletion(req, op.DeleteKeys.Keys[i], result)
 			}
 		}
+	case *ompb.Request_CloseOpenings:
+		open := op.CloseOpenings.Versions[0]
+		v := t.changedVersion(op.CloseOpenings.Ref, open.Key, open.VersionId)
+		v.Meta = cmp.Or(v.Meta, &ompb.KeyMeta{})
+		v.Acl, v.Meta.Tags = v.LabelChanges[0].Before.Acl, v.LabelChanges[0].Before.Tags
 	case *ompb.Request_ReplaceLocks:
 		for _, r := range op.ReplaceLocks.Versions {
 			if v := t.changedVersion(op.ReplaceLocks.Ref, r.Key, r.VersionId); len(r.Left) < len(r.Found) {
@@ -111,6 +116,7 @@ func (t *trial) expectOfKeys(req *ompb.Request, resp *ompb.Response) {
 			}
 		}
 	case *ompb.Request_CreateUpload:
+		t.address(op.CreateUpload.Ref) // its usage counts the metadata of the upload
 		u := resp.GetUpload()
 		t.uploads = append(t.uploads, &knownUpload{u.UploadId, op.CreateUpload, u.Bucket.Id, map[uint32]*ompb.CommitPart{}})
 	case *ompb.Request_CommitPart:

@@ -98,6 +98,7 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 		c.putDocument(b, d)
 	}
 	c.addBucket(v, b)
+	c.noteCreator(b)
 	return bucketResponse(b), nil
 }
 

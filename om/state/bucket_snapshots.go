@@ -85,6 +85,9 @@ func (c *call) deleteSnapshot(b *ompb.BucketInfo, r *ompb.DeleteSnapshot) (*ompb
 		return nil, err
 	}
 	if r.ProtectHistory {
+		if s.ExpiresNs == 0 && c.recordsAuthors() {
+			s.DeletedBy = c.newAuthor()
+		}
 		stays := max(Window(c.clusterHistory(), c.history(b)), Guarded)
 		return c.putSnapshot(b, s, cmp.Or(s.ExpiresNs, c.latest()+int64(stays)))
 	}

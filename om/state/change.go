@@ -21,12 +21,12 @@ type edit struct {
 	appended *ompb.KeyInfo // blocks and parts that a change in place adds
 	bypass   bool          // the caller may bypass a GOVERNANCE retention
 	prepaid  amount        // the part of new that the usage already counts as parts of an upload
-	lockedBy *ompb.Author  // the creator of the upload, who chose the first locks of new; nil: the caller
+	lockedBy *ompb.Author  // the creator of the upload, who chose the locks and labels of new; nil: the caller
 	event    string        // the notification about the edit; "": none
 }
 
 func (e *edit) key() string   { return cmp.Or(e.new, e.old).Key }
-func (e *edit) inPlace() bool { return sameVersion(e.old, e.new) }
+func (e *edit) inPlace() bool { return e.old.SameVersion(e.new) }
 
 // growth returns how much the edit adds to the usage.
 func (e *edit) growth() amount { return sizeOf(e.new).minus(sizeOf(e.old)) }
@@ -42,6 +42,7 @@ func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
 		if err := c.checkEdit(b, why, e); err != nil {
 			return err
 		}
+		c.noteLabels(why, e)
 		c.estimateMetadata(why, e)
 		growth = growth.plus(e.growth()).minus(e.prepaid).minus(c.exemptMetadata(b, e))
 	}
@@ -138,7 +139,7 @@ func (c *call) commitEdit(b *ompb.BucketInfo, why cause, e *edit) {
 	}
 	c.count(b, e.growth())
 	if why.replicates || why == byCopy {
-		c.markEdit(b, why, e, sameVersion(e.old, newest))
+		c.markEdit(b, why, e, e.old.SameVersion(newest))
 	}
 	switch {
 	case e.event == "":
@@ -155,7 +156,7 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 	if v == nil || why.inherits {
 		return
 	}
-	v.AddedIndex, v.AddedBy = c.index, author(v)
+	v.AddedIndex, v.AddedBy = c.index, v.Author()
 	c.beginPeriod(why, v)
 	if v.Serial != 0 { // an undo is restoring an existing version, which keeps its author
 		return
@@ -189,10 +190,3 @@ func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
 		v.Writer = c.actor()
 	}
 }
-
-// writer returns the actor who has made a version the current one.
-func writer(v *ompb.KeyInfo) string { return cmp.Or(v.Writer, v.Owner) }
-
-// author returns the actor who first added a version to its key. The writer can differ from the author if an undo, or
-// the removal of newer versions, has made the version current again.
-func author(v *ompb.KeyInfo) string { return cmp.Or(v.AddedBy, writer(v)) }

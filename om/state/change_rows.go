@@ -23,7 +23,7 @@ func (c *call) writeVersions(b *ompb.BucketInfo, why cause, e *edit, newest *omp
 	if e.old != nil {
 		c.removeVersion(b, why, e.old, e.new)
 	}
-	removesNewest, addsNewest := sameVersion(e.old, newest), orderOf(newest).older(orderOf(e.new))
+	removesNewest, addsNewest := e.old.SameVersion(newest), orderOf(newest).older(orderOf(e.new))
 	switch {
 	case newest.GetDeleteMarker() && (removesNewest || addsNewest):
 		table.Markers.Delete(c.tx, table.ObjectKey(b.Id, newest.Key))
@@ -85,7 +85,7 @@ func (c *call) promote(b *ompb.BucketInfo, why cause, v *ompb.KeyInfo) {
 	if v = table.Keys.Brief(c.tx, row); v == nil { // after a storage error
 		return
 	}
-	v.AddedBy = author(v)
+	v.AddedBy = v.Author()
 	c.beginPeriod(why, v)
 	table.Keys.Change(c.tx, row, v)
 	if why.undo {
@@ -106,7 +106,7 @@ func (c *call) reindex(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
 	defer it.Close()
 	row := table.ObjectKey(b.Id, v.Key)
-	if v.DeleteMarker && !table.Keys.Has(c.tx, row) && it.Seek(nil) && sameVersion(table.Versions.DecodeHead(it), v) {
+	if v.DeleteMarker && !table.Keys.Has(c.tx, row) && it.Seek(nil) && table.Versions.DecodeHead(it).SameVersion(v) {
 		table.Markers.Put(c.tx, row, orderOf(v).bytes())
 	}
 }

@@ -38,7 +38,7 @@ func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 	k.Blocks, k.Parts, k.Acl, k.Appends, k.LockChanges = nil, nil, nil, nil, nil
 	k.Latest, k.Imported, k.Replicated, k.Writer, k.AddedBy, k.ByUndo = false, false, false, "", "", false
 	k.OrderNs, k.Origin, k.WrittenIndex, k.WrittenNs, k.AddedIndex, k.CurrentSince = 0, 0, 0, 0, 0, 0
-	k.MetadataBytes = 0
+	k.MetadataBytes, k.LabelChanges = 0, nil
 	return k
 }
 

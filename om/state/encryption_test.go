@@ -4,10 +4,12 @@ import (
 	"math"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"google.golang.org/protobuf/proto"
 )
 
 func sealedBy(kind, salt string) *ompb.Encryption {
@@ -162,4 +164,28 @@ func TestEncryptionRequired(t *testing.T) {
 
 	m.must(setBucket("bkt", &ompb.SetBucket{Change: &ompb.SetBucket_Encryption{Encryption: &ompb.DefaultEncryption{}}}))
 	m.must(commit("bkt", "k", nil, block(6, 10)))
+}
+
+// A replacement that arrives after its object was overwritten or deleted must not change the row.
+func TestLateDataKeyIsIgnored(t *testing.T) {
+	m := testMachine(t)
+	m.must(ompb.New(&ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}))
+	e := sealedBy("SSE-S3", "salt")
+	m.must(commitSealed("k", e, 1500, block(1, 1532)))
+	want := m.must(get("bkt", "k")).GetKey()
+	replace := func(in uint32, old []byte) {
+		t.Helper()
+		m.must(ompb.New(&ompb.ReplaceDataKeys{Replacements: []*ompb.ReplaceDataKeys_Replacement{{
+			Position:   &ompb.DataKeyPosition{Table: in, Row: table.ObjectKey(want.Bucket.Id, "k")},
+			OldWrapped: old, Wrapped: []byte("new"),
+		}}}))
+		if got := m.must(get("bkt", "k")).GetKey(); !proto.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	replace(ompb.InKeys, []byte("of an earlier object"))
+	replace(ompb.InUploads, e.WrappedKey)
+	replace(ompb.InPast, e.WrappedKey)
+	want.Key.Encryption.WrappedKey = []byte("new")
+	replace(ompb.InKeys, e.WrappedKey)
 }

@@ -109,7 +109,7 @@ func (c *call) newest(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 
 // isNewest reports whether v, which find returned, is the newest version of its key.
 func (c *call) isNewest(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
-	return v.Latest || (v.DeleteMarker && sameVersion(c.newest(b, v.Key), v))
+	return v.Latest || (v.DeleteMarker && c.newest(b, v.Key).SameVersion(v))
 }
 
 // nextOlder returns the head of the newest version in table.Versions that is older than v, or nil. The search starts

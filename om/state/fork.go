@@ -88,7 +88,10 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	v.AddedIndex, v.CurrentSince, v.FormerId = b.Fork.CreatedIndex, b.Fork.CreatedIndex, ""
 	v.SetLocks(nil)
 	if v.Meta != nil && b.Fork.Filter.GetNoTags() {
-		v.Meta.Tags = nil
+		v.Meta.Tags, v.LabelChanges = nil, nil
+	}
+	for _, change := range v.LabelChanges {
+		change.Before = &ompb.Labels{Tags: change.Before.GetTags()}
 	}
 	return v
 }

@@ -54,11 +54,17 @@ var changes = newHandlers(
 	inBucket((*call).lockSnapshot),
 	handle((*call).forkBucket),
 	handle((*call).copyFork),
+	handle((*call).closeOpenings),
 
 	// Users
 	handle((*call).setUser),
 	handle((*call).deleteUser),
 	handle((*call).changeIAM),
+
+	// Changes of encryption keys and of the secret key
+	handle((*call).replaceDataKeys),
+	handle((*call).recordKeyUses),
+	handle((*call).replaceSecrets),
 
 	// Blocks, containers and datanodes
 	handle((*call).releaseBlocks),
@@ -120,11 +126,13 @@ var reads = newHandlers(
 	inBucket((*call).diffKeys),
 	inBucket((*call).listSnapshots),
 	handle((*call).listDeletedBuckets),
+	handle((*call).listOpenings),
 
 	// Users
 	handle((*call).findUser),
 	handle((*call).listUsers),
 	handle((*call).getIAM),
+	handle((*call).listIAMChanges),
 
 	// Containers and datanodes
 	inContainer((*call).getContainer),

@@ -24,8 +24,12 @@ const (
 // userDocument is the start of the names of users' documents.
 const userDocument = "user/"
 
-// changeIAM replaces and deletes documents, if IAM is still at the expected version.
+// changeIAM replaces and deletes documents, if IAM is still at the expected version, or records a revocation.
 func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
+	if len(r.Revoked) > 0 {
+		c.noteIAMChange(&ompb.IAMChange{Revoked: r.Revoked})
+		return nil, nil
+	}
 	if head := table.IAMHead.GetOrEmpty(c.tx, nil); head.Version != r.IfVersion {
 		return nil, ozerr.New(ozerr.PreconditionFailed, "IAM is at version %d, not %d", head.Version, r.IfVersion)
 	}
@@ -33,6 +37,7 @@ func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
 	if err := c.checkIAM(documents); err != nil {
 		return nil, err
 	}
+	c.noteDocuments(documents...)
 	c.keepSecrets(documents)
 	head := c.nextIAM()
 	for _, d := range documents { // deletions first, so that a renamed user can keep its access keys

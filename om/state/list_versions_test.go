@@ -178,7 +178,7 @@ func TestListVersionsSeeks(t *testing.T) {
 		{&ompb.ListVersions{AfterKey: "p3/0998", Limit: 5}, 5},
 	} {
 		tt.r.Ref = ref("bkt")
-		allocs := testing.AllocsPerRun(1, func() {
+		allocs := allocations(func() {
 			if l := m.must(listVersions(tt.r)).GetVersions(); len(l.Versions)+len(l.CommonPrefixes) != tt.want {
 				t.Errorf("%v: %v", tt.r, l)
 			}

@@ -116,6 +116,16 @@ func testMachine(t testing.TB) *machine {
 	return newMachine(t, db)
 }
 
+// allocations returns how often read allocates memory. Go also counts the allocations of badger's background work, so
+// the result is the lowest of several measurements.
+func allocations(read func()) float64 {
+	lowest := testing.AllocsPerRun(1, read)
+	for range 9 {
+		lowest = min(lowest, testing.AllocsPerRun(1, read))
+	}
+	return lowest
+}
+
 // stamp adds time and entropy to a request, like the leader.
 func (m *machine) stamp(req *ompb.Request) {
 	m.now += 1_000_000_007

@@ -37,6 +37,13 @@ func descriptionBytes(key string, d versionOrUpload) int {
 	return rowBytes + len(key) + proto.Size(d.GetMeta()) + proto.Size(d.GetAcl()) + proto.Size(d.GetEncryption())
 }
 
+func formerLabelBytes(v *ompb.KeyInfo) (size int) {
+	for _, change := range v.LabelChanges {
+		size += proto.Size(change.Before)
+	}
+	return size
+}
+
 func listBytes(key string, blocks, parts int) int {
 	return blocks*(blockBytes+len(key)) + parts*rowBytes
 }
@@ -47,9 +54,9 @@ func (c *call) estimateMetadata(why cause, e *edit) {
 		return
 	}
 	key := e.key()
-	size := descriptionBytes(key, e.new)
+	size := descriptionBytes(key, e.new) + formerLabelBytes(e.new)
 	if e.inPlace() { // the version may have been read without its lists
-		size += max(int(e.old.MetadataBytes)-descriptionBytes(key, e.old), 0)
+		size += max(int(e.old.MetadataBytes)-descriptionBytes(key, e.old)-formerLabelBytes(e.old), 0)
 		size += listBytes(key, len(e.appended.GetBlocks()), len(e.appended.GetParts()))
 	} else {
 		size += listBytes(key, len(e.new.Blocks), len(e.new.Parts))

@@ -47,7 +47,7 @@ func attackAndUndo(t *testing.T, m *machine, seed uint64) {
 			s.forge(old[s.IntN(len(old))])
 		}
 	}
-	r := &ompb.PlanUndo{Ref: ref(s.bucket), At: at, AcceptIncomplete: true, Exact: s.IntN(2) == 0, ShortLived: true}
+	r := &ompb.PlanUndo{Ref: ref(s.bucket), At: at, AcceptIncomplete: true, Exact: s.IntN(2) == 0, LockFiles: true}
 	if s.IntN(2) == 0 {
 		m.thin(s.bucket, young)
 		s.log = append(s.log, "thinning")
@@ -217,7 +217,7 @@ func TestUndoKeepsAnOldNullVersionThatWasRenamed(t *testing.T) {
 	m.must(rename("bkt", "k", "n"))
 	m.must(rename("bkt", "n", "k"))
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
-	m.wantKeys("bkt", nil, "k 2")
+	m.wantKeys("bkt", nil, "k 2", "n 1") // the undo of a rename leaves both names
 	if v := m.must(getVersion("bkt", "k", nullVersion)).GetKey().Key; v.Size != 1 {
 		t.Error(v)
 	}

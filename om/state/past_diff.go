@@ -27,7 +27,7 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 			return &ompb.Response{Result: &ompb.Response_Diff{Diff: diff}}, nil
 		}
 		from, to := walks[0].take(key), walks[1].take(key)
-		if from != to && !sameObject(from, to) {
+		if from != to && !from.SameObject(to) {
 			diff.Changes = append(diff.Changes, &ompb.KeyChange{From: from, To: to})
 		}
 		diff.Next = key

@@ -109,7 +109,7 @@ func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
 
 // noteLossForUndo records which kinds of undo need an evicted version even if their target state does not show it.
 func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInfo) {
-	if author(v) != rm.User {
+	if v.Author() != rm.User {
 		h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
 	}
 	if rm.Erased {
@@ -257,4 +257,11 @@ func (c *call) replacePastLocks(versions []*ompb.ReplaceLocks_Version) error {
 		table.Past.Change(c.tx, version.PastRow, past[i])
 	}
 	return nil
+}
+
+// closePastVersion takes back the suspects' changes of labels in the history, so that no undo brings them back.
+func (c *call) closePastVersion(row []byte, suspects ompb.Suspects) {
+	if v := table.Past.Brief(c.tx, row); v != nil && revertLabels(v, suspects) {
+		table.Past.Change(c.tx, row, v)
+	}
 }

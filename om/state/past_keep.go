@@ -104,12 +104,14 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	defer it.Close()
 	for ok := it.Seek(table.PastKey(b.Id, v.Key, v.WrittenIndex, 0)); ok; ok = it.Next() {
 		head, removed := table.Past.DecodeHead(it), lastPosition(it.Key())
-		if sameVersion(head, v) {
+		if head.SameVersion(v) {
 			p := table.Past.Brief(c.tx, it.Key())
+			before := labelsOf(p)
 			if !pinned(h, head.CurrentSince, removed.index) {
 				p.Meta = v.Meta
 			}
 			p.Acl, p.RelabelledIndex = v.Acl, v.RelabelledIndex
+			c.addLabelChange(p, before, nil)
 			p.SetLocks(v.LockChanges)
 			table.Past.Change(c.tx, it.Key(), p)
 		}
@@ -142,7 +144,8 @@ func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo,
 	}
 	// A version that is written and replaced within one second cannot be addressed by time, and need not be kept. A key
 	// that one user rewrites constantly therefore leaves one past version per second.
-	rewritten := r.Overwritten && v.AddedIndex >= c.clusterHistory().LastIndex && writer(v) == c.actor() && !why.undo
+	rewritten := r.Overwritten && v.AddedIndex >= c.clusterHistory().LastIndex &&
+		v.MadeCurrentBy() == c.actor() && !why.undo
 	return !rewritten && v.AddedIndex < c.index
 }
 

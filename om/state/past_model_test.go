@@ -413,7 +413,7 @@ func (p *pastModel) readVersions(name string, known *mbucket, listed []*ompb.Key
 	for _, head := range p.m.must(listVersions(&ompb.ListVersions{Ref: ref(name)})).GetVersions().Versions {
 		k := p.m.must(getVersion(name, head.Key, versionName(head))).GetKey().Key
 		v := known.find(k.Key, versionName(k))
-		if !slices.ContainsFunc(listed, func(l *ompb.KeyInfo) bool { return sameVersion(l, k) }) {
+		if !slices.ContainsFunc(listed, func(l *ompb.KeyInfo) bool { return l.SameVersion(k) }) {
 			v = &mversion{id: k.VersionId, marker: k.DeleteMarker, etag: k.Etag, blocks: k.Blocks, parts: len(k.Parts),
 				tag: k.Meta.GetTags()["tag"], mode: k.Retention.GetMode(), until: k.Retention.GetUntilNs(), hold: k.LegalHold}
 		}

@@ -172,7 +172,7 @@ func TestUndoAndItsUndo(t *testing.T) {
 	if n := m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Prefix: "other/"}); n != 1 {
 		t.Errorf("%d keys with the prefix", n)
 	}
-	before := m.must(restoreKeys(ref("bkt"), m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at, ShortLived: true}).Steps)).GetRestores().BeforeIndex
+	before := m.must(restoreKeys(ref("bkt"), m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at, LockFiles: true}).Steps)).GetRestores().BeforeIndex
 	m.wantKeys("bkt", nil, "deleted 1", "new 5", "new and deleted 6", "other/deleted 2", "overwritten 3")
 	if k := m.must(get("bkt", "deleted")).GetKey().Key; k.ModifiedNs != first.ModifiedNs {
 		t.Errorf("the date has changed: %v", k)

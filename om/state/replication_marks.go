@@ -43,7 +43,7 @@ func (c *call) markEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) 
 func (c *call) markWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
 	switch rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker); {
 	case rule == nil || (v.DeleteMarker && !rule.DeleteMarkers):
-	case sameVersion(c.newest(b, v.Key), v):
+	case c.newest(b, v.Key).SameVersion(v):
 		c.mark(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
 	case t.Address.Versions:
 		c.mark(t, v, &ompb.Unsent{Written: true, DateNs: c.dateOfOlder(b, v)})

@@ -90,6 +90,8 @@ func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	}
 	if s.ExpiresNs = ns; ns != 0 {
 		h.ExpiringSnapshots++
+	} else {
+		s.DeletedBy = nil
 	}
 	c.putHistory(b.Id, h)
 }
@@ -103,5 +105,6 @@ func (c *call) keepsFewer(b *ompb.BucketInfo, kind string, n, old uint32) bool {
 		}
 	}
 	ends := n == 0 && old > 0
-	return ends || (n > 0 && n != old && n < max(old, taken))
+	resumes := n > 0 && old == 0 && taken > 0 // the snapshots of an ended schedule would otherwise stay
+	return ends || resumes || (n > 0 && n != old && n < max(old, taken))
 }

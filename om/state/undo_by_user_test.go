@@ -3,6 +3,7 @@ package state
 import (
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -69,13 +70,13 @@ func TestUndoOfAUserNamesWhatAnotherHasChangedSince(t *testing.T) {
 	m.must(by("mallory", remove("bkt", "a")))
 	m.putAs("mallory", 3)
 	m.putAs("accomplice", 4)
-	if left := m.plan(r).Shared; left.Count != 1 || left.First != "k" {
-		t.Errorf("shared: %v", left)
+	if left := m.warning(r, undowarning.ChangedSince); left.Count != 1 || left.First != "k" {
+		t.Errorf("changed since: %v", left)
 	}
 	r.At = m.thisState()
 	m.putAs("accomplice", 5)
 	m.putAs("mallory", 6)
-	if left := m.plan(r).Shared; left.Count != 1 {
+	if left := m.warning(r, undowarning.Shared); left.Count != 1 {
 		t.Errorf("shared in the other order: %v", left)
 	}
 }
@@ -92,8 +93,8 @@ func TestUndoOfAUserNamesWhatAnotherHasCreatedAgain(t *testing.T) {
 		m.must(by("mallory", remove("bkt", "k")))
 		for i, user := range []string{"accomplice", "mallory"} { // after both, the undo would return the accomplice's
 			m.putAs(user, uint64(2+i))
-			if left := m.plan(r).Shared; left.Count != 1 {
-				t.Errorf("versioning %q, after an upload of %s: shared: %v", versioning, user, left)
+			if left := m.warning(r, undowarning.ChangedSince); left.Count != 1 {
+				t.Errorf("versioning %q, after an upload of %s: changed since: %v", versioning, user, left)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -107,7 +108,7 @@ func TestUndoNamesObjectsWithNewTagsOrACLs(t *testing.T) {
 	public := &ompb.ACL{Grants: []*ompb.Grant{{Uri: "all", Permission: "READ"}}}
 	m.must(ompb.New(&ompb.SetKeyACL{Ref: ref("bkt"), Key: "public", Acl: public}))
 	for exact, want := range map[bool]uint64{false: 1, true: 3} {
-		got := m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: exact}).Relabelled
+		got := m.warning(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: exact}, undowarning.Relabelled)
 		if got.Count != want || got.First != "deleted" {
 			t.Errorf("exact %v: %v, want %d keys", exact, got, want)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -75,7 +76,7 @@ func TestExactUndoOfOneUser(t *testing.T) {
 }
 
 // restic holds its lock while it prunes, and cannot make a backup if the undo of the prune brings the lock back.
-func TestLocksAndTemporaryKeysStayAway(t *testing.T) {
+func TestOnlyLockFilesStayAway(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "data/pack", 1)
 	m.put("bkt", "locks/4f1e", 2)
@@ -88,12 +89,12 @@ func TestLocksAndTemporaryKeysStayAway(t *testing.T) {
 	m.must(remove("bkt", "data/pack", "locks/4f1e", "web/yarn.lock", "uploaded this morning", "temporary"))
 	m.must(by("mallory", remove("bkt", "just uploaded")))
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at}
-	if left := m.plan(r).ShortLived; left.Count != 2 || left.First != "locks/4f1e" {
+	if left := m.warning(r, undowarning.LockFile); left.Count != 1 || left.First != "locks/4f1e" {
 		t.Errorf("left out: %v", left)
 	}
 	m.undo(r)
-	m.wantKeys("bkt", nil, "data/pack 1", "just uploaded 5", "uploaded this morning 3", "web/yarn.lock 5000")
-	if r.ShortLived = true; m.undo(r) != 2 {
+	m.wantKeys("bkt", nil, "data/pack 1", "just uploaded 5", "temporary 4", "uploaded this morning 3", "web/yarn.lock 5000")
+	if r.LockFiles = true; m.undo(r) != 1 {
 		t.Error("they do not come back on request")
 	}
 }

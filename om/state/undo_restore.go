@@ -92,7 +92,7 @@ func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyT
 		if top.GetDeleteMarker() && orderOf(v).older(orderOf(top)) {
 			marker, top = latest(c.findByOrder(b, v.Key, orderOf(top))), c.nextOlder(b, top)
 		}
-		onTop := (orderOf(top).older(orderOf(v)) && sameObject(whole, v)) || sameObject(top, v)
+		onTop := (orderOf(top).older(orderOf(v)) && whole.SameObject(v)) || top.SameObject(v)
 		if onTop && atTarget == 0 {
 			return c.putBack(b, whole, marker) // at most a delete marker hides the content
 		}
@@ -119,7 +119,7 @@ func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
 	e := edit{old: marker}
 	if c.findByOrder(b, v.Key, orderOf(v)) == nil {
 		// Another version may have taken the id in the meantime.
-		if holder := c.find(b, v.Key, versionName(v)); holder != nil && !sameVersion(holder, marker) {
+		if holder := c.find(b, v.Key, versionName(v)); holder != nil && !holder.SameVersion(marker) {
 			v.FormerId, v.VersionId = cmp.Or(v.FormerId, v.VersionId), c.freeVersionID(b, v)
 		}
 		e.new = v
@@ -178,7 +178,7 @@ func (c *call) hadOtherContent(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb
 	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, r.Key))
 	defer it.Close()
 	for ok := it.Seek(table.PastKey(b.Id, r.Key, r.RemovedIndex, r.RemovedOrdinal)); ok; ok = it.Next() {
-		if !sameObject(table.Past.DecodeHead(it), v) {
+		if !table.Past.DecodeHead(it).SameObject(v) {
 			return true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -152,8 +153,7 @@ func TestPastOfALockFile(t *testing.T) {
 			"ListKeys": func() { m.listAt("bkt", "", at, 0) },
 			"PlanUndo": func() { m.plan(&ompb.PlanUndo{Ref: ref("bkt"), At: at}) },
 		} {
-			// The allocations of badger's background work count too, so the lower of two measurements is used.
-			if n := min(testing.AllocsPerRun(1, read), testing.AllocsPerRun(1, read)); n > versions/2 {
+			if n := allocations(read); n > versions/2 {
 				t.Errorf("%s at %v: %v allocations", name, at, n)
 			}
 		}
@@ -245,7 +245,7 @@ func TestUndoToTheMomentBeforeABucketWasEmptied(t *testing.T) {
 	if emptied != at.GetIndex() {
 		t.Fatalf("the bucket was emptied after %d, not after %v", emptied, at)
 	}
-	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, LastVersions: true, ShortLived: true})
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, LastVersions: true, LockFiles: true})
 	m.wantKeys("bkt", nil, "a 3", "b 4")
 	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at})
 	m.wantKeys("bkt", nil, "a 1", "b 2")
@@ -269,4 +269,14 @@ func TestMergeIntoAForkThatExpiresNeedsASnapshot(t *testing.T) {
 	m.must(createSnapshot("bkt", "lasting"))
 	m.undo(merge)
 	m.wantKeys("bkt", nil, "k 1")
+}
+
+// warning returns the warning of a kind on the first page of a plan, or an empty one.
+func (m *machine) warning(r *ompb.PlanUndo, kind undowarning.Kind) *ompb.UndoWarning {
+	for _, w := range m.plan(r).Warnings {
+		if w.Kind == string(kind) {
+			return w
+		}
+	}
+	return &ompb.UndoWarning{}
 }

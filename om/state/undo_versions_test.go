@@ -150,6 +150,6 @@ func TestUndoOfAUserLeavesWhatAnotherHasDeleted(t *testing.T) {
 	m.putAs("app", 1)
 	m.must(by("bob", remove("bkt", "k")))
 	m.must(by("mallory", commit("bkt", "other", nil, block(2, 2))))
-	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", ShortLived: true})
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", LockFiles: true})
 	m.wantKeys("bkt", nil, "other 2")
 }

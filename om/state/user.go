@@ -75,6 +75,7 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	}
 	if r.SealedSecret != nil {
 		u.SealedSecret = r.SealedSecret
+		c.noteIAMChange(&ompb.IAMChange{NewSecrets: []string{u.Name}})
 		c.nextIAM() // a change of IAM that was confirmed with the old secret must fail
 	}
 	u.ModifiedNs = c.now()
@@ -167,6 +168,7 @@ func (c *call) deleteUser(r *ompb.DeleteUser) (*ompb.Response, error) {
 	}
 	version := c.nextIAM() // a change of IAM that this user has begun must fail
 	if name := userDocument + u.Name; table.IAM.Has(c.tx, []byte(name)) {
+		c.noteDocuments(&ompb.IAMDocument{Name: name})
 		c.deleteIAM(version, name)
 	}
 	c.removeUser(u)

@@ -26,7 +26,7 @@ func TestUndoAvoidsAnIDThatACopyHasInTheOtherSpelling(t *testing.T) {
 	v := m.put("bkt", "k", 1)
 	at := m.thisState()
 	m.must(copied{id: versionid.Dashed(v.VersionId), date: 1, local: 2}.request())
-	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, ShortLived: true})
+	m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, LockFiles: true})
 	m.wantDistinctIDs(2)
 }
 

@@ -68,10 +68,3 @@ func isVersionID(id string) bool { return len(id) == 2*orderSize || len(id) == 3
 
 // versionName returns the id of a version for responses.
 func versionName(v *ompb.KeyInfo) string { return cmp.Or(v.VersionId, nullVersion) }
-
-// sameVersion reports whether a and b are the same version, perhaps at different times. It is false if one is nil.
-func sameVersion(a, b *ompb.KeyInfo) bool { return a != nil && b != nil && a.Serial == b.Serial }
-
-// sameObject reports whether two versions hold the content of the same upload and the same appends, for
-// example because an undo has copied one from the other. It returns false if either is nil.
-func sameObject(a, b *ompb.KeyInfo) bool { return a != nil && b != nil && a.Origin == b.Origin }

@@ -28,7 +28,7 @@ func failedCheck(f *Facts) *ompb.Problem {
 	if len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR {
 		return problem("check-incomplete", ompb.Problem_WARNING, title,
 			"Some keys, or some copies of data or metadata, were missing or damaged, or could not be checked.",
-			f.bringBack()+" The store repairs copies by itself, but only you can replace a key: see docs/check.md. "+
+			f.bringBack()+"The store repairs copies by itself, but only you can replace a key: see docs/check.md. "+
 				`To check again now, run "ozone admin check".`, items)
 	}
 	meaning := "The metadata contradicts itself or the " + f.holder() + "s."

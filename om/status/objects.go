@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -18,11 +19,20 @@ func missingObjects(f *Facts) *ompb.Problem {
 	if f.MoreMissing {
 		title = fmt.Sprintf("More than %d objects cannot be read", len(f.Missing))
 	}
-	advice := f.bringBack() + " If the disks are lost, restore the objects from a copy or delete them; " +
+	advice := f.bringBack() + "If the disks are lost, restore the objects from a copy or delete them; " +
 		`"ozone admin container report" lists all of them.`
-	if len(f.working()) == len(f.Datanodes) {
+	if f.allWork() {
 		advice = "Restore the objects from a copy, or delete them. If a disk was taken away, bring it back instead. " +
 			`"ozone admin container report" lists all of the objects.`
+	}
+	if f.Space.Versioned {
+		advice += " In a bucket with versioning, only the id from that report deletes the lost version: " +
+			`"ozone mc rm --version-id ID ALIAS/BUCKET/KEY".`
+	}
+	if slices.ContainsFunc(f.Jobs, func(j *ompb.JobStatus) bool { return j.Job == ompb.BackupJob }) {
+		advice = "Delete none of these objects yet: the store fetches them from its backup, normally within minutes. " +
+			"That needs a working backup and room for the objects. If either was lacking, the next attempt can take " +
+			"over an hour. The rest applies to objects that stay unreadable, or that the backup leaves out. " + advice
 	}
 	if f.Backup.GetLacking() && f.Backup.Restore != nil {
 		advice += " If the restore has met damaged files, put good copies of them into the backup " +
@@ -49,7 +59,7 @@ func missingPastVersions(f *Facts) *ompb.Problem {
 // namesLostData reports whether another problem already names what cannot be read. Lost history must not hide an
 // outage of datanodes.
 func (f *Facts) namesLostData() bool {
-	return len(f.Missing) > 0 || (len(f.MissingPast) > 0 && len(f.working()) == len(f.Datanodes))
+	return len(f.Missing) > 0 || (len(f.MissingPast) > 0 && f.allWork())
 }
 
 func lostContainers(f *Facts) *ompb.Problem {
@@ -57,14 +67,18 @@ func lostContainers(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 || f.namesLostData() {
 		return nil
 	}
-	advice := `"ozone admin container report" shows which containers are affected.`
-	if len(f.working()) < len(f.Datanodes) {
-		advice = f.bringBack() + " " + advice
-	} else {
-		advice += ` The store repairs what it can, and "ozone admin check" names the objects that are damaged.`
-	}
 	return ofContainers("containers-unreadable", ompb.Problem_ERROR, n, "container", "without a good copy",
-		"The objects in them may be unreadable.", advice)
+		"The objects in them may be unreadable.", f.adviceForContainers())
+}
+
+// adviceForContainers says what to do about containers that cannot be read.
+func (f *Facts) adviceForContainers() string {
+	advice := f.bringBack() + `"ozone admin container report" shows which containers are affected.`
+	if f.allWork() {
+		advice += ` The store repairs what it can, and "ozone admin check" names the objects that are damaged. ` +
+			"A repair needs room for a copy of the container: if the disks are nearly full, free space first."
+	}
+	return advice
 }
 
 func contradictedBlocks(f *Facts) *ompb.Problem {
@@ -112,10 +126,14 @@ func writable(f *Facts) *ompb.Problem {
 		return problem("writes-wait-for-space", ompb.Problem_WARNING, "Writes wait for space",
 			"The disks are full, and the space of deleted objects is being freed.", "Wait some seconds.", nil)
 	case usable+full >= f.Replicas:
+		if action = f.makeRoom(); f.Balancing {
+			action = "The balancer is moving data to emptier disks, which may make room within minutes. " +
+				"If the store stays full: " + action
+		}
 		return problem("store-full", ompb.Problem_ERROR, "The store is full",
 			fmt.Sprintf("Too few %ss have room for %s of an object. ", f.holder(), gets)+
 				"Uploads fail once the space that was already assigned to them is used. Objects can still be read.",
-			f.makeRoom(), withoutRoom)
+			action, withoutRoom)
 	}
 	if accept = "only " + accept; usable == 0 {
 		accept = "no " + f.holder()
@@ -143,7 +161,7 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	return ofContainers("no-spare-disk", ompb.Problem_WARNING, n, "container", "without a spare disk",
 		"Each shard needs a disk of its own. "+
 			"Repairs, moves and conversions to the scheme of a bucket wait for a disk with free space.",
-		f.choose("Start the datanode", "Mount")+" or replace the disk that is gone, free space, or add a disk"+
+		f.bringBack()+"If a disk has failed, replace the disk. Otherwise free space, or add a disk"+
 			f.choose(", on a machine and in a rack with few shards. ", ". ")+
 			"To go on with fewer, choose a smaller scheme; auto does so after "+
 			f.choose(`"ozone admin datanode decommission".`, `"ozone admin disk remove".`))
@@ -154,8 +172,13 @@ func exposedShards(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 {
 		return nil
 	}
-	return ofContainers("shards-concentrated", ompb.Problem_WARNING, n, "encoded container",
-		"with too many shards in one place",
-		"One machine or rack has more shards than may be lost. While it is down, objects cannot be read.",
-		"Add machines or racks, and the shards move by themselves. Or choose the scheme auto, which avoids this.")
+	e := f.Encoding
+	all := e.Replicated.GetContainers() + e.Waiting.GetContainers() + e.Encoded.GetContainers() +
+		e.Degraded.GetContainers()
+	return ofContainers("shards-concentrated", ompb.Problem_WARNING, n, "container",
+		fmt.Sprintf("of %d not spread yet", max(all, n)),
+		"One machine or rack has all copies of these, or more shards than may be lost. "+
+			"While it is down, objects cannot be read.",
+		"Wait while this number falls: the data move by themselves. If it stays, too few other disks have room. "+
+			"Add machines or racks, or choose the scheme auto.")
 }

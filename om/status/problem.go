@@ -51,7 +51,14 @@ func (f *Facts) choose(forCluster, forDisks string) string {
 // holder returns the operator's word for the place of one copy or shard.
 func (f *Facts) holder() string { return f.choose("datanode", "disk") }
 
-// bringBack returns the advice for copies that are out of reach.
+// allWork reports whether no datanode is down, failed or out of service.
+func (f *Facts) allWork() bool { return len(f.working()) == len(f.Datanodes) }
+
+// bringBack returns the first sentence of the advice for copies that are out of reach, with a space at its end. It
+// returns "" if there is nothing to bring back.
 func (f *Facts) bringBack() string {
-	return f.choose("Start the datanodes that are down.", "Mount the missing disks.")
+	if f.allWork() {
+		return ""
+	}
+	return f.choose("Start the datanodes that are down. ", "Mount the missing disks. ")
 }

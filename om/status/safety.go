@@ -9,7 +9,8 @@ func unreadableContainers(f *Facts) *ompb.Problem {
 		return nil
 	}
 	return ofContainers("containers-unreadable", ompb.Problem_ERROR, n, "container", "out of reach",
-		"Some objects cannot be read, because too few of their copies or shards are available.", f.bringBack())
+		"Some objects cannot be read, because too few of their copies or shards are available.",
+		f.adviceForContainers())
 }
 
 func underReplicated(f *Facts) *ompb.Problem {
@@ -25,7 +26,8 @@ func underReplicated(f *Facts) *ompb.Problem {
 		"The objects in them survive the loss of fewer disks than they should.",
 		f.choose(
 			"Nothing, if enough datanodes are running: the copies are being made. Otherwise start or add datanodes.",
-			"Nothing, if enough disks work: the copies are being made. Otherwise replace the lost disks, or add one."))
+			"Nothing, if enough disks work: the copies are being made. Otherwise replace the lost disks, or add one.")+
+			" A repair needs room for a copy of the container: if a disk is nearly full, free space.")
 }
 
 const askBeforeStopping = `Wait, and ask "ozone admin ok-to-stop" before you take anything away. `

@@ -1,13 +1,47 @@
 package status
 
-import "github.com/mini-ozone/mini-ozone/proto/ompb"
+import (
+	"fmt"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
 
 func lostSecrets(f *Facts) *ompb.Problem {
 	return warning("secrets-unreadable", plural(len(f.Unreadable), "access key")+" without a usable secret",
 		"The secrets were encrypted with a secret.key that the metadata server no longer has, "+
 			"so requests with these access keys fail.",
-		"Give the users new secrets: ozone s3 revokesecret -u NAME, then ozone s3 getsecret -u NAME. "+
+		"Put the old key back, as a further line of secret.key, and restart. If the key is lost, "+
+			"give the users new secrets: ozone s3 revokesecret -u NAME, then ozone s3 getsecret -u NAME. "+
 			"Replace access keys of IAM users.", f.Unreadable)
+}
+
+// differingRoots tells root passwords apart by the time at which each was new to the store.
+func differingRoots(f *Facts) *ompb.Problem {
+	type credentials struct {
+		name  string
+		since int64
+	}
+	var items []string
+	inUse := map[credentials]bool{}
+	for _, g := range f.Gateways {
+		if g.RootName == "" { // it has no root, or is of a release that does not tell
+			continue
+		}
+		inUse[credentials{g.RootName, g.RootPasswordNs}] = true
+		password := "the first password"
+		if g.RootPasswordNs != 0 {
+			password = "a password that was new " + f.relative(time.Unix(0, g.RootPasswordNs))
+		}
+		items = append(items, fmt.Sprintf("gateway %s: %s, with %s", g.Title(), g.RootName, password))
+	}
+	if len(inUse) < 2 {
+		return nil
+	}
+	return warning("root-credentials-differ", "The gateways have different root credentials",
+		"Each gateway accepts only its own, so some requests of root fail, and an old password still works.",
+		"Give all gateways the same MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, or the same settings mini.s3g.root.*, "+
+			"and restart the changed ones one at a time.", items)
 }
 
 func openMode(f *Facts) *ompb.Problem {

@@ -122,7 +122,7 @@ func heldHistory(f *Facts) *ompb.Problem {
 
 func lateTasks(f *Facts) *ompb.Problem {
 	return warning("tasks-late", "Background work has fallen behind", "Until it is done, space may not be freed.",
-		f.bringBack()+" Solve the other problems of this list, because repairs and deletions may wait for them. "+
+		f.bringBack()+"Solve the other problems of this list, because repairs and deletions may wait for them. "+
 			"The log of the leading metadata server says if a task fails. "+
 			"Otherwise give the metadata server a faster disk.",
 		f.LateTasks)

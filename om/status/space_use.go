@@ -100,7 +100,7 @@ func (s Space) AdviceForWriters(deletionsStopped bool) string {
 	if remedies := s.remedies(deletionsStopped, false); len(remedies) > 0 {
 		return remedies[0].part + " take space" + remedies[0].action
 	}
-	return "Objects take the space: add a disk, or delete objects and run " +
+	return `Objects take the space: add disks as "ozone admin status" says, or delete objects and run ` +
 		`"ozone sh bucket purge-history /s3v/BUCKET".` + s.adviceForVersions()
 }
 
@@ -122,9 +122,22 @@ func (f *Facts) makeRoom() (advice string) {
 	if advice != "" {
 		add = "Otherwise add "
 	}
-	advice += add + f.choose("datanodes or disks", "disks")
+	advice += add + f.moreDisks()
 	if f.Objects == 0 {
 		return advice + ", or remove the files of other programs."
 	}
 	return advice + ", or delete objects." + f.Space.adviceForVersions()
+}
+
+// moreDisks names what must be added to give a full store room. Each of the first three disks of a server gets a copy
+// of every object.
+func (f *Facts) moreDisks() string {
+	inService := slices.DeleteFunc(slices.Clone(f.Datanodes), func(n fleet.Status) bool { return f.OutOf[n.ID] })
+	switch {
+	case len(inService) == 1:
+		return "space to the disk, or add three or more disks (fewer may only get further copies)"
+	case len(inService) == 2 && f.DisksNamed:
+		return "two or more disks (a single one would only get a third copy), or replace both disks with larger ones"
+	}
+	return f.choose("datanodes or disks", "disks")
 }

@@ -20,15 +20,16 @@ type Facts struct {
 	Now         time.Time
 	OMs         []OM
 	Datanodes   []fleet.Status
-	Foreign     []string          // datanodes of other clusters
-	Unadopted   []string          // datanodes that follow the metadata from before a recovery
-	Unused      error             // why the datanodes do not follow this metadata, and what to do
-	OutOf       map[string]bool   // datanodes that an administrator took out of service
-	Silent      map[string]bool   // datanodes that have not answered just now
-	Replicas    int               // copies that new blocks get
-	Least       int               // copies that a write needs at least
-	MinFree     uint64            // bytes that a datanode needs for new blocks
-	Containers  map[string]uint64 // by evaluation.Health
+	Gateways    []*ompb.AnnounceGateway // those that run
+	Foreign     []string                // datanodes of other clusters
+	Unadopted   []string                // datanodes that follow the metadata from before a recovery
+	Unused      error                   // why the datanodes do not follow this metadata, and what to do
+	OutOf       map[string]bool         // datanodes that an administrator took out of service
+	Silent      map[string]bool         // datanodes that have not answered just now
+	Replicas    int                     // copies that new blocks get
+	Least       int                     // copies that a write needs at least
+	MinFree     uint64                  // bytes that a datanode needs for new blocks
+	Containers  map[string]uint64       // by evaluation.Health
 	Safety      *ompb.Safety
 	Encoding    *ompb.EncodingReport
 	Judged      bool     // enough datanodes have reported to judge containers
@@ -60,6 +61,7 @@ type Facts struct {
 	MassChanges  []string // recent deletions and overwrites of much of a bucket
 	Past         uint64   // bytes of all past versions
 	Freeing      bool     // space is short, and deleted blocks are about to free some
+	Balancing    bool     // the balancer is moving data to emptier datanodes
 	LateTasks    []string // background work that has fallen behind, each with its age
 	UndoShortage string   // where space is so short that the undo window shrinks; "": it does not
 	UndoHeld     []string // buckets whose history is kept although space is short
@@ -102,7 +104,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards,
 		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, symptom(metadataCopies), unconfirmedDate, clocks, space,
-		slowDisks, lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, openMode,
+		slowDisks, lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, differingRoots, openMode,
 	} {
 		if p := check(f); p != nil {
 			s.Problems = append(s.Problems, p)

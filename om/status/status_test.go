@@ -207,6 +207,41 @@ func TestFullStoreSaysThatItIsFull(t *testing.T) {
 	if p.Kind != "store-full" || p.Action != "Add disks, or delete objects." {
 		t.Error(p)
 	}
+	f.Balancing = true // the owner has added disks
+	if p = Assess(f).Problems[0]; !strings.HasPrefix(p.Action, "The balancer is moving data") {
+		t.Error(p)
+	}
+}
+
+// Up to three disks each hold a copy of every object, so only a fourth disk gives room.
+func TestAdviceForAFullStoreCountsTheDisks(t *testing.T) {
+	for disks, want := range map[int]string{1: "three or more disks", 2: "two or more disks", 3: "Add disks,"} {
+		f := healthy()
+		f.DisksNamed, f.Datanodes = disks > 1, f.Datanodes[:disks]
+		if advice := f.makeRoom(); !strings.Contains(advice, want) {
+			t.Errorf("with %d disks: %s", disks, advice)
+		}
+	}
+}
+
+func TestAdviceSendsNobodyToLookForWorkingDisks(t *testing.T) {
+	f := healthy()
+	f.DisksNamed, f.Encoding = true, &ompb.EncodingReport{WithoutSpare: 1}
+	f.Check = &ompb.CheckRecord{Last: &ompb.CheckReport{}}
+	f.LateTasks = []string{"deletions"}
+	for _, p := range []*ompb.Problem{shardsWithoutSpare(f), failedCheck(f), lateTasks(f)} {
+		if strings.Contains(p.Action, "Mount") || strings.Contains(p.Action, "Start") {
+			t.Errorf("%s: %s", p.Kind, p.Action)
+		}
+	}
+}
+
+func TestAdviceForALostVersion(t *testing.T) {
+	f := healthy()
+	f.Missing, f.Space.Versioned = []string{"/s3v/photos/a"}, true
+	if advice := missingObjects(f).Action; !strings.Contains(advice, "mc rm --version-id") {
+		t.Error(advice)
+	}
 }
 
 // One full datanode of three is enough to fill a store. Gateways can still use the blocks that they have leased.
@@ -321,6 +356,16 @@ func TestLostBlocksAreNoContradiction(t *testing.T) {
 		f.Check = &ompb.CheckRecord{Last: &ompb.CheckReport{Findings: findings}}
 		if p := failedCheck(f); strings.Contains(p.Meaning, "contradicts") != contradicts {
 			t.Errorf("%s: %s", kind, p.Meaning)
+		}
+	}
+}
+
+func TestOwnerOfABackupIsToldToWaitForTheHealing(t *testing.T) {
+	for job, heals := range map[string]bool{ompb.BackupJob: true, "replication photos": false} {
+		f := healthy()
+		f.Missing, f.Jobs = []string{"/s3v/photos/a"}, []*ompb.JobStatus{{Job: job}}
+		if action := missingObjects(f).Action; strings.HasPrefix(action, "Delete none") != heals {
+			t.Errorf("with the job %q: %s", job, action)
 		}
 	}
 }

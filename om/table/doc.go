@@ -50,7 +50,7 @@
 //	'H' removal bucket u64, index u64, ordinal u32         Removal
 //	'm' moment  seconds since 1970 u64                     index u64 of the first entry with a change in that second
 //	'c' snapsht bucket u64, name                           SnapshotInfo
-//	'G' setting bucket u64, esc(name), index u64, ord u32  SettingChange
+//	'G' setting bucket u64, esc(name), index u64, ord u32  SettingChange; bucket 0 has the changes of IAM
 //	'f' inherit bucket u64, raw key bytes                  empty: a fork got the key before its turn
 //	'Y' history bucket u64                                 BucketHistory
 //	'Z' history (nothing)                                  ClusterHistory

@@ -95,7 +95,7 @@ func TestKeyRowsKeepEveryField(t *testing.T) {
 	it := Versions.Iter(tx, nil)
 	defer it.Close()
 	it.Seek(nil)
-	want.LockChanges = nil
+	want.LockChanges, want.LabelChanges = nil, nil
 	check("DecodeMeta", Versions.DecodeMeta(it))
 
 	want.Meta = &ompb.KeyMeta{StorageClass: want.Meta.StorageClass}

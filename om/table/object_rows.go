@@ -336,7 +336,7 @@ func (k KeyTable) Decode(it *Iter) *ompb.KeyInfo {
 func (k KeyTable) DecodeMeta(it *Iter) *ompb.KeyInfo {
 	info := &ompb.KeyInfo{}
 	it.Value(func(v []byte) error { _, err := decodeRow(v, info); return err })
-	info.Key, info.Blocks, info.Parts, info.LockChanges = k.Name(it), nil, nil, nil
+	info.Key, info.Blocks, info.Parts, info.LockChanges, info.LabelChanges = k.Name(it), nil, nil, nil, nil
 	return info
 }
 

@@ -35,7 +35,8 @@ type release struct {
 
 // defaultChange is a change of the default retention.
 type defaultChange struct {
-	position []byte
+	by         *ompb.Author
+	hadDefault bool // before the change
 	// first is the first one of the series of selected changes to which this one belongs; nil: it is not selected.
 	first *ompb.SettingChange
 }
@@ -52,7 +53,8 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 	op := req.GetReleaseLocks()
 	r := &release{request: op, now: s.Now().Latest, result: &ompb.ReleasedLocks{}, replace: &ompb.ReplaceLocks{}}
 	audit := func(decision string, names []string) {
-		s.audit(req, "ReleaseLocks", op.Ref).Str("locked_by_key", op.AccessKey).Str("locked_by_user", op.User).
+		auditRecord(s.Log, req, "ReleaseLocks", op.Ref).
+			Str("locked_by_key", op.AccessKey).Str("locked_by_user", op.User).
 			Strs("names", names).Str("decision", decision).Msg("audit")
 	}
 	err := s.checkMayRelease()
@@ -117,7 +119,8 @@ func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
 		if first = cmp.Or(first, change); change.ByUndo || !r.selects(change.By) {
 			first = nil
 		}
-		r.defaults = append(r.defaults, defaultChange{change.By.Position, first})
+		hadDefault := change.Before.GetProperty().GetObjectLock().GetMode() != ""
+		r.defaults = append(r.defaults, defaultChange{change.By, hadDefault, first})
 	}
 	earlier := cmp.Or(first.GetBefore().GetProperty().GetObjectLock(), &ompb.ObjectLock{})
 	r.result.DefaultRemains = first != nil && !proto.Equal(earlier, b.ObjectLock)
@@ -162,11 +165,7 @@ func (r *release) leftOf(v *ompb.KeyInfo) (left []*ompb.LockChange) {
 		if needless || r.selects(change.By) {
 			continue
 		}
-		earlier, _ := slices.BinarySearchFunc(r.defaults, change.DefaultAt, func(d defaultChange, at []byte) int {
-			return bytes.Compare(d.position, at)
-		})
-		if earlier > 0 && r.defaults[earlier-1].first != nil {
-			first := r.defaults[earlier-1].first
+		if first := r.defaultOf(change).first; first != nil {
 			retention := first.Before.GetProperty().GetObjectLock().RetentionFrom(v.ModifiedNs)
 			change = &ompb.LockChange{By: change.By, Retention: retention, DefaultAt: first.By.Position}
 		}
@@ -175,15 +174,38 @@ func (r *release) leftOf(v *ompb.KeyInfo) (left []*ompb.LockChange) {
 	return left
 }
 
+// defaultOf returns the change of the default retention from which a lock comes, or the zero value.
+func (r *release) defaultOf(change *ompb.LockChange) defaultChange {
+	earlier, _ := slices.BinarySearchFunc(r.defaults, change.DefaultAt, func(d defaultChange, at []byte) int {
+		return bytes.Compare(d.by.Position, at)
+	})
+	if earlier == 0 {
+		return defaultChange{}
+	}
+	return r.defaults[earlier-1]
+}
+
+// authorsOf returns who has changed the locks of v. If the request names the start of a theft, the authors of the
+// default retention count too, because a thief's default also decides the locks of honest users' uploads.
+func (r *release) authorsOf(v *ompb.KeyInfo) (authors []*ompb.Author) {
+	for _, change := range v.LockChanges {
+		hasEffect := len(change.DefaultAt) == 0 || change.Retention != nil // otherwise, the bucket had no default
+		if hasEffect {
+			authors = append(authors, change.By)
+		}
+		if d := r.defaultOf(change); d.by != nil && r.request.SinceNs != 0 && (hasEffect || d.hadDefault) {
+			authors = append(authors, d.by)
+		}
+	}
+	return authors
+}
+
 // countByAuthor counts v once for each access key that has changed its locks.
 func (r *release) countByAuthor(v *ompb.KeyInfo, pastRow []byte) {
 	counted := map[[2]string]bool{}
-	for _, change := range v.LockChanges {
-		if len(change.DefaultAt) > 0 && change.Retention == nil {
-			continue // the bucket had no default
-		}
-		user, key := userOf(change.By), change.By.AccessKey
-		if both := [2]string{user, key}; r.isRecent(change.By) && !counted[both] {
+	for _, by := range r.authorsOf(v) {
+		user, key := userOf(by), by.AccessKey
+		if both := [2]string{user, key}; r.isRecent(by) && !counted[both] {
 			counted[both] = true
 			count := countOf(v, pastRow)
 			count.User, count.AccessKey = user, key

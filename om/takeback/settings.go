@@ -57,11 +57,15 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 		return nil, err
 	}
 	for _, step := range p.steps {
-		if p.Steps = append(p.Steps, step.SettingsUndo_Step); step.Stays == "" && !r.DryRun {
-			err := s.carryOut(ctx, req, step)
-			s.audit(req, "UndoSettings", r.Ref).Str("setting", step.Setting).Err(err).Msg("audit")
-			step.Error = ozerr.ToProto(err)
+		if p.Steps = append(p.Steps, step.SettingsUndo_Step); step.Stays != "" {
+			continue
 		}
+		err := checkPolicyName(p.bucket, step.to)
+		if err == nil && !r.DryRun {
+			err = s.carryOut(ctx, req, step)
+			auditRecord(s.Log, req, "UndoSettings", r.Ref).Str("setting", step.Setting).Err(err).Msg("audit")
+		}
+		step.Error = ozerr.ToProto(err)
 	}
 	return p.SettingsUndo, s.View(func(tx *table.Txn) error {
 		p.AfterIndex = tx.Index()
@@ -143,12 +147,14 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
 	found, shared := false, false
+	var replacedAt []byte // the position of the change that has replaced s.to
 	for _, change := range changesOf(tx, p.bucket.Id, name, p.at) {
 		user := userOf(change.By)
 		ofUser := cmp.Or(p.request.By, user) == user
 		selected := ofUser && change.By.Index() <= p.until
 		if s.to == nil || (selected && !found) {
 			s.to, s.ChangedNs, s.Users, found = change.Before, change.By.DateNs, nil, selected
+			replacedAt = change.By.Position
 		}
 		s.Users, shared = addName(s.Users, user, usersOfAStep), shared || (found && !ofUser && !change.ByUndo)
 	}
@@ -159,6 +165,8 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 		s.Stays = "it is suspended, and cannot be turned off entirely"
 	case !found:
 		s.Stays = "only an undo without --by and --until takes it back"
+	case state.WasRevoked(tx, p.bucket.Id, name, replacedAt):
+		s.Stays = "a revocation has taken back the value of that time"
 	case shared:
 		s.Stays = "several users have changed it, so only an undo without --by takes it back"
 	case p.request.Exact:

@@ -70,9 +70,9 @@ func (s *Service) change(ctx context.Context, of *ompb.Request, op proto.Message
 	return ozerr.FromProto(resp.Error)
 }
 
-// audit begins a record like those of the gateway's audit log. It is written at every log level.
-func (s *Service) audit(req *ompb.Request, op string, ref *ompb.BucketRef) *zerolog.Event {
-	log := s.Log.Level(zerolog.InfoLevel)
+// auditRecord begins a record like those of the gateway's audit log. It is written at every log level.
+func auditRecord(log zerolog.Logger, req *ompb.Request, op string, ref *ompb.BucketRef) *zerolog.Event {
+	log = log.Level(zerolog.InfoLevel)
 	return log.Info().Str("log", "audit").Str("user", req.User).Str("op", op).Str("resource", ref.GetBucket()).
 		Str("request_id", req.RequestId)
 }

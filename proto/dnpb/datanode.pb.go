@@ -1482,7 +1482,9 @@ type OrderFailure struct {
 	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // one line
 	// ReconcileContainer, also if it keeps a damaged log: the blocks that om lists and that neither the
 	// datanode nor any source has, in order, the first 10,000 of them.
-	Lost          []uint64 `protobuf:"varint,120,rep,packed,name=lost,proto3" json:"lost,omitempty"`
+	Lost []uint64 `protobuf:"varint,120,rep,packed,name=lost,proto3" json:"lost,omitempty"`
+	// ReconcileContainer: the damaged log could not be replaced, but has good bytes of all blocks that om lists.
+	Readable      bool `protobuf:"varint,121,opt,name=readable,proto3" json:"readable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1543,6 +1545,13 @@ func (x *OrderFailure) GetLost() []uint64 {
 		return x.Lost
 	}
 	return nil
+}
+
+func (x *OrderFailure) GetReadable() bool {
+	if x != nil {
+		return x.Readable
+	}
+	return false
 }
 
 type BadBlock struct {
@@ -2517,12 +2526,13 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\rreported_term\x18\xb8\x01 \x01(\x04R\freportedTerm\x12&\n" +
 	"\x0eawaits_rebuild\x18\xb9\x01 \x01(\bR\rawaitsRebuild\x12$\n" +
 	"\rfeature_level\x18\xba\x01 \x01(\rR\ffeatureLevel\x12&\n" +
-	"\x0emetadata_bytes\x18\xa6\x04 \x01(\x04R\rmetadataBytes\"^\n" +
+	"\x0emetadata_bytes\x18\xa6\x04 \x01(\x04R\rmetadataBytes\"z\n" +
 	"\fOrderFailure\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04lost\x18x \x03(\x04R\x04lost\"O\n" +
+	"\x04lost\x18x \x03(\x04R\x04lost\x12\x1a\n" +
+	"\breadable\x18y \x01(\bR\breadable\"O\n" +
 	"\bBadBlock\x12+\n" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xe9\x01\n" +

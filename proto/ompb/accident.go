@@ -3,6 +3,7 @@ package ompb
 import (
 	"cmp"
 	"fmt"
+	"path"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
@@ -26,7 +27,7 @@ func (a *Accident) Describe() string {
 	} else if a.Overwritten > 0 {
 		rest = " and overwrote " + humanize.Comma(int64(a.Overwritten))
 	}
-	if a.Objects() == 1 {
+	if _, name := path.Split(a.Prefix); a.Objects() == 1 && name != "" { // delete markers can widen the prefix
 		return fmt.Sprintf("%s %s %s (%s)", user, verb, a.Prefix, size)
 	}
 	text := fmt.Sprintf("%s %s %s %s%s (%s)", user, verb, humanize.Comma(int64(n)),

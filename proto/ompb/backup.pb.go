@@ -349,7 +349,7 @@ type BackupState struct {
 	BytesLeft     uint64                 `protobuf:"varint,3,opt,name=bytes_left,json=bytesLeft,proto3" json:"bytes_left,omitempty"` // of those
 	Trial         bool                   `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`                          // they are not copied to the disks
 	Trouble       string                 `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`                       // why they cannot be read now
-	SecretKey     []byte                 `protobuf:"bytes,6,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`  // secure mode, if wanted
+	SecretKey     []byte                 `protobuf:"bytes,6,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`  // secure mode, if wanted; while the key is being changed, several keys in a row
 	KeptNs        int64                  `protobuf:"varint,7,opt,name=kept_ns,json=keptNs,proto3" json:"kept_ns,omitempty"`          // how long om keeps a freed block without KeepBlocks
 	Cluster       string                 `protobuf:"bytes,8,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Recovery      uint64                 `protobuf:"varint,9,opt,name=recovery,proto3" json:"recovery,omitempty"`
@@ -548,6 +548,7 @@ type BackupNeeds struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Continuous    bool                   `protobuf:"varint,1,opt,name=continuous,proto3" json:"continuous,omitempty"`             // a gateway has made backups, so the status warns if none does
 	PurgedNs      int64                  `protobuf:"varint,2,opt,name=purged_ns,json=purgedNs,proto3" json:"purged_ns,omitempty"` // when a purge has last erased something, which must leave the backup too
+	Keys          []*KeyUse              `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`                          // the encryption keys that restore points may need, without numbers of objects
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,6 +595,13 @@ func (x *BackupNeeds) GetPurgedNs() int64 {
 		return x.PurgedNs
 	}
 	return 0
+}
+
+func (x *BackupNeeds) GetKeys() []*KeyUse {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
 }
 
 // ExpectBackup sets BackupNeeds.continuous.
@@ -694,12 +702,13 @@ const file_ompb_backup_proto_rawDesc = "" +
 	"\bgateways\x18\x0e \x03(\v2\x19.ozone.om.AnnounceGatewayR\bgateways\x122\n" +
 	"\tdata_keys\x18\x0f \x01(\v2\x15.ozone.om.DataKeyPageR\bdataKeys\x125\n" +
 	"\tkey_trial\x18\x12 \x01(\v2\x18.ozone.om.KeyTrialResultR\bkeyTrialJ\x04\b\x10\x10\x11J\x04\b\x11\x10\x12\"\x14\n" +
-	"\x12ResumeAfterRestore\"J\n" +
+	"\x12ResumeAfterRestore\"p\n" +
 	"\vBackupNeeds\x12\x1e\n" +
 	"\n" +
 	"continuous\x18\x01 \x01(\bR\n" +
 	"continuous\x12\x1b\n" +
-	"\tpurged_ns\x18\x02 \x01(\x03R\bpurgedNs\".\n" +
+	"\tpurged_ns\x18\x02 \x01(\x03R\bpurgedNs\x12$\n" +
+	"\x04keys\x18\x03 \x03(\v2\x10.ozone.om.KeyUseR\x04keys\".\n" +
 	"\fExpectBackup\x12\x1e\n" +
 	"\n" +
 	"continuous\x18\x01 \x01(\bR\n" +
@@ -732,6 +741,7 @@ var file_ompb_backup_proto_goTypes = []any{
 	(*AnnounceGateway)(nil),    // 10: ozone.om.AnnounceGateway
 	(*DataKeyPage)(nil),        // 11: ozone.om.DataKeyPage
 	(*KeyTrialResult)(nil),     // 12: ozone.om.KeyTrialResult
+	(*KeyUse)(nil),             // 13: ozone.om.KeyUse
 }
 var file_ompb_backup_proto_depIdxs = []int32{
 	3,  // 0: ozone.om.GetBackupState.inquiry:type_name -> ozone.om.OriginalInquiry
@@ -743,11 +753,12 @@ var file_ompb_backup_proto_depIdxs = []int32{
 	10, // 6: ozone.om.BackupState.gateways:type_name -> ozone.om.AnnounceGateway
 	11, // 7: ozone.om.BackupState.data_keys:type_name -> ozone.om.DataKeyPage
 	12, // 8: ozone.om.BackupState.key_trial:type_name -> ozone.om.KeyTrialResult
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	13, // 9: ozone.om.BackupNeeds.keys:type_name -> ozone.om.KeyUse
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_ompb_backup_proto_init() }

@@ -40,6 +40,38 @@ func (k *DataKey) InVault() bool { return bytes.HasPrefix(k.GetWrapped(), []byte
 // WrappedBy returns a text that is equal for data keys which need the same encryption key.
 func (k *DataKey) WrappedBy() string { return k.KeyId + ":" + k.KeyChecksum }
 
+// VaultVersion returns the version of the key in Vault, such as "v1", or "" for a key of the gateways.
+func (k *DataKey) VaultVersion() string {
+	if !k.InVault() {
+		return ""
+	}
+	version, _, _ := bytes.Cut(k.Wrapped[len(vaultPrefix):], []byte(":"))
+	return string(version)
+}
+
+// Fingerprint returns the value of DataKey.WrappedBy for the objects that need the key.
+func (u *KeyUse) Fingerprint() string { return u.KeyId + ":" + u.KeyChecksum }
+
+// Total returns the number of versions, past versions and uploads that need the key.
+func (u *KeyUse) Total() (total uint64) {
+	for _, n := range u.Objects {
+		total += n
+	}
+	return total
+}
+
+// KindAndKey returns a text that is equal for the data keys that a rewrap treats alike.
+func KindAndKey(kind, fingerprint string) string { return kind + " " + fingerprint }
+
+// These are the values of DataKeyPosition.Table. An object passes through the tables in this order, so a list does not
+// miss an object that is completed or overwritten between two pages.
+const (
+	InUploads = iota
+	InKeys
+	InVersions
+	InPast
+)
+
 // KeySamples has one data key for each value of WrappedBy.
 type KeySamples map[string]*DataKey
 

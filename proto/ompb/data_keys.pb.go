@@ -23,6 +23,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ReplaceSecrets_Table int32
+
+const (
+	ReplaceSecrets_USERS      ReplaceSecrets_Table = 0
+	ReplaceSecrets_IAM        ReplaceSecrets_Table = 1
+	ReplaceSecrets_TARGETS    ReplaceSecrets_Table = 2
+	ReplaceSecrets_TOKEN_KEYS ReplaceSecrets_Table = 3
+)
+
+// Enum value maps for ReplaceSecrets_Table.
+var (
+	ReplaceSecrets_Table_name = map[int32]string{
+		0: "USERS",
+		1: "IAM",
+		2: "TARGETS",
+		3: "TOKEN_KEYS",
+	}
+	ReplaceSecrets_Table_value = map[string]int32{
+		"USERS":      0,
+		"IAM":        1,
+		"TARGETS":    2,
+		"TOKEN_KEYS": 3,
+	}
+)
+
+func (x ReplaceSecrets_Table) Enum() *ReplaceSecrets_Table {
+	p := new(ReplaceSecrets_Table)
+	*p = x
+	return p
+}
+
+func (x ReplaceSecrets_Table) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ReplaceSecrets_Table) Descriptor() protoreflect.EnumDescriptor {
+	return file_ompb_data_keys_proto_enumTypes[0].Descriptor()
+}
+
+func (ReplaceSecrets_Table) Type() protoreflect.EnumType {
+	return &file_ompb_data_keys_proto_enumTypes[0]
+}
+
+func (x ReplaceSecrets_Table) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ReplaceSecrets_Table.Descriptor instead.
+func (ReplaceSecrets_Table) EnumDescriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{15, 0}
+}
+
 // DataKey is the key of one object or upload, wrapped with an encryption key of the gateways or of Vault.
 type DataKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -31,6 +83,7 @@ type DataKey struct {
 	Context       string                 `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
 	Wrapped       []byte                 `protobuf:"bytes,4,opt,name=wrapped,proto3" json:"wrapped,omitempty"`
 	KeyChecksum   string                 `protobuf:"bytes,5,opt,name=key_checksum,json=keyChecksum,proto3" json:"key_checksum,omitempty"` // as in Encryption
+	Position      *DataKeyPosition       `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`                          // of its row, if wanted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -100,12 +153,20 @@ func (x *DataKey) GetKeyChecksum() string {
 	return ""
 }
 
+func (x *DataKey) GetPosition() *DataKeyPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
 // DataKeyPosition is where a list of data keys continues.
 type DataKeyPosition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Table         uint32                 `protobuf:"varint,1,opt,name=table,proto3" json:"table,omitempty"`
 	Row           []byte                 `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
 	WrittenAfter  uint64                 `protobuf:"varint,3,opt,name=written_after,json=writtenAfter,proto3" json:"written_after,omitempty"` // rows that have not changed since this index of the log may be left out
+	WantPositions bool                   `protobuf:"varint,4,opt,name=want_positions,json=wantPositions,proto3" json:"want_positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -159,6 +220,13 @@ func (x *DataKeyPosition) GetWrittenAfter() uint64 {
 		return x.WrittenAfter
 	}
 	return 0
+}
+
+func (x *DataKeyPosition) GetWantPositions() bool {
+	if x != nil {
+		return x.WantPositions
+	}
+	return false
 }
 
 type DataKeyPage struct {
@@ -226,6 +294,7 @@ type KeyTrial struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // random
 	Keys          []*DataKey             `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	RewrapFrom    *DataKeyPosition       `protobuf:"bytes,3,opt,name=rewrap_from,json=rewrapFrom,proto3" json:"rewrap_from,omitempty"` // instead of keys: one gateway rewraps data keys for some seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -274,11 +343,19 @@ func (x *KeyTrial) GetKeys() []*DataKey {
 	return nil
 }
 
+func (x *KeyTrial) GetRewrapFrom() *DataKeyPosition {
+	if x != nil {
+		return x.RewrapFrom
+	}
+	return nil
+}
+
 // KeyTrialAnswer is the answer of one gateway.
 type KeyTrialAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Errors        []string               `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"` // one for each key; "": the gateway has unwrapped it
+	Rewrap        *RewrapProgress        `protobuf:"bytes,3,opt,name=rewrap,proto3" json:"rewrap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -327,10 +404,18 @@ func (x *KeyTrialAnswer) GetErrors() []string {
 	return nil
 }
 
+func (x *KeyTrialAnswer) GetRewrap() *RewrapProgress {
+	if x != nil {
+		return x.Rewrap
+	}
+	return nil
+}
+
 type KeyTrialResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Failures      []*KeyFailure          `protobuf:"bytes,1,rep,name=failures,proto3" json:"failures,omitempty"`                     // at most one for each key
 	NoGateway     bool                   `protobuf:"varint,2,opt,name=no_gateway,json=noGateway,proto3" json:"no_gateway,omitempty"` // no gateway runs, so nothing was tried
+	Rewrap        *RewrapProgress        `protobuf:"bytes,3,opt,name=rewrap,proto3" json:"rewrap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -377,6 +462,13 @@ func (x *KeyTrialResult) GetNoGateway() bool {
 		return x.NoGateway
 	}
 	return false
+}
+
+func (x *KeyTrialResult) GetRewrap() *RewrapProgress {
+	if x != nil {
+		return x.Rewrap
+	}
+	return nil
 }
 
 type KeyFailure struct {
@@ -439,40 +531,729 @@ func (x *KeyFailure) GetError() string {
 	return ""
 }
 
+// RewrapProgress is what a gateway has done in one step of a rewrap.
+type RewrapProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Next          *DataKeyPosition       `protobuf:"bytes,1,opt,name=next,proto3" json:"next,omitempty"` // unset after the last row
+	Seen          uint64                 `protobuf:"varint,2,opt,name=seen,proto3" json:"seen,omitempty"`
+	Rewrapped     uint64                 `protobuf:"varint,3,opt,name=rewrapped,proto3" json:"rewrapped,omitempty"`
+	Current       map[string]bool        `protobuf:"bytes,4,rep,name=current,proto3" json:"current,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the kinds and encryption keys that need no rewrap, see KindAndKey
+	Skipped       string                 `protobuf:"bytes,5,opt,name=skipped,proto3" json:"skipped,omitempty"`                                                                            // why a data key was left as it is
+	Error         string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`                                                                                // why the rewrap cannot go on
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RewrapProgress) Reset() {
+	*x = RewrapProgress{}
+	mi := &file_ompb_data_keys_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RewrapProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RewrapProgress) ProtoMessage() {}
+
+func (x *RewrapProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RewrapProgress.ProtoReflect.Descriptor instead.
+func (*RewrapProgress) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RewrapProgress) GetNext() *DataKeyPosition {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *RewrapProgress) GetSeen() uint64 {
+	if x != nil {
+		return x.Seen
+	}
+	return 0
+}
+
+func (x *RewrapProgress) GetRewrapped() uint64 {
+	if x != nil {
+		return x.Rewrapped
+	}
+	return 0
+}
+
+func (x *RewrapProgress) GetCurrent() map[string]bool {
+	if x != nil {
+		return x.Current
+	}
+	return nil
+}
+
+func (x *RewrapProgress) GetSkipped() string {
+	if x != nil {
+		return x.Skipped
+	}
+	return ""
+}
+
+func (x *RewrapProgress) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+// ReplaceDataKeys stores data keys that a gateway has wrapped again. Rows that no longer have the old one are skipped.
+type ReplaceDataKeys struct {
+	state         protoimpl.MessageState         `protogen:"open.v1"`
+	Replacements  []*ReplaceDataKeys_Replacement `protobuf:"bytes,1,rep,name=replacements,proto3" json:"replacements,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceDataKeys) Reset() {
+	*x = ReplaceDataKeys{}
+	mi := &file_ompb_data_keys_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceDataKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceDataKeys) ProtoMessage() {}
+
+func (x *ReplaceDataKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceDataKeys.ProtoReflect.Descriptor instead.
+func (*ReplaceDataKeys) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ReplaceDataKeys) GetReplacements() []*ReplaceDataKeys_Replacement {
+	if x != nil {
+		return x.Replacements
+	}
+	return nil
+}
+
+// KeyUse says what needs one encryption key, or one version of a key in Vault.
+type KeyUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeyId         string                 `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	KeyChecksum   string                 `protobuf:"bytes,2,opt,name=key_checksum,json=keyChecksum,proto3" json:"key_checksum,omitempty"`
+	VaultVersion  string                 `protobuf:"bytes,3,opt,name=vault_version,json=vaultVersion,proto3" json:"vault_version,omitempty"`                                              // such as "v1"; "" for a key of the gateways
+	Objects       map[string]uint64      `protobuf:"bytes,4,rep,name=objects,proto3" json:"objects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // versions, past versions and uploads, by Encryption.kind
+	UnusedSinceNs int64                  `protobuf:"varint,5,opt,name=unused_since_ns,json=unusedSinceNs,proto3" json:"unused_since_ns,omitempty"`                                        // when a count has first found no object; 0: the key is in use
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyUse) Reset() {
+	*x = KeyUse{}
+	mi := &file_ompb_data_keys_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyUse) ProtoMessage() {}
+
+func (x *KeyUse) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
+func (*KeyUse) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *KeyUse) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *KeyUse) GetKeyChecksum() string {
+	if x != nil {
+		return x.KeyChecksum
+	}
+	return ""
+}
+
+func (x *KeyUse) GetVaultVersion() string {
+	if x != nil {
+		return x.VaultVersion
+	}
+	return ""
+}
+
+func (x *KeyUse) GetObjects() map[string]uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *KeyUse) GetUnusedSinceNs() int64 {
+	if x != nil {
+		return x.UnusedSinceNs
+	}
+	return 0
+}
+
+type KeyUses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          []*KeyUse              `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	Descriptions  []string               `protobuf:"bytes,2,rep,name=descriptions,proto3" json:"descriptions,omitempty"` // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyUses) Reset() {
+	*x = KeyUses{}
+	mi := &file_ompb_data_keys_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyUses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyUses) ProtoMessage() {}
+
+func (x *KeyUses) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyUses.ProtoReflect.Descriptor instead.
+func (*KeyUses) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *KeyUses) GetKeys() []*KeyUse {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *KeyUses) GetDescriptions() []string {
+	if x != nil {
+		return x.Descriptions
+	}
+	return nil
+}
+
+// CountKeyUses asks for a count that begins after the first request with this id. The caller repeats the request until
+// the response has the result.
+type CountKeyUses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountKeyUses) Reset() {
+	*x = CountKeyUses{}
+	mi := &file_ompb_data_keys_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountKeyUses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountKeyUses) ProtoMessage() {}
+
+func (x *CountKeyUses) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountKeyUses.ProtoReflect.Descriptor instead.
+func (*CountKeyUses) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *CountKeyUses) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// RecordKeyUses sets BackupNeeds.keys.
+type RecordKeyUses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          []*KeyUse              `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordKeyUses) Reset() {
+	*x = RecordKeyUses{}
+	mi := &file_ompb_data_keys_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordKeyUses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordKeyUses) ProtoMessage() {}
+
+func (x *RecordKeyUses) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordKeyUses.ProtoReflect.Descriptor instead.
+func (*RecordKeyUses) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RecordKeyUses) GetKeys() []*KeyUse {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// ResealSecrets asks the leader to encrypt all secrets with its first secret key.
+type ResealSecrets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResealSecrets) Reset() {
+	*x = ResealSecrets{}
+	mi := &file_ompb_data_keys_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResealSecrets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResealSecrets) ProtoMessage() {}
+
+func (x *ResealSecrets) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResealSecrets.ProtoReflect.Descriptor instead.
+func (*ResealSecrets) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{13}
+}
+
+type ResealedSecrets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Unreadable    []string               `protobuf:"bytes,2,rep,name=unreadable,proto3" json:"unreadable,omitempty"` // some of the secrets that no secret key decrypts
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResealedSecrets) Reset() {
+	*x = ResealedSecrets{}
+	mi := &file_ompb_data_keys_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResealedSecrets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResealedSecrets) ProtoMessage() {}
+
+func (x *ResealedSecrets) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResealedSecrets.ProtoReflect.Descriptor instead.
+func (*ResealedSecrets) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ResealedSecrets) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ResealedSecrets) GetUnreadable() []string {
+	if x != nil {
+		return x.Unreadable
+	}
+	return nil
+}
+
+// ReplaceSecrets stores secrets that were encrypted again. Rows that no longer have the old one are skipped.
+type ReplaceSecrets struct {
+	state         protoimpl.MessageState        `protogen:"open.v1"`
+	Replacements  []*ReplaceSecrets_Replacement `protobuf:"bytes,1,rep,name=replacements,proto3" json:"replacements,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceSecrets) Reset() {
+	*x = ReplaceSecrets{}
+	mi := &file_ompb_data_keys_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceSecrets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceSecrets) ProtoMessage() {}
+
+func (x *ReplaceSecrets) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceSecrets.ProtoReflect.Descriptor instead.
+func (*ReplaceSecrets) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ReplaceSecrets) GetReplacements() []*ReplaceSecrets_Replacement {
+	if x != nil {
+		return x.Replacements
+	}
+	return nil
+}
+
+type ReplaceDataKeys_Replacement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Position      *DataKeyPosition       `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	OldWrapped    []byte                 `protobuf:"bytes,2,opt,name=old_wrapped,json=oldWrapped,proto3" json:"old_wrapped,omitempty"`
+	Wrapped       []byte                 `protobuf:"bytes,3,opt,name=wrapped,proto3" json:"wrapped,omitempty"`
+	KeyId         string                 `protobuf:"bytes,4,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"` // only for SSE-S3, because clients see the id of aws:kms
+	KeyChecksum   string                 `protobuf:"bytes,5,opt,name=key_checksum,json=keyChecksum,proto3" json:"key_checksum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceDataKeys_Replacement) Reset() {
+	*x = ReplaceDataKeys_Replacement{}
+	mi := &file_ompb_data_keys_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceDataKeys_Replacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceDataKeys_Replacement) ProtoMessage() {}
+
+func (x *ReplaceDataKeys_Replacement) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceDataKeys_Replacement.ProtoReflect.Descriptor instead.
+func (*ReplaceDataKeys_Replacement) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{8, 0}
+}
+
+func (x *ReplaceDataKeys_Replacement) GetPosition() *DataKeyPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *ReplaceDataKeys_Replacement) GetOldWrapped() []byte {
+	if x != nil {
+		return x.OldWrapped
+	}
+	return nil
+}
+
+func (x *ReplaceDataKeys_Replacement) GetWrapped() []byte {
+	if x != nil {
+		return x.Wrapped
+	}
+	return nil
+}
+
+func (x *ReplaceDataKeys_Replacement) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *ReplaceDataKeys_Replacement) GetKeyChecksum() string {
+	if x != nil {
+		return x.KeyChecksum
+	}
+	return ""
+}
+
+type ReplaceSecrets_Replacement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Table         ReplaceSecrets_Table   `protobuf:"varint,1,opt,name=table,proto3,enum=ozone.om.ReplaceSecrets_Table" json:"table,omitempty"`
+	Row           []byte                 `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	OldSealed     []byte                 `protobuf:"bytes,3,opt,name=old_sealed,json=oldSealed,proto3" json:"old_sealed,omitempty"`
+	Sealed        []byte                 `protobuf:"bytes,4,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceSecrets_Replacement) Reset() {
+	*x = ReplaceSecrets_Replacement{}
+	mi := &file_ompb_data_keys_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceSecrets_Replacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceSecrets_Replacement) ProtoMessage() {}
+
+func (x *ReplaceSecrets_Replacement) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_data_keys_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceSecrets_Replacement.ProtoReflect.Descriptor instead.
+func (*ReplaceSecrets_Replacement) Descriptor() ([]byte, []int) {
+	return file_ompb_data_keys_proto_rawDescGZIP(), []int{15, 0}
+}
+
+func (x *ReplaceSecrets_Replacement) GetTable() ReplaceSecrets_Table {
+	if x != nil {
+		return x.Table
+	}
+	return ReplaceSecrets_USERS
+}
+
+func (x *ReplaceSecrets_Replacement) GetRow() []byte {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *ReplaceSecrets_Replacement) GetOldSealed() []byte {
+	if x != nil {
+		return x.OldSealed
+	}
+	return nil
+}
+
+func (x *ReplaceSecrets_Replacement) GetSealed() []byte {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
+}
+
 var File_ompb_data_keys_proto protoreflect.FileDescriptor
 
 const file_ompb_data_keys_proto_rawDesc = "" +
 	"\n" +
-	"\x14ompb/data_keys.proto\x12\bozone.om\"\x8b\x01\n" +
+	"\x14ompb/data_keys.proto\x12\bozone.om\"\xc2\x01\n" +
 	"\aDataKey\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x18\n" +
 	"\acontext\x18\x03 \x01(\tR\acontext\x12\x18\n" +
 	"\awrapped\x18\x04 \x01(\fR\awrapped\x12!\n" +
-	"\fkey_checksum\x18\x05 \x01(\tR\vkeyChecksum\"^\n" +
+	"\fkey_checksum\x18\x05 \x01(\tR\vkeyChecksum\x125\n" +
+	"\bposition\x18\x06 \x01(\v2\x19.ozone.om.DataKeyPositionR\bposition\"\x85\x01\n" +
 	"\x0fDataKeyPosition\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\rR\x05table\x12\x10\n" +
 	"\x03row\x18\x02 \x01(\fR\x03row\x12#\n" +
-	"\rwritten_after\x18\x03 \x01(\x04R\fwrittenAfter\"y\n" +
+	"\rwritten_after\x18\x03 \x01(\x04R\fwrittenAfter\x12%\n" +
+	"\x0ewant_positions\x18\x04 \x01(\bR\rwantPositions\"y\n" +
 	"\vDataKeyPage\x12%\n" +
 	"\x04keys\x18\x01 \x03(\v2\x11.ozone.om.DataKeyR\x04keys\x12-\n" +
 	"\x04next\x18\x02 \x01(\v2\x19.ozone.om.DataKeyPositionR\x04next\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"A\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"}\n" +
 	"\bKeyTrial\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
-	"\x04keys\x18\x02 \x03(\v2\x11.ozone.om.DataKeyR\x04keys\"8\n" +
+	"\x04keys\x18\x02 \x03(\v2\x11.ozone.om.DataKeyR\x04keys\x12:\n" +
+	"\vrewrap_from\x18\x03 \x01(\v2\x19.ozone.om.DataKeyPositionR\n" +
+	"rewrapFrom\"j\n" +
 	"\x0eKeyTrialAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
-	"\x06errors\x18\x02 \x03(\tR\x06errors\"a\n" +
+	"\x06errors\x18\x02 \x03(\tR\x06errors\x120\n" +
+	"\x06rewrap\x18\x03 \x01(\v2\x18.ozone.om.RewrapProgressR\x06rewrap\"\x93\x01\n" +
 	"\x0eKeyTrialResult\x120\n" +
 	"\bfailures\x18\x01 \x03(\v2\x14.ozone.om.KeyFailureR\bfailures\x12\x1d\n" +
 	"\n" +
-	"no_gateway\x18\x02 \x01(\bR\tnoGateway\"c\n" +
+	"no_gateway\x18\x02 \x01(\bR\tnoGateway\x120\n" +
+	"\x06rewrap\x18\x03 \x01(\v2\x18.ozone.om.RewrapProgressR\x06rewrap\"c\n" +
 	"\n" +
 	"KeyFailure\x12#\n" +
 	"\x03key\x18\x01 \x01(\v2\x11.ozone.om.DataKeyR\x03key\x12\x1a\n" +
 	"\bgateways\x18\x02 \x03(\tR\bgateways\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05errorB-Z+github.com/mini-ozone/mini-ozone/proto/ompbb\x06proto3"
+	"\x05error\x18\x03 \x01(\tR\x05error\"\x9e\x02\n" +
+	"\x0eRewrapProgress\x12-\n" +
+	"\x04next\x18\x01 \x01(\v2\x19.ozone.om.DataKeyPositionR\x04next\x12\x12\n" +
+	"\x04seen\x18\x02 \x01(\x04R\x04seen\x12\x1c\n" +
+	"\trewrapped\x18\x03 \x01(\x04R\trewrapped\x12?\n" +
+	"\acurrent\x18\x04 \x03(\v2%.ozone.om.RewrapProgress.CurrentEntryR\acurrent\x12\x18\n" +
+	"\askipped\x18\x05 \x01(\tR\askipped\x12\x14\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\x1a:\n" +
+	"\fCurrentEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\x98\x02\n" +
+	"\x0fReplaceDataKeys\x12I\n" +
+	"\freplacements\x18\x01 \x03(\v2%.ozone.om.ReplaceDataKeys.ReplacementR\freplacements\x1a\xb9\x01\n" +
+	"\vReplacement\x125\n" +
+	"\bposition\x18\x01 \x01(\v2\x19.ozone.om.DataKeyPositionR\bposition\x12\x1f\n" +
+	"\vold_wrapped\x18\x02 \x01(\fR\n" +
+	"oldWrapped\x12\x18\n" +
+	"\awrapped\x18\x03 \x01(\fR\awrapped\x12\x15\n" +
+	"\x06key_id\x18\x04 \x01(\tR\x05keyId\x12!\n" +
+	"\fkey_checksum\x18\x05 \x01(\tR\vkeyChecksum\"\x84\x02\n" +
+	"\x06KeyUse\x12\x15\n" +
+	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12!\n" +
+	"\fkey_checksum\x18\x02 \x01(\tR\vkeyChecksum\x12#\n" +
+	"\rvault_version\x18\x03 \x01(\tR\fvaultVersion\x127\n" +
+	"\aobjects\x18\x04 \x03(\v2\x1d.ozone.om.KeyUse.ObjectsEntryR\aobjects\x12&\n" +
+	"\x0funused_since_ns\x18\x05 \x01(\x03R\runusedSinceNs\x1a:\n" +
+	"\fObjectsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"S\n" +
+	"\aKeyUses\x12$\n" +
+	"\x04keys\x18\x01 \x03(\v2\x10.ozone.om.KeyUseR\x04keys\x12\"\n" +
+	"\fdescriptions\x18\x02 \x03(\tR\fdescriptions\"\x1e\n" +
+	"\fCountKeyUses\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"5\n" +
+	"\rRecordKeyUses\x12$\n" +
+	"\x04keys\x18\x01 \x03(\v2\x10.ozone.om.KeyUseR\x04keys\"\x0f\n" +
+	"\rResealSecrets\"G\n" +
+	"\x0fResealedSecrets\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x02 \x03(\tR\n" +
+	"unreadable\"\xa3\x02\n" +
+	"\x0eReplaceSecrets\x12H\n" +
+	"\freplacements\x18\x01 \x03(\v2$.ozone.om.ReplaceSecrets.ReplacementR\freplacements\x1a\x8c\x01\n" +
+	"\vReplacement\x124\n" +
+	"\x05table\x18\x01 \x01(\x0e2\x1e.ozone.om.ReplaceSecrets.TableR\x05table\x12\x10\n" +
+	"\x03row\x18\x02 \x01(\fR\x03row\x12\x1d\n" +
+	"\n" +
+	"old_sealed\x18\x03 \x01(\fR\toldSealed\x12\x16\n" +
+	"\x06sealed\x18\x04 \x01(\fR\x06sealed\"8\n" +
+	"\x05Table\x12\t\n" +
+	"\x05USERS\x10\x00\x12\a\n" +
+	"\x03IAM\x10\x01\x12\v\n" +
+	"\aTARGETS\x10\x02\x12\x0e\n" +
+	"\n" +
+	"TOKEN_KEYS\x10\x03B-Z+github.com/mini-ozone/mini-ozone/proto/ompbb\x06proto3"
 
 var (
 	file_ompb_data_keys_proto_rawDescOnce sync.Once
@@ -486,27 +1267,55 @@ func file_ompb_data_keys_proto_rawDescGZIP() []byte {
 	return file_ompb_data_keys_proto_rawDescData
 }
 
-var file_ompb_data_keys_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_ompb_data_keys_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_ompb_data_keys_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_ompb_data_keys_proto_goTypes = []any{
-	(*DataKey)(nil),         // 0: ozone.om.DataKey
-	(*DataKeyPosition)(nil), // 1: ozone.om.DataKeyPosition
-	(*DataKeyPage)(nil),     // 2: ozone.om.DataKeyPage
-	(*KeyTrial)(nil),        // 3: ozone.om.KeyTrial
-	(*KeyTrialAnswer)(nil),  // 4: ozone.om.KeyTrialAnswer
-	(*KeyTrialResult)(nil),  // 5: ozone.om.KeyTrialResult
-	(*KeyFailure)(nil),      // 6: ozone.om.KeyFailure
+	(ReplaceSecrets_Table)(0),           // 0: ozone.om.ReplaceSecrets.Table
+	(*DataKey)(nil),                     // 1: ozone.om.DataKey
+	(*DataKeyPosition)(nil),             // 2: ozone.om.DataKeyPosition
+	(*DataKeyPage)(nil),                 // 3: ozone.om.DataKeyPage
+	(*KeyTrial)(nil),                    // 4: ozone.om.KeyTrial
+	(*KeyTrialAnswer)(nil),              // 5: ozone.om.KeyTrialAnswer
+	(*KeyTrialResult)(nil),              // 6: ozone.om.KeyTrialResult
+	(*KeyFailure)(nil),                  // 7: ozone.om.KeyFailure
+	(*RewrapProgress)(nil),              // 8: ozone.om.RewrapProgress
+	(*ReplaceDataKeys)(nil),             // 9: ozone.om.ReplaceDataKeys
+	(*KeyUse)(nil),                      // 10: ozone.om.KeyUse
+	(*KeyUses)(nil),                     // 11: ozone.om.KeyUses
+	(*CountKeyUses)(nil),                // 12: ozone.om.CountKeyUses
+	(*RecordKeyUses)(nil),               // 13: ozone.om.RecordKeyUses
+	(*ResealSecrets)(nil),               // 14: ozone.om.ResealSecrets
+	(*ResealedSecrets)(nil),             // 15: ozone.om.ResealedSecrets
+	(*ReplaceSecrets)(nil),              // 16: ozone.om.ReplaceSecrets
+	nil,                                 // 17: ozone.om.RewrapProgress.CurrentEntry
+	(*ReplaceDataKeys_Replacement)(nil), // 18: ozone.om.ReplaceDataKeys.Replacement
+	nil,                                 // 19: ozone.om.KeyUse.ObjectsEntry
+	(*ReplaceSecrets_Replacement)(nil),  // 20: ozone.om.ReplaceSecrets.Replacement
 }
 var file_ompb_data_keys_proto_depIdxs = []int32{
-	0, // 0: ozone.om.DataKeyPage.keys:type_name -> ozone.om.DataKey
-	1, // 1: ozone.om.DataKeyPage.next:type_name -> ozone.om.DataKeyPosition
-	0, // 2: ozone.om.KeyTrial.keys:type_name -> ozone.om.DataKey
-	6, // 3: ozone.om.KeyTrialResult.failures:type_name -> ozone.om.KeyFailure
-	0, // 4: ozone.om.KeyFailure.key:type_name -> ozone.om.DataKey
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	2,  // 0: ozone.om.DataKey.position:type_name -> ozone.om.DataKeyPosition
+	1,  // 1: ozone.om.DataKeyPage.keys:type_name -> ozone.om.DataKey
+	2,  // 2: ozone.om.DataKeyPage.next:type_name -> ozone.om.DataKeyPosition
+	1,  // 3: ozone.om.KeyTrial.keys:type_name -> ozone.om.DataKey
+	2,  // 4: ozone.om.KeyTrial.rewrap_from:type_name -> ozone.om.DataKeyPosition
+	8,  // 5: ozone.om.KeyTrialAnswer.rewrap:type_name -> ozone.om.RewrapProgress
+	7,  // 6: ozone.om.KeyTrialResult.failures:type_name -> ozone.om.KeyFailure
+	8,  // 7: ozone.om.KeyTrialResult.rewrap:type_name -> ozone.om.RewrapProgress
+	1,  // 8: ozone.om.KeyFailure.key:type_name -> ozone.om.DataKey
+	2,  // 9: ozone.om.RewrapProgress.next:type_name -> ozone.om.DataKeyPosition
+	17, // 10: ozone.om.RewrapProgress.current:type_name -> ozone.om.RewrapProgress.CurrentEntry
+	18, // 11: ozone.om.ReplaceDataKeys.replacements:type_name -> ozone.om.ReplaceDataKeys.Replacement
+	19, // 12: ozone.om.KeyUse.objects:type_name -> ozone.om.KeyUse.ObjectsEntry
+	10, // 13: ozone.om.KeyUses.keys:type_name -> ozone.om.KeyUse
+	10, // 14: ozone.om.RecordKeyUses.keys:type_name -> ozone.om.KeyUse
+	20, // 15: ozone.om.ReplaceSecrets.replacements:type_name -> ozone.om.ReplaceSecrets.Replacement
+	2,  // 16: ozone.om.ReplaceDataKeys.Replacement.position:type_name -> ozone.om.DataKeyPosition
+	0,  // 17: ozone.om.ReplaceSecrets.Replacement.table:type_name -> ozone.om.ReplaceSecrets.Table
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_ompb_data_keys_proto_init() }
@@ -519,13 +1328,14 @@ func file_ompb_data_keys_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_data_keys_proto_rawDesc), len(file_ompb_data_keys_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   7,
+			NumEnums:      1,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_ompb_data_keys_proto_goTypes,
 		DependencyIndexes: file_ompb_data_keys_proto_depIdxs,
+		EnumInfos:         file_ompb_data_keys_proto_enumTypes,
 		MessageInfos:      file_ompb_data_keys_proto_msgTypes,
 	}.Build()
 	File_ompb_data_keys_proto = out.File

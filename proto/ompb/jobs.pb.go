@@ -162,8 +162,9 @@ type JobReport struct {
 	LateAfterNs   int64                  `protobuf:"varint,4,opt,name=late_after_ns,json=lateAfterNs,proto3" json:"late_after_ns,omitempty"` // a higher age is a problem
 	Waiting       uint64                 `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	Failed        uint64                 `protobuf:"varint,6,opt,name=failed,proto3" json:"failed,omitempty"`
-	Error         string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`           // the last one, if it still matters
-	Heartbeat     uint64                 `protobuf:"varint,20,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"` // differs in each report while the holder intends to continue; 0 while it stops
+	Error         string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`                   // the last one, if it still matters
+	Heartbeat     uint64                 `protobuf:"varint,20,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`         // differs in each report while the holder intends to continue; 0 while it stops
+	KeepNs        int64                  `protobuf:"varint,21,opt,name=keep_ns,json=keepNs,proto3" json:"keep_ns,omitempty"` // for how long the backup keeps restore points
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -254,6 +255,13 @@ func (x *JobReport) GetHeartbeat() uint64 {
 	return 0
 }
 
+func (x *JobReport) GetKeepNs() int64 {
+	if x != nil {
+		return x.KeepNs
+	}
+	return 0
+}
+
 type JobStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -336,7 +344,7 @@ const file_ompb_jobs_proto_rawDesc = "" +
 	"ownProcess\x12+\n" +
 	"\x06report\x18\x06 \x01(\v2\x13.ozone.om.JobReportR\x06report\"'\n" +
 	"\bJobLease\x12\x1b\n" +
-	"\tperiod_ns\x18\x01 \x01(\x03R\bperiodNs\"\xe6\x01\n" +
+	"\tperiod_ns\x18\x01 \x01(\x03R\bperiodNs\"\xff\x01\n" +
 	"\tJobReport\x12\x14\n" +
 	"\x05title\x18\x01 \x01(\tR\x05title\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1a\n" +
@@ -345,7 +353,8 @@ const file_ompb_jobs_proto_rawDesc = "" +
 	"\awaiting\x18\x05 \x01(\x04R\awaiting\x12\x16\n" +
 	"\x06failed\x18\x06 \x01(\x04R\x06failed\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12\x1c\n" +
-	"\theartbeat\x18\x14 \x01(\x04R\theartbeatB\t\n" +
+	"\theartbeat\x18\x14 \x01(\x04R\theartbeat\x12\x17\n" +
+	"\akeep_ns\x18\x15 \x01(\x03R\x06keepNsB\t\n" +
 	"\a_age_ns\"x\n" +
 	"\tJobStatus\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12+\n" +

@@ -321,7 +321,7 @@ type Request struct {
 	Actor string `protobuf:"bytes,240,opt,name=actor,proto3" json:"actor,omitempty"`
 	// The permanent access key that has signed the request of S3, or has begun its session; "": none.
 	AccessKey     string `protobuf:"bytes,810,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
-	UndoesSetting bool   `protobuf:"varint,811,opt,name=undoes_setting,json=undoesSetting,proto3" json:"undoes_setting,omitempty"` // the leader sends the request for UndoSettings
+	UndoesSetting bool   `protobuf:"varint,811,opt,name=undoes_setting,json=undoesSetting,proto3" json:"undoes_setting,omitempty"` // the request is part of UndoSettings, or is CloseOpenings
 	// The change was copied from another store, so it is not replicated.
 	Replica    bool `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`
 	Replicated bool `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"` // that was by replication, and not by an import
@@ -421,6 +421,11 @@ type Request struct {
 	//	*Request_CheckStore
 	//	*Request_RecordCheck
 	//	*Request_Mend
+	//	*Request_ReplaceDataKeys
+	//	*Request_CountKeyUses
+	//	*Request_RecordKeyUses
+	//	*Request_ResealSecrets
+	//	*Request_ReplaceSecrets
 	//	*Request_PlanUndo
 	//	*Request_ListAccidents
 	//	*Request_RestoreKeys
@@ -437,6 +442,9 @@ type Request struct {
 	//	*Request_UndoSettings
 	//	*Request_ReleaseLocks
 	//	*Request_ReplaceLocks
+	//	*Request_ListIamChanges
+	//	*Request_ListOpenings
+	//	*Request_CloseOpenings
 	//	*Request_ConfigureHistory
 	//	*Request_NoteRoutine
 	//	*Request_ExpireHistory
@@ -1442,6 +1450,51 @@ func (x *Request) GetMend() *Mend {
 	return nil
 }
 
+func (x *Request) GetReplaceDataKeys() *ReplaceDataKeys {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ReplaceDataKeys); ok {
+			return x.ReplaceDataKeys
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetCountKeyUses() *CountKeyUses {
+	if x != nil {
+		if x, ok := x.Op.(*Request_CountKeyUses); ok {
+			return x.CountKeyUses
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetRecordKeyUses() *RecordKeyUses {
+	if x != nil {
+		if x, ok := x.Op.(*Request_RecordKeyUses); ok {
+			return x.RecordKeyUses
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetResealSecrets() *ResealSecrets {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ResealSecrets); ok {
+			return x.ResealSecrets
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetReplaceSecrets() *ReplaceSecrets {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ReplaceSecrets); ok {
+			return x.ReplaceSecrets
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetPlanUndo() *PlanUndo {
 	if x != nil {
 		if x, ok := x.Op.(*Request_PlanUndo); ok {
@@ -1581,6 +1634,33 @@ func (x *Request) GetReplaceLocks() *ReplaceLocks {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ReplaceLocks); ok {
 			return x.ReplaceLocks
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListIamChanges() *ListIAMChanges {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ListIamChanges); ok {
+			return x.ListIamChanges
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListOpenings() *ListOpenings {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ListOpenings); ok {
+			return x.ListOpenings
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetCloseOpenings() *CloseOpenings {
+	if x != nil {
+		if x, ok := x.Op.(*Request_CloseOpenings); ok {
+			return x.CloseOpenings
 		}
 	}
 	return nil
@@ -2011,6 +2091,26 @@ type Request_Mend struct {
 	Mend *Mend `protobuf:"bytes,702,opt,name=mend,proto3,oneof"`
 }
 
+type Request_ReplaceDataKeys struct {
+	ReplaceDataKeys *ReplaceDataKeys `protobuf:"bytes,1620,opt,name=replace_data_keys,json=replaceDataKeys,proto3,oneof"`
+}
+
+type Request_CountKeyUses struct {
+	CountKeyUses *CountKeyUses `protobuf:"bytes,1621,opt,name=count_key_uses,json=countKeyUses,proto3,oneof"`
+}
+
+type Request_RecordKeyUses struct {
+	RecordKeyUses *RecordKeyUses `protobuf:"bytes,1622,opt,name=record_key_uses,json=recordKeyUses,proto3,oneof"`
+}
+
+type Request_ResealSecrets struct {
+	ResealSecrets *ResealSecrets `protobuf:"bytes,1623,opt,name=reseal_secrets,json=resealSecrets,proto3,oneof"`
+}
+
+type Request_ReplaceSecrets struct {
+	ReplaceSecrets *ReplaceSecrets `protobuf:"bytes,1624,opt,name=replace_secrets,json=replaceSecrets,proto3,oneof"`
+}
+
 type Request_PlanUndo struct {
 	PlanUndo *PlanUndo `protobuf:"bytes,220,opt,name=plan_undo,json=planUndo,proto3,oneof"`
 }
@@ -2073,6 +2173,18 @@ type Request_ReleaseLocks struct {
 
 type Request_ReplaceLocks struct {
 	ReplaceLocks *ReplaceLocks `protobuf:"bytes,814,opt,name=replace_locks,json=replaceLocks,proto3,oneof"`
+}
+
+type Request_ListIamChanges struct {
+	ListIamChanges *ListIAMChanges `protobuf:"bytes,1610,opt,name=list_iam_changes,json=listIamChanges,proto3,oneof"`
+}
+
+type Request_ListOpenings struct {
+	ListOpenings *ListOpenings `protobuf:"bytes,1611,opt,name=list_openings,json=listOpenings,proto3,oneof"`
+}
+
+type Request_CloseOpenings struct {
+	CloseOpenings *CloseOpenings `protobuf:"bytes,1612,opt,name=close_openings,json=closeOpenings,proto3,oneof"`
 }
 
 type Request_ConfigureHistory struct {
@@ -2283,6 +2395,16 @@ func (*Request_RecordCheck) isRequest_Op() {}
 
 func (*Request_Mend) isRequest_Op() {}
 
+func (*Request_ReplaceDataKeys) isRequest_Op() {}
+
+func (*Request_CountKeyUses) isRequest_Op() {}
+
+func (*Request_RecordKeyUses) isRequest_Op() {}
+
+func (*Request_ResealSecrets) isRequest_Op() {}
+
+func (*Request_ReplaceSecrets) isRequest_Op() {}
+
 func (*Request_PlanUndo) isRequest_Op() {}
 
 func (*Request_ListAccidents) isRequest_Op() {}
@@ -2314,6 +2436,12 @@ func (*Request_UndoSettings) isRequest_Op() {}
 func (*Request_ReleaseLocks) isRequest_Op() {}
 
 func (*Request_ReplaceLocks) isRequest_Op() {}
+
+func (*Request_ListIamChanges) isRequest_Op() {}
+
+func (*Request_ListOpenings) isRequest_Op() {}
+
+func (*Request_CloseOpenings) isRequest_Op() {}
 
 func (*Request_ConfigureHistory) isRequest_Op() {}
 
@@ -2430,6 +2558,8 @@ type Response struct {
 	//	*Response_Status
 	//	*Response_StopAnswer
 	//	*Response_KeyTrial
+	//	*Response_KeyUses
+	//	*Response_ResealedSecrets
 	//	*Response_JobLease
 	//	*Response_Targets
 	//	*Response_Unsent
@@ -2443,6 +2573,8 @@ type Response struct {
 	//	*Response_Diff
 	//	*Response_SettingsUndo
 	//	*Response_ReleasedLocks
+	//	*Response_IamHistory
+	//	*Response_Openings
 	//	*Response_Check
 	Result        isResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
@@ -2808,6 +2940,24 @@ func (x *Response) GetKeyTrial() *KeyTrial {
 	return nil
 }
 
+func (x *Response) GetKeyUses() *KeyUses {
+	if x != nil {
+		if x, ok := x.Result.(*Response_KeyUses); ok {
+			return x.KeyUses
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetResealedSecrets() *ResealedSecrets {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ResealedSecrets); ok {
+			return x.ResealedSecrets
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetJobLease() *JobLease {
 	if x != nil {
 		if x, ok := x.Result.(*Response_JobLease); ok {
@@ -2920,6 +3070,24 @@ func (x *Response) GetReleasedLocks() *ReleasedLocks {
 	if x != nil {
 		if x, ok := x.Result.(*Response_ReleasedLocks); ok {
 			return x.ReleasedLocks
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetIamHistory() *IAMHistory {
+	if x != nil {
+		if x, ok := x.Result.(*Response_IamHistory); ok {
+			return x.IamHistory
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetOpenings() *Openings {
+	if x != nil {
+		if x, ok := x.Result.(*Response_Openings); ok {
+			return x.Openings
 		}
 	}
 	return nil
@@ -3078,6 +3246,14 @@ type Response_KeyTrial struct {
 	KeyTrial *KeyTrial `protobuf:"bytes,901,opt,name=key_trial,json=keyTrial,proto3,oneof"` // AnnounceGateway
 }
 
+type Response_KeyUses struct {
+	KeyUses *KeyUses `protobuf:"bytes,1621,opt,name=key_uses,json=keyUses,proto3,oneof"`
+}
+
+type Response_ResealedSecrets struct {
+	ResealedSecrets *ResealedSecrets `protobuf:"bytes,1623,opt,name=resealed_secrets,json=resealedSecrets,proto3,oneof"`
+}
+
 type Response_JobLease struct {
 	JobLease *JobLease `protobuf:"bytes,200,opt,name=job_lease,json=jobLease,proto3,oneof"`
 }
@@ -3128,6 +3304,14 @@ type Response_SettingsUndo struct {
 
 type Response_ReleasedLocks struct {
 	ReleasedLocks *ReleasedLocks `protobuf:"bytes,813,opt,name=released_locks,json=releasedLocks,proto3,oneof"`
+}
+
+type Response_IamHistory struct {
+	IamHistory *IAMHistory `protobuf:"bytes,1610,opt,name=iam_history,json=iamHistory,proto3,oneof"`
+}
+
+type Response_Openings struct {
+	Openings *Openings `protobuf:"bytes,1611,opt,name=openings,proto3,oneof"`
 }
 
 type Response_Check struct {
@@ -3204,6 +3388,10 @@ func (*Response_StopAnswer) isResponse_Result() {}
 
 func (*Response_KeyTrial) isResponse_Result() {}
 
+func (*Response_KeyUses) isResponse_Result() {}
+
+func (*Response_ResealedSecrets) isResponse_Result() {}
+
 func (*Response_JobLease) isResponse_Result() {}
 
 func (*Response_Targets) isResponse_Result() {}
@@ -3229,6 +3417,10 @@ func (*Response_Diff) isResponse_Result() {}
 func (*Response_SettingsUndo) isResponse_Result() {}
 
 func (*Response_ReleasedLocks) isResponse_Result() {}
+
+func (*Response_IamHistory) isResponse_Result() {}
+
+func (*Response_Openings) isResponse_Result() {}
 
 func (*Response_Check) isResponse_Result() {}
 
@@ -6102,18 +6294,19 @@ type KeyInfo struct {
 	Origin uint64 `protobuf:"varint,25,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Age: the raft index and the time at which om received its first bytes. A rename, an undo, a fork and a copy onto
 	// itself keep them.
-	WrittenIndex    uint64        `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
-	WrittenNs       int64         `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
-	AddedIndex      uint64        `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`                // raft index at which the bucket got this version
-	Generation      uint64        `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                  // for conditions: added_index, or the raft index of the last append
-	CurrentSince    uint64        `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`          // raft index at which it last became the current version, or else added_index
-	RelabelledIndex uint64        `protobuf:"varint,40,opt,name=relabelled_index,json=relabelledIndex,proto3" json:"relabelled_index,omitempty"` // raft index of the last change of its tags or its ACL; 0: there was none
-	Writer          string        `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                           // the actor (see Request) who made it current; "": the owner
-	ByUndo          bool          `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
-	AddedBy         string        `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who first added it to its key; "": the writer
-	FormerId        string        `protobuf:"bytes,41,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`                       // the id that another version had taken when an undo put this one back
-	MetadataBytes   uint64        `protobuf:"varint,44,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"`       // what the version has added to Usage.metadata_bytes
-	LockChanges     []*LockChange `protobuf:"bytes,810,rep,name=lock_changes,json=lockChanges,proto3" json:"lock_changes,omitempty"`             // that have led to its retention and its legal hold, the oldest first
+	WrittenIndex    uint64         `protobuf:"varint,26,opt,name=written_index,json=writtenIndex,proto3" json:"written_index,omitempty"`
+	WrittenNs       int64          `protobuf:"fixed64,27,opt,name=written_ns,json=writtenNs,proto3" json:"written_ns,omitempty"`
+	AddedIndex      uint64         `protobuf:"varint,28,opt,name=added_index,json=addedIndex,proto3" json:"added_index,omitempty"`                // raft index at which the bucket got this version
+	Generation      uint64         `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`                                  // for conditions: added_index, or the raft index of the last append
+	CurrentSince    uint64         `protobuf:"varint,29,opt,name=current_since,json=currentSince,proto3" json:"current_since,omitempty"`          // raft index at which it last became the current version, or else added_index
+	RelabelledIndex uint64         `protobuf:"varint,40,opt,name=relabelled_index,json=relabelledIndex,proto3" json:"relabelled_index,omitempty"` // raft index of the last change of its tags or its ACL; 0: there was none
+	Writer          string         `protobuf:"bytes,30,opt,name=writer,proto3" json:"writer,omitempty"`                                           // the actor (see Request) who made it current; "": the owner
+	ByUndo          bool           `protobuf:"varint,31,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`                            // an undo made it current
+	AddedBy         string         `protobuf:"bytes,32,opt,name=added_by,json=addedBy,proto3" json:"added_by,omitempty"`                          // the actor who first added it to its key; "": the writer
+	FormerId        string         `protobuf:"bytes,41,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`                       // the id that another version had taken when an undo put this one back
+	MetadataBytes   uint64         `protobuf:"varint,44,opt,name=metadata_bytes,json=metadataBytes,proto3" json:"metadata_bytes,omitempty"`       // what the version has added to Usage.metadata_bytes
+	LockChanges     []*LockChange  `protobuf:"bytes,810,rep,name=lock_changes,json=lockChanges,proto3" json:"lock_changes,omitempty"`             // that have led to its retention and its legal hold, the oldest first
+	LabelChanges    []*LabelChange `protobuf:"bytes,1610,rep,name=label_changes,json=labelChanges,proto3" json:"label_changes,omitempty"`         // the latest changes of its ACL and its tags, the oldest first
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -6417,6 +6610,13 @@ func (x *KeyInfo) GetMetadataBytes() uint64 {
 func (x *KeyInfo) GetLockChanges() []*LockChange {
 	if x != nil {
 		return x.LockChanges
+	}
+	return nil
+}
+
+func (x *KeyInfo) GetLabelChanges() []*LabelChange {
+	if x != nil {
+		return x.LabelChanges
 	}
 	return nil
 }
@@ -13362,34 +13562,37 @@ func (x *GetGroup) GetScrub() bool {
 }
 
 type GroupInfo struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Id         string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                // of the om that answers
-	ClusterId  string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // "" if there is none yet
-	Fresh      bool                   `protobuf:"varint,3,opt,name=fresh,proto3" json:"fresh,omitempty"`                         // it has no state, except perhaps the first log entry of a group
-	Leader     string                 `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`                        // id, "" if unknown
-	Term       uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
-	Applied    uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`
-	Members    []*Role                `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
-	SecretKey  []byte                 `protobuf:"bytes,8,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`       // hash of its secret key; empty in open mode
-	Recovery   uint64                 `protobuf:"varint,130,opt,name=recovery,proto3" json:"recovery,omitempty"`                       // ResumeFromCopy.id of the last recovery, 0 if there was none
-	WaitsFor   string                 `protobuf:"bytes,361,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`        // why an empty om has not joined a group yet
-	Unadopted  bool                   `protobuf:"varint,360,opt,name=unadopted,proto3" json:"unadopted,omitempty"`                     // it was recovered, and no datanode follows it
-	TimeNs     int64                  `protobuf:"varint,100,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`             // its clock
-	ClockWrong bool                   `protobuf:"varint,101,opt,name=clock_wrong,json=clockWrong,proto3" json:"clock_wrong,omitempty"` // most other clocks disagree with it: this om should not lead
-	Clock      string                 `protobuf:"bytes,102,opt,name=clock,proto3" json:"clock,omitempty"`                              // "" if its clock is good; else what is wrong, in words
-	Disk       string                 `protobuf:"bytes,103,opt,name=disk,proto3" json:"disk,omitempty"`                                // "" if its disk has room; else what is wrong, in words
-	Replaced   []string               `protobuf:"bytes,104,rep,name=replaced,proto3" json:"replaced,omitempty"`                        // directories with states that it could not use, each with the reason
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Id                string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                                // of the om that answers
+	ClusterId         string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // "" if there is none yet
+	Fresh             bool                   `protobuf:"varint,3,opt,name=fresh,proto3" json:"fresh,omitempty"`                         // it has no state, except perhaps the first log entry of a group
+	Leader            string                 `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`                        // id, "" if unknown
+	Term              uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	Applied           uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`
+	Members           []*Role                `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
+	SecretKey         []byte                 `protobuf:"bytes,8,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`                              // hash of its secret key; empty in open mode
+	FurtherSecretKeys [][]byte               `protobuf:"bytes,1620,rep,name=further_secret_keys,json=furtherSecretKeys,proto3" json:"further_secret_keys,omitempty"` // likewise, the keys that only decrypt
+	Recovery          uint64                 `protobuf:"varint,130,opt,name=recovery,proto3" json:"recovery,omitempty"`                                              // ResumeFromCopy.id of the last recovery, 0 if there was none
+	WaitsFor          string                 `protobuf:"bytes,361,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                               // why an empty om has not joined a group yet
+	Unadopted         bool                   `protobuf:"varint,360,opt,name=unadopted,proto3" json:"unadopted,omitempty"`                                            // it was recovered, and no datanode follows it
+	TimeNs            int64                  `protobuf:"varint,100,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`                                    // its clock
+	ClockWrong        bool                   `protobuf:"varint,101,opt,name=clock_wrong,json=clockWrong,proto3" json:"clock_wrong,omitempty"`                        // most other clocks disagree with it: this om should not lead
+	Clock             string                 `protobuf:"bytes,102,opt,name=clock,proto3" json:"clock,omitempty"`                                                     // "" if its clock is good; else what is wrong, in words
+	Disk              string                 `protobuf:"bytes,103,opt,name=disk,proto3" json:"disk,omitempty"`                                                       // "" if its disk has room; else what is wrong, in words
+	Replaced          []string               `protobuf:"bytes,104,rep,name=replaced,proto3" json:"replaced,omitempty"`                                               // directories with states that it could not use, each with the reason
 	// Highest log index that a leader has acknowledged, according to recent heartbeats of datanodes;
 	// 0: there were none.
-	Acknowledged  uint64     `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
-	Process       uint64     `protobuf:"varint,180,opt,name=process,proto3" json:"process,omitempty"`                               // random number of the process that answers
-	FeatureLevel  uint32     `protobuf:"varint,190,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that it supports
-	BootId        string     `protobuf:"bytes,200,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`                    // of its machine: oms with the same one share a clock
-	Machine       string     `protobuf:"bytes,201,opt,name=machine,proto3" json:"machine,omitempty"`                                // its setting mini.machine.name
-	Sums          []*RowSum  `protobuf:"bytes,420,rep,name=sums,proto3" json:"sums,omitempty"`                                      // at some recent entries
-	Damage        []*Finding `protobuf:"bytes,421,rep,name=damage,proto3" json:"damage,omitempty"`                                  // what GetGroup.scrub has found
-	Place         *Place     `protobuf:"bytes,900,opt,name=place,proto3" json:"place,omitempty"`
-	CaughtUp      bool       `protobuf:"varint,901,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"` // it follows a leader closely, and has a vote
+	Acknowledged uint64     `protobuf:"varint,110,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	Process      uint64     `protobuf:"varint,180,opt,name=process,proto3" json:"process,omitempty"`                               // random number of the process that answers
+	FeatureLevel uint32     `protobuf:"varint,190,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest that it supports
+	BootId       string     `protobuf:"bytes,200,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`                    // of its machine: oms with the same one share a clock
+	Machine      string     `protobuf:"bytes,201,opt,name=machine,proto3" json:"machine,omitempty"`                                // its setting mini.machine.name
+	Sums         []*RowSum  `protobuf:"bytes,420,rep,name=sums,proto3" json:"sums,omitempty"`                                      // at some recent entries
+	Damage       []*Finding `protobuf:"bytes,421,rep,name=damage,proto3" json:"damage,omitempty"`                                  // what GetGroup.scrub has found
+	Place        *Place     `protobuf:"bytes,900,opt,name=place,proto3" json:"place,omitempty"`
+	CaughtUp     bool       `protobuf:"varint,901,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"` // it follows a leader closely, and has a vote
+	// By the id of an om, also of this one: when the directory that it last used joined the group, in Unix seconds.
+	Joined        map[string]int64 `protobuf:"bytes,1790,rep,name=joined,proto3" json:"joined,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13476,6 +13679,13 @@ func (x *GroupInfo) GetMembers() []*Role {
 func (x *GroupInfo) GetSecretKey() []byte {
 	if x != nil {
 		return x.SecretKey
+	}
+	return nil
+}
+
+func (x *GroupInfo) GetFurtherSecretKeys() [][]byte {
+	if x != nil {
+		return x.FurtherSecretKeys
 	}
 	return nil
 }
@@ -13597,6 +13807,13 @@ func (x *GroupInfo) GetCaughtUp() bool {
 		return x.CaughtUp
 	}
 	return false
+}
+
+func (x *GroupInfo) GetJoined() map[string]int64 {
+	if x != nil {
+		return x.Joined
+	}
+	return nil
 }
 
 // RowSum is the number of an om's rows and the sum of their hashes, after the entry with this index and term.
@@ -16171,6 +16388,7 @@ type ChangeIAM struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IfVersion     uint64                 `protobuf:"varint,1,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	Documents     []*IAMDocument         `protobuf:"bytes,2,rep,name=documents,proto3" json:"documents,omitempty"`
+	Revoked       []*Suspect             `protobuf:"bytes,3,rep,name=revoked,proto3" json:"revoked,omitempty"` // in place of the other fields: see IAMChange.revoked
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16215,6 +16433,13 @@ func (x *ChangeIAM) GetIfVersion() uint64 {
 func (x *ChangeIAM) GetDocuments() []*IAMDocument {
 	if x != nil {
 		return x.Documents
+	}
+	return nil
+}
+
+func (x *ChangeIAM) GetRevoked() []*Suspect {
+	if x != nil {
+		return x.Revoked
 	}
 	return nil
 }
@@ -17169,6 +17394,7 @@ type AccidentList struct {
 	Accidents     []*Accident            `protobuf:"bytes,1,rep,name=accidents,proto3" json:"accidents,omitempty"`
 	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // the removals before this row have been counted
 	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	Bursts        []*Accident            `protobuf:"bytes,4,rep,name=bursts,proto3" json:"bursts,omitempty"` // changes that may go on, and are not among the accidents yet; two for each user
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17224,19 +17450,31 @@ func (x *AccidentList) GetMore() bool {
 	return false
 }
 
+func (x *AccidentList) GetBursts() []*Accident {
+	if x != nil {
+		return x.Bursts
+	}
+	return nil
+}
+
 // Accident is a series of deletions and overwrites by one user, without a pause of more than a minute,
 // of versions that existed when it began.
 type Accident struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	FirstIndex    uint64                 `protobuf:"varint,2,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"` // raft indexes of the first and the last change
-	LastIndex     uint64                 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
-	FirstNs       int64                  `protobuf:"varint,4,opt,name=first_ns,json=firstNs,proto3" json:"first_ns,omitempty"`
-	LastNs        int64                  `protobuf:"varint,5,opt,name=last_ns,json=lastNs,proto3" json:"last_ns,omitempty"`
-	Deleted       uint64                 `protobuf:"varint,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Overwritten   uint64                 `protobuf:"varint,7,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
-	Bytes         uint64                 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Prefix        string                 `protobuf:"bytes,9,opt,name=prefix,proto3" json:"prefix,omitempty"` // the key if there is only one change, or else the folder that has all keys
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	User        string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	FirstIndex  uint64                 `protobuf:"varint,2,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"` // raft indexes of the first and the last change
+	LastIndex   uint64                 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	FirstNs     int64                  `protobuf:"varint,4,opt,name=first_ns,json=firstNs,proto3" json:"first_ns,omitempty"`
+	LastNs      int64                  `protobuf:"varint,5,opt,name=last_ns,json=lastNs,proto3" json:"last_ns,omitempty"`
+	Deleted     uint64                 `protobuf:"varint,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Overwritten uint64                 `protobuf:"varint,7,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
+	Bytes       uint64                 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Prefix      string                 `protobuf:"bytes,9,opt,name=prefix,proto3" json:"prefix,omitempty"` // the key if there is only one change, or else the folder that has all keys
+	// For grouping changes:
+	NewestIndex   uint64    `protobuf:"varint,10,opt,name=newest_index,json=newestIndex,proto3" json:"newest_index,omitempty"` // the highest added_index of the current versions that were removed
+	Peak          uint64    `protobuf:"varint,11,opt,name=peak,proto3" json:"peak,omitempty"`                                  // the most objects in one request, or per second in one burst
+	Rewrites      bool      `protobuf:"varint,12,opt,name=rewrites,proto3" json:"rewrites,omitempty"`                          // it has only overwritten objects that its user had just overwritten
+	Tail          *Accident `protobuf:"bytes,13,opt,name=tail,proto3" json:"tail,omitempty"`                                   // of a burst: its latest requests, not counted yet, which may begin a faster burst
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17334,6 +17572,34 @@ func (x *Accident) GetPrefix() string {
 	return ""
 }
 
+func (x *Accident) GetNewestIndex() uint64 {
+	if x != nil {
+		return x.NewestIndex
+	}
+	return 0
+}
+
+func (x *Accident) GetPeak() uint64 {
+	if x != nil {
+		return x.Peak
+	}
+	return 0
+}
+
+func (x *Accident) GetRewrites() bool {
+	if x != nil {
+		return x.Rewrites
+	}
+	return false
+}
+
+func (x *Accident) GetTail() *Accident {
+	if x != nil {
+		return x.Tail
+	}
+	return nil
+}
+
 // PlanUndo returns a page of what an undo would bring back, in order of keys. It changes nothing, so
 // it is the dry run. For an undo, the client sends each page's steps in RestoreKeys, in their order.
 //
@@ -17354,17 +17620,19 @@ type PlanUndo struct {
 	Limit            uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`                                                 // 0: 1000, the maximum
 	AcceptIncomplete bool   `protobuf:"varint,340,opt,name=accept_incomplete,json=acceptIncomplete,proto3" json:"accept_incomplete,omitempty"` // see UndoPlan.incomplete; false: such a state is HISTORY_EXPIRED
 	Until            *At    `protobuf:"bytes,470,opt,name=until,proto3" json:"until,omitempty"`                                                // only keys whose first change after `at` is part of this state; unset: all
-	ShortLived       bool   `protobuf:"varint,471,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`                   // also bring back lock files and temporary keys
+	LockFiles        bool   `protobuf:"varint,471,opt,name=lock_files,json=lockFiles,proto3" json:"lock_files,omitempty"`                      // also bring back lock files
 	// Make the keys equal to those of the state: also delete those that were created since, and cut off
 	// appends. If versions of the state were evicted or purged, only the uploads of `by` are deleted.
 	// A state that has left the undo window is HISTORY_EXPIRED.
 	Exact bool `protobuf:"varint,472,opt,name=exact,proto3" json:"exact,omitempty"`
 	// Take the versions from the deleted bucket with this id, which must have the same owner. Only missing
-	// keys get one.
+	// keys get one, and keys that have one of that bucket's later versions.
 	DeletedId uint64 `protobuf:"varint,473,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`
 	// Only missing keys get a version, the last that they had. With HistoryInfo.emptied_index as `at`, this
 	// brings back the objects of a deleted bucket.
-	LastVersions  bool `protobuf:"varint,474,opt,name=last_versions,json=lastVersions,proto3" json:"last_versions,omitempty"`
+	LastVersions  bool   `protobuf:"varint,474,opt,name=last_versions,json=lastVersions,proto3" json:"last_versions,omitempty"`
+	DeletedBy     string `protobuf:"bytes,8,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`        // who had deleted the bucket that last_versions fills again; only for a warning
+	OnlyDeleted   bool   `protobuf:"varint,9,opt,name=only_deleted,json=onlyDeleted,proto3" json:"only_deleted,omitempty"` // keys that were overwritten after `at`, but never deleted, stay; not with `exact`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17462,9 +17730,9 @@ func (x *PlanUndo) GetUntil() *At {
 	return nil
 }
 
-func (x *PlanUndo) GetShortLived() bool {
+func (x *PlanUndo) GetLockFiles() bool {
 	if x != nil {
-		return x.ShortLived
+		return x.LockFiles
 	}
 	return false
 }
@@ -17490,16 +17758,26 @@ func (x *PlanUndo) GetLastVersions() bool {
 	return false
 }
 
+func (x *PlanUndo) GetDeletedBy() string {
+	if x != nil {
+		return x.DeletedBy
+	}
+	return ""
+}
+
+func (x *PlanUndo) GetOnlyDeleted() bool {
+	if x != nil {
+		return x.OnlyDeleted
+	}
+	return false
+}
+
 type UndoPlan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Steps         []*UndoStep            `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`                                       // may be empty although more pages follow
 	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                         // empty on the last page
 	Incomplete    bool                   `protobuf:"varint,340,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                          // versions of that state may have been dropped
-	ShortLived    *KeySample             `protobuf:"bytes,470,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`         // keys that were left out, see PlanUndo.short_lived
-	Newer         *KeySample             `protobuf:"bytes,471,opt,name=newer,proto3" json:"newer,omitempty"`                                     // keys that stay because they were created after `at`, and that were overwritten
-	Taken         *KeySample             `protobuf:"bytes,620,opt,name=taken,proto3" json:"taken,omitempty"`                                     // keys of a deleted bucket that stay away, because the new one has another object there
-	Shared        *KeySample             `protobuf:"bytes,621,opt,name=shared,proto3" json:"shared,omitempty"`                                   // keys that `by` and another user have changed, and that keep the change of the other
-	Relabelled    *KeySample             `protobuf:"bytes,3,opt,name=relabelled,proto3" json:"relabelled,omitempty"`                             // keys with an object of `at` whose tags or ACL have changed since, and stay so
+	Warnings      []*UndoWarning         `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`                                 // about the keys of this page
 	LostVersions  bool                   `protobuf:"varint,4,opt,name=lost_versions,json=lostVersions,proto3" json:"lost_versions,omitempty"`    // noncurrent versions of that moment may have been dropped
 	LostDeletions bool                   `protobuf:"varint,5,opt,name=lost_deletions,json=lostDeletions,proto3" json:"lost_deletions,omitempty"` // an exact undo cannot send all deletions that the targets of replication have missed
 	AtIndex       uint64                 `protobuf:"varint,810,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                 // the raft indexes of PlanUndo.at and PlanUndo.until
@@ -17559,37 +17837,9 @@ func (x *UndoPlan) GetIncomplete() bool {
 	return false
 }
 
-func (x *UndoPlan) GetShortLived() *KeySample {
+func (x *UndoPlan) GetWarnings() []*UndoWarning {
 	if x != nil {
-		return x.ShortLived
-	}
-	return nil
-}
-
-func (x *UndoPlan) GetNewer() *KeySample {
-	if x != nil {
-		return x.Newer
-	}
-	return nil
-}
-
-func (x *UndoPlan) GetTaken() *KeySample {
-	if x != nil {
-		return x.Taken
-	}
-	return nil
-}
-
-func (x *UndoPlan) GetShared() *KeySample {
-	if x != nil {
-		return x.Shared
-	}
-	return nil
-}
-
-func (x *UndoPlan) GetRelabelled() *KeySample {
-	if x != nil {
-		return x.Relabelled
+		return x.Warnings
 	}
 	return nil
 }
@@ -17622,29 +17872,30 @@ func (x *UndoPlan) GetUntilIndex() uint64 {
 	return 0
 }
 
-// KeySample is a number of keys, and the first of them.
-type KeySample struct {
+// UndoWarning is a warning of the package undowarning.
+type UndoWarning struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	First         string                 `protobuf:"bytes,2,opt,name=first,proto3" json:"first,omitempty"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Count         uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	First         string                 `protobuf:"bytes,3,opt,name=first,proto3" json:"first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *KeySample) Reset() {
-	*x = KeySample{}
+func (x *UndoWarning) Reset() {
+	*x = UndoWarning{}
 	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *KeySample) String() string {
+func (x *UndoWarning) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*KeySample) ProtoMessage() {}
+func (*UndoWarning) ProtoMessage() {}
 
-func (x *KeySample) ProtoReflect() protoreflect.Message {
+func (x *UndoWarning) ProtoReflect() protoreflect.Message {
 	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -17656,19 +17907,26 @@ func (x *KeySample) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use KeySample.ProtoReflect.Descriptor instead.
-func (*KeySample) Descriptor() ([]byte, []int) {
+// Deprecated: Use UndoWarning.ProtoReflect.Descriptor instead.
+func (*UndoWarning) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
-func (x *KeySample) GetCount() uint64 {
+func (x *UndoWarning) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *UndoWarning) GetCount() uint64 {
 	if x != nil {
 		return x.Count
 	}
 	return 0
 }
 
-func (x *KeySample) GetFirst() string {
+func (x *UndoWarning) GetFirst() string {
 	if x != nil {
 		return x.First
 	}
@@ -17678,13 +17936,12 @@ func (x *KeySample) GetFirst() string {
 type UndoStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Restore       *KeyToRestore          `protobuf:"bytes,1,opt,name=restore,proto3" json:"restore,omitempty"`
-	Version       *KeyInfo               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`                                // that comes back or is deleted, without blocks and parts
-	Replaces      bool                   `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`                             // the key exists now; false: it is deleted
-	RemovedNs     int64                  `protobuf:"varint,4,opt,name=removed_ns,json=removedNs,proto3" json:"removed_ns,omitempty"`          // when the change that is undone was made,
-	RemovedBy     string                 `protobuf:"bytes,5,opt,name=removed_by,json=removedBy,proto3" json:"removed_by,omitempty"`           // and by whom
-	CreatedLater  bool                   `protobuf:"varint,6,opt,name=created_later,json=createdLater,proto3" json:"created_later,omitempty"` // the version was written after `at`
-	Refusal       *commonpb.Error        `protobuf:"bytes,470,opt,name=refusal,proto3" json:"refusal,omitempty"`                              // why RestoreKeys would refuse the step; unset: no reason is known
-	Otherwise     *KeyToRestore          `protobuf:"bytes,7,opt,name=otherwise,proto3" json:"otherwise,omitempty"`                            // if a client has written the key meanwhile: puts the version back below that write
+	Version       *KeyInfo               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`                       // that comes back or is deleted, without blocks and parts
+	Replaces      bool                   `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`                    // the key exists now; false: it is deleted
+	RemovedNs     int64                  `protobuf:"varint,4,opt,name=removed_ns,json=removedNs,proto3" json:"removed_ns,omitempty"` // when the change that is undone was made,
+	RemovedBy     string                 `protobuf:"bytes,5,opt,name=removed_by,json=removedBy,proto3" json:"removed_by,omitempty"`  // and by whom
+	Refusal       *commonpb.Error        `protobuf:"bytes,470,opt,name=refusal,proto3" json:"refusal,omitempty"`                     // why RestoreKeys would refuse the step; unset: no reason is known
+	Otherwise     *KeyToRestore          `protobuf:"bytes,7,opt,name=otherwise,proto3" json:"otherwise,omitempty"`                   // if a client has written the key meanwhile: puts the version back below that write
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17752,13 +18009,6 @@ func (x *UndoStep) GetRemovedBy() string {
 		return x.RemovedBy
 	}
 	return ""
-}
-
-func (x *UndoStep) GetCreatedLater() bool {
-	if x != nil {
-		return x.CreatedLater
-	}
-	return false
 }
 
 func (x *UndoStep) GetRefusal() *commonpb.Error {
@@ -18774,6 +19024,7 @@ type SnapshotInfo struct {
 	ExpiresNs      int64                  `protobuf:"varint,421,opt,name=expires_ns,json=expiresNs,proto3" json:"expires_ns,omitempty"`                // see DeleteSnapshot.protect_history; 0: it stays
 	Incomplete     bool                   `protobuf:"varint,422,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                               // a purge has erased some of its objects
 	ExclusiveBytes uint64                 `protobuf:"varint,423,opt,name=exclusive_bytes,json=exclusiveBytes,proto3" json:"exclusive_bytes,omitempty"` // see ListSnapshots.sizes
+	DeletedBy      *Author                `protobuf:"bytes,424,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`                 // who has caused expires_ns; unset below feature level 2
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -18876,6 +19127,13 @@ func (x *SnapshotInfo) GetExclusiveBytes() uint64 {
 		return x.ExclusiveBytes
 	}
 	return 0
+}
+
+func (x *SnapshotInfo) GetDeletedBy() *Author {
+	if x != nil {
+		return x.DeletedBy
+	}
+	return nil
 }
 
 // SnapshotSchedule has om take a snapshot in each hour and on each day (UTC), named like
@@ -19750,6 +20008,8 @@ type SettingChange struct {
 	By            *Author                `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
 	Before        *Setting               `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
 	ByUndo        bool                   `protobuf:"varint,3,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`
+	Iam           *IAMChange             `protobuf:"bytes,4,opt,name=iam,proto3" json:"iam,omitempty"`                                    // in place of before, in the rows of the bucket id 0
+	RevokedFrom   []byte                 `protobuf:"bytes,5,opt,name=revoked_from,json=revokedFrom,proto3" json:"revoked_from,omitempty"` // in place of before, in the row of a revocation: Author.position of a thief's first change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19803,6 +20063,20 @@ func (x *SettingChange) GetByUndo() bool {
 		return x.ByUndo
 	}
 	return false
+}
+
+func (x *SettingChange) GetIam() *IAMChange {
+	if x != nil {
+		return x.Iam
+	}
+	return nil
+}
+
+func (x *SettingChange) GetRevokedFrom() []byte {
+	if x != nil {
+		return x.RevokedFrom
+	}
+	return nil
 }
 
 // UndoSettings gives the settings of a bucket the values of a moment. The fields are as in PlanUndo. Only an exact undo
@@ -20268,6 +20542,655 @@ func (x *ReplaceLocks) GetVersions() []*ReplaceLocks_Version {
 	return nil
 }
 
+// IAMChange is a change of a document of IAM, or of the secret of a user. It contains no secrets.
+type IAMChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Before        *IAMDocument           `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"` // without content: the document did not exist; unset: only a secret has changed
+	After         *IAMDocument           `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	NewSecrets    []string               `protobuf:"bytes,3,rep,name=new_secrets,json=newSecrets,proto3" json:"new_secrets,omitempty"` // the access keys that have got a secret
+	Revoked       []*Suspect             `protobuf:"bytes,4,rep,name=revoked,proto3" json:"revoked,omitempty"`                         // in place of the other fields: a revocation has taken back their changes until now
+	ByRevocation  bool                   `protobuf:"varint,5,opt,name=by_revocation,json=byRevocation,proto3" json:"by_revocation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IAMChange) Reset() {
+	*x = IAMChange{}
+	mi := &file_ompb_om_proto_msgTypes[214]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IAMChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IAMChange) ProtoMessage() {}
+
+func (x *IAMChange) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[214]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IAMChange.ProtoReflect.Descriptor instead.
+func (*IAMChange) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+}
+
+func (x *IAMChange) GetBefore() *IAMDocument {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *IAMChange) GetAfter() *IAMDocument {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *IAMChange) GetNewSecrets() []string {
+	if x != nil {
+		return x.NewSecrets
+	}
+	return nil
+}
+
+func (x *IAMChange) GetRevoked() []*Suspect {
+	if x != nil {
+		return x.Revoked
+	}
+	return nil
+}
+
+func (x *IAMChange) GetByRevocation() bool {
+	if x != nil {
+		return x.ByRevocation
+	}
+	return false
+}
+
+// ListIAMChanges returns a page of the history of IAM, the oldest change first.
+type ListIAMChanges struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SinceNs       int64                  `protobuf:"varint,1,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`
+	From          []byte                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"` // IAMHistory.next of the previous page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListIAMChanges) Reset() {
+	*x = ListIAMChanges{}
+	mi := &file_ompb_om_proto_msgTypes[215]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListIAMChanges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListIAMChanges) ProtoMessage() {}
+
+func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[215]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListIAMChanges.ProtoReflect.Descriptor instead.
+func (*ListIAMChanges) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+}
+
+func (x *ListIAMChanges) GetSinceNs() int64 {
+	if x != nil {
+		return x.SinceNs
+	}
+	return 0
+}
+
+func (x *ListIAMChanges) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+type IAMHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*SettingChange       `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                     // empty on the last page
+	KnownFromNs   int64                  `protobuf:"varint,3,opt,name=known_from_ns,json=knownFromNs,proto3" json:"known_from_ns,omitempty"` // earlier changes of IAM and of settings are forgotten
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IAMHistory) Reset() {
+	*x = IAMHistory{}
+	mi := &file_ompb_om_proto_msgTypes[216]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IAMHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IAMHistory) ProtoMessage() {}
+
+func (x *IAMHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[216]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IAMHistory.ProtoReflect.Descriptor instead.
+func (*IAMHistory) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{216}
+}
+
+func (x *IAMHistory) GetChanges() []*SettingChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *IAMHistory) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *IAMHistory) GetKnownFromNs() int64 {
+	if x != nil {
+		return x.KnownFromNs
+	}
+	return 0
+}
+
+// Labels are the properties of a version that decide who may read it.
+type Labels struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Acl           *ACL                   `protobuf:"bytes,1,opt,name=acl,proto3" json:"acl,omitempty"`
+	Tags          map[string]string      `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Labels) Reset() {
+	*x = Labels{}
+	mi := &file_ompb_om_proto_msgTypes[217]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Labels) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Labels) ProtoMessage() {}
+
+func (x *Labels) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[217]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Labels.ProtoReflect.Descriptor instead.
+func (*Labels) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+}
+
+func (x *Labels) GetAcl() *ACL {
+	if x != nil {
+		return x.Acl
+	}
+	return nil
+}
+
+func (x *Labels) GetTags() map[string]string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+// LabelChange is a change of the labels of a version, or the creation of a version that has labels.
+type LabelChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	By            []*Author              `protobuf:"bytes,1,rep,name=by,proto3" json:"by,omitempty"` // without positions; the latest author is the last
+	Before        *Labels                `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	Merged        bool                   `protobuf:"varint,3,opt,name=merged,proto3" json:"merged,omitempty"` // the entry stands for several changes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LabelChange) Reset() {
+	*x = LabelChange{}
+	mi := &file_ompb_om_proto_msgTypes[218]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LabelChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LabelChange) ProtoMessage() {}
+
+func (x *LabelChange) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[218]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LabelChange.ProtoReflect.Descriptor instead.
+func (*LabelChange) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+}
+
+func (x *LabelChange) GetBy() []*Author {
+	if x != nil {
+		return x.By
+	}
+	return nil
+}
+
+func (x *LabelChange) GetBefore() *Labels {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *LabelChange) GetMerged() bool {
+	if x != nil {
+		return x.Merged
+	}
+	return false
+}
+
+// Suspect selects the changes that were made with one credential during a period.
+type Suspect struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AccessKey     string                 `protobuf:"bytes,1,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"` // without an access key: a web identity, "*" for all of them, or "" for anonymous callers
+	FromNs        int64                  `protobuf:"varint,3,opt,name=from_ns,json=fromNs,proto3" json:"from_ns,omitempty"`
+	UntilNs       int64                  `protobuf:"varint,4,opt,name=until_ns,json=untilNs,proto3" json:"until_ns,omitempty"` // 0: no end
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Suspect) Reset() {
+	*x = Suspect{}
+	mi := &file_ompb_om_proto_msgTypes[219]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Suspect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Suspect) ProtoMessage() {}
+
+func (x *Suspect) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[219]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
+func (*Suspect) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{219}
+}
+
+func (x *Suspect) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *Suspect) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Suspect) GetFromNs() int64 {
+	if x != nil {
+		return x.FromNs
+	}
+	return 0
+}
+
+func (x *Suspect) GetUntilNs() int64 {
+	if x != nil {
+		return x.UntilNs
+	}
+	return 0
+}
+
+// ListOpenings returns a page of what suspects have changed about the access to a bucket, if that is still in effect.
+// The first page has the settings, and the other pages have versions.
+type ListOpenings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	DeletedId     uint64                 `protobuf:"varint,2,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // in place of ref: the id of a deleted bucket
+	Suspects      []*Suspect             `protobuf:"bytes,3,rep,name=suspects,proto3" json:"suspects,omitempty"`
+	From          []byte                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"` // Openings.next of the previous page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOpenings) Reset() {
+	*x = ListOpenings{}
+	mi := &file_ompb_om_proto_msgTypes[220]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOpenings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOpenings) ProtoMessage() {}
+
+func (x *ListOpenings) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[220]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOpenings.ProtoReflect.Descriptor instead.
+func (*ListOpenings) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{220}
+}
+
+func (x *ListOpenings) GetRef() *BucketRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
+func (x *ListOpenings) GetDeletedId() uint64 {
+	if x != nil {
+		return x.DeletedId
+	}
+	return 0
+}
+
+func (x *ListOpenings) GetSuspects() []*Suspect {
+	if x != nil {
+		return x.Suspects
+	}
+	return nil
+}
+
+func (x *ListOpenings) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+type Openings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Created       bool                   `protobuf:"varint,1,opt,name=created,proto3" json:"created,omitempty"`  // a suspect has created the bucket
+	Settings      []string               `protobuf:"bytes,2,rep,name=settings,proto3" json:"settings,omitempty"` // also the expiries of the bucket and its snapshots, in words
+	Versions      []*OpenVersion         `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty"`
+	Next          []byte                 `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"` // empty on the last page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Openings) Reset() {
+	*x = Openings{}
+	mi := &file_ompb_om_proto_msgTypes[221]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Openings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Openings) ProtoMessage() {}
+
+func (x *Openings) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[221]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Openings.ProtoReflect.Descriptor instead.
+func (*Openings) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{221}
+}
+
+func (x *Openings) GetCreated() bool {
+	if x != nil {
+		return x.Created
+	}
+	return false
+}
+
+func (x *Openings) GetSettings() []string {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Openings) GetVersions() []*OpenVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *Openings) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+type OpenVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	VersionId     string                 `protobuf:"bytes,2,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
+	PastRow       []byte                 `protobuf:"bytes,3,opt,name=past_row,json=pastRow,proto3" json:"past_row,omitempty"`    // the row key of a past version
+	UploadId      string                 `protobuf:"bytes,4,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"` // in place of version_id: an unfinished upload
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenVersion) Reset() {
+	*x = OpenVersion{}
+	mi := &file_ompb_om_proto_msgTypes[222]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenVersion) ProtoMessage() {}
+
+func (x *OpenVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[222]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenVersion.ProtoReflect.Descriptor instead.
+func (*OpenVersion) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{222}
+}
+
+func (x *OpenVersion) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *OpenVersion) GetVersionId() string {
+	if x != nil {
+		return x.VersionId
+	}
+	return ""
+}
+
+func (x *OpenVersion) GetPastRow() []byte {
+	if x != nil {
+		return x.PastRow
+	}
+	return nil
+}
+
+func (x *OpenVersion) GetUploadId() string {
+	if x != nil {
+		return x.UploadId
+	}
+	return ""
+}
+
+// CloseOpenings takes back what suspects have done to the labels of versions or, without versions, to the settings.
+// After an error, a part of the request may be done. The request can be repeated.
+type CloseOpenings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	DeletedId     uint64                 `protobuf:"varint,2,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`
+	Suspects      []*Suspect             `protobuf:"bytes,3,rep,name=suspects,proto3" json:"suspects,omitempty"`
+	Versions      []*OpenVersion         `protobuf:"bytes,4,rep,name=versions,proto3" json:"versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloseOpenings) Reset() {
+	*x = CloseOpenings{}
+	mi := &file_ompb_om_proto_msgTypes[223]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloseOpenings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloseOpenings) ProtoMessage() {}
+
+func (x *CloseOpenings) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[223]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloseOpenings.ProtoReflect.Descriptor instead.
+func (*CloseOpenings) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{223}
+}
+
+func (x *CloseOpenings) GetRef() *BucketRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
+func (x *CloseOpenings) GetDeletedId() uint64 {
+	if x != nil {
+		return x.DeletedId
+	}
+	return 0
+}
+
+func (x *CloseOpenings) GetSuspects() []*Suspect {
+	if x != nil {
+		return x.Suspects
+	}
+	return nil
+}
+
+func (x *CloseOpenings) GetVersions() []*OpenVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
 // CopyFork copies the next page of keys to a fork. The response is the bucket.
 type CopyFork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -20279,7 +21202,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20291,7 +21214,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20304,7 +21227,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+	return file_ompb_om_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -20335,7 +21258,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20347,7 +21270,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20360,7 +21283,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+	return file_ompb_om_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -20430,7 +21353,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20442,7 +21365,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20455,7 +21378,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216}
+	return file_ompb_om_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -20670,7 +21593,7 @@ type Routine struct {
 
 func (x *Routine) Reset() {
 	*x = Routine{}
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20682,7 +21605,7 @@ func (x *Routine) String() string {
 func (*Routine) ProtoMessage() {}
 
 func (x *Routine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20695,7 +21618,7 @@ func (x *Routine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routine.ProtoReflect.Descriptor instead.
 func (*Routine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+	return file_ompb_om_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *Routine) GetUser() string {
@@ -20751,7 +21674,7 @@ type NoteRoutine struct {
 
 func (x *NoteRoutine) Reset() {
 	*x = NoteRoutine{}
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20763,7 +21686,7 @@ func (x *NoteRoutine) String() string {
 func (*NoteRoutine) ProtoMessage() {}
 
 func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20776,7 +21699,7 @@ func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRoutine.ProtoReflect.Descriptor instead.
 func (*NoteRoutine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+	return file_ompb_om_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *NoteRoutine) GetBucketId() uint64 {
@@ -20815,7 +21738,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20827,7 +21750,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20840,7 +21763,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{219}
+	return file_ompb_om_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *Removal) GetKey() string {
@@ -20943,7 +21866,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20955,7 +21878,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20968,7 +21891,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{220}
+	return file_ompb_om_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -21030,7 +21953,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21042,7 +21965,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21085,7 +22008,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[238]
+	mi := &file_ompb_om_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21097,7 +22020,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[238]
+	mi := &file_ompb_om_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21158,7 +22081,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[239]
+	mi := &file_ompb_om_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21170,7 +22093,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[239]
+	mi := &file_ompb_om_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21213,7 +22136,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[240]
+	mi := &file_ompb_om_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21225,7 +22148,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[240]
+	mi := &file_ompb_om_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21289,7 +22212,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[241]
+	mi := &file_ompb_om_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21301,7 +22224,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[241]
+	mi := &file_ompb_om_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21387,7 +22310,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\x9bD\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\x91I\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -21533,7 +22456,15 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vcheck_store\x18\xbc\x05 \x01(\v2\x14.ozone.om.CheckStoreB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\n" +
 	"checkStore\x12C\n" +
 	"\frecord_check\x18\xbd\x05 \x01(\v2\x15.ozone.om.RecordCheckB\x06\x82\xb5\x18\x02\b\x03H\x00R\vrecordCheck\x12-\n" +
-	"\x04mend\x18\xbe\x05 \x01(\v2\x0e.ozone.om.MendB\x06\x82\xb5\x18\x02\b\x03H\x00R\x04mend\x12:\n" +
+	"\x04mend\x18\xbe\x05 \x01(\v2\x0e.ozone.om.MendB\x06\x82\xb5\x18\x02\b\x03H\x00R\x04mend\x12T\n" +
+	"\x11replace_data_keys\x18\xd4\f \x01(\v2\x19.ozone.om.ReplaceDataKeysB\n" +
+	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x02H\x00R\x0freplaceDataKeys\x12I\n" +
+	"\x0ecount_key_uses\x18\xd5\f \x01(\v2\x16.ozone.om.CountKeyUsesB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\fcountKeyUses\x12N\n" +
+	"\x0frecord_key_uses\x18\xd6\f \x01(\v2\x17.ozone.om.RecordKeyUsesB\n" +
+	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\rrecordKeyUses\x12K\n" +
+	"\x0ereseal_secrets\x18\xd7\f \x01(\v2\x17.ozone.om.ResealSecretsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\rresealSecrets\x12P\n" +
+	"\x0freplace_secrets\x18\xd8\f \x01(\v2\x18.ozone.om.ReplaceSecretsB\n" +
+	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\x0ereplaceSecrets\x12:\n" +
 	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12I\n" +
 	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x17.ozone.om.ListAccidentsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12E\n" +
 	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\vrestoreKeys\x12F\n" +
@@ -21550,7 +22481,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"forkBucket\x12H\n" +
 	"\rundo_settings\x18\xac\x06 \x01(\v2\x16.ozone.om.UndoSettingsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\fundoSettings\x12H\n" +
 	"\rrelease_locks\x18\xad\x06 \x01(\v2\x16.ozone.om.ReleaseLocksB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\freleaseLocks\x12F\n" +
-	"\rreplace_locks\x18\xae\x06 \x01(\v2\x16.ozone.om.ReplaceLocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\freplaceLocks\x12R\n" +
+	"\rreplace_locks\x18\xae\x06 \x01(\v2\x16.ozone.om.ReplaceLocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\freplaceLocks\x12M\n" +
+	"\x10list_iam_changes\x18\xca\f \x01(\v2\x18.ozone.om.ListIAMChangesB\x06\x82\xb5\x18\x02\b\x01H\x00R\x0elistIamChanges\x12F\n" +
+	"\rlist_openings\x18\xcb\f \x01(\v2\x16.ozone.om.ListOpeningsB\x06\x82\xb5\x18\x02\b\x01H\x00R\flistOpenings\x12M\n" +
+	"\x0eclose_openings\x18\xcc\f \x01(\v2\x17.ozone.om.CloseOpeningsB\n" +
+	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x02H\x00R\rcloseOpenings\x12R\n" +
 	"\x11configure_history\x18\xe7\x01 \x01(\v2\x1a.ozone.om.ConfigureHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10configureHistory\x12G\n" +
 	"\fnote_routine\x18\xb6\f \x01(\v2\x15.ozone.om.NoteRoutineB\n" +
 	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\vnoteRoutine\x12I\n" +
@@ -21572,7 +22507,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\x98\x14\n" +
+	"\x05LOCAL\x10\x05\"\xff\x15\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -21614,7 +22549,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06status\x18\xb7\x01 \x01(\v2\x17.ozone.om.ClusterStatusH\x00R\x06status\x128\n" +
 	"\vstop_answer\x18\x84\a \x01(\v2\x14.ozone.om.StopAnswerH\x00R\n" +
 	"stopAnswer\x122\n" +
-	"\tkey_trial\x18\x85\a \x01(\v2\x12.ozone.om.KeyTrialH\x00R\bkeyTrial\x122\n" +
+	"\tkey_trial\x18\x85\a \x01(\v2\x12.ozone.om.KeyTrialH\x00R\bkeyTrial\x12/\n" +
+	"\bkey_uses\x18\xd5\f \x01(\v2\x11.ozone.om.KeyUsesH\x00R\akeyUses\x12G\n" +
+	"\x10resealed_secrets\x18\xd7\f \x01(\v2\x19.ozone.om.ResealedSecretsH\x00R\x0fresealedSecrets\x122\n" +
 	"\tjob_lease\x18\xc8\x01 \x01(\v2\x12.ozone.om.JobLeaseH\x00R\bjobLease\x129\n" +
 	"\atargets\x18\xc9\x01 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargets\x12/\n" +
 	"\x06unsent\x18\xca\x01 \x01(\v2\x14.ozone.om.UnsentListH\x00R\x06unsent\x121\n" +
@@ -21627,7 +22564,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tsnapshots\x18\xe0\x01 \x01(\v2\x16.ozone.om.SnapshotListH\x00R\tsnapshots\x12(\n" +
 	"\x04diff\x18\xe1\x01 \x01(\v2\x11.ozone.om.KeyDiffH\x00R\x04diff\x12>\n" +
 	"\rsettings_undo\x18\xac\x06 \x01(\v2\x16.ozone.om.SettingsUndoH\x00R\fsettingsUndo\x12A\n" +
-	"\x0ereleased_locks\x18\xad\x06 \x01(\v2\x17.ozone.om.ReleasedLocksH\x00R\rreleasedLocks\x12.\n" +
+	"\x0ereleased_locks\x18\xad\x06 \x01(\v2\x17.ozone.om.ReleasedLocksH\x00R\rreleasedLocks\x128\n" +
+	"\viam_history\x18\xca\f \x01(\v2\x14.ozone.om.IAMHistoryH\x00R\n" +
+	"iamHistory\x121\n" +
+	"\bopenings\x18\xcb\f \x01(\v2\x12.ozone.om.OpeningsH\x00R\bopenings\x12.\n" +
 	"\x05check\x18\xbc\x05 \x01(\v2\x15.ozone.om.CheckReportH\x00R\x05checkB\b\n" +
 	"\x06result\"<\n" +
 	"\fCreateVolume\x12\x16\n" +
@@ -21896,7 +22836,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tchecksums\x18\x04 \x03(\v2\x12.ozone.om.ChecksumR\tchecksums\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12!\n" +
 	"\fforeign_etag\x18\x06 \x01(\bR\vforeignEtag\x12/\n" +
-	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xb3\n" +
+	"\x06before\x18\xdc\x01 \x01(\v2\x16.ozone.om.BeforeAppendR\x06before\"\xf0\n" +
 	"\n" +
 	"\aKeyInfo\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
@@ -21950,7 +22890,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\badded_by\x18  \x01(\tR\aaddedBy\x12\x1b\n" +
 	"\tformer_id\x18) \x01(\tR\bformerId\x12%\n" +
 	"\x0emetadata_bytes\x18, \x01(\x04R\rmetadataBytes\x128\n" +
-	"\flock_changes\x18\xaa\x06 \x03(\v2\x14.ozone.om.LockChangeR\vlockChanges\"P\n" +
+	"\flock_changes\x18\xaa\x06 \x03(\v2\x14.ozone.om.LockChangeR\vlockChanges\x12;\n" +
+	"\rlabel_changes\x18\xca\f \x03(\v2\x15.ozone.om.LabelChangeR\flabelChanges\"P\n" +
 	"\aAppends\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\rR\x05parts\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x1b\n" +
@@ -22653,7 +23594,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12-\n" +
 	"\bproblems\x18\x02 \x03(\v2\x11.ozone.om.ProblemR\bproblems\" \n" +
 	"\bGetGroup\x12\x14\n" +
-	"\x05scrub\x18\x01 \x01(\bR\x05scrub\"\xec\x05\n" +
+	"\x05scrub\x18\x01 \x01(\bR\x05scrub\"\x92\a\n" +
 	"\tGroupInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -22664,7 +23605,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12(\n" +
 	"\amembers\x18\a \x03(\v2\x0e.ozone.om.RoleR\amembers\x12\x1d\n" +
 	"\n" +
-	"secret_key\x18\b \x01(\fR\tsecretKey\x12\x1b\n" +
+	"secret_key\x18\b \x01(\fR\tsecretKey\x12/\n" +
+	"\x13further_secret_keys\x18\xd4\f \x03(\fR\x11furtherSecretKeys\x12\x1b\n" +
 	"\brecovery\x18\x82\x01 \x01(\x04R\brecovery\x12\x1c\n" +
 	"\twaits_for\x18\xe9\x02 \x01(\tR\bwaitsFor\x12\x1d\n" +
 	"\tunadopted\x18\xe8\x02 \x01(\bR\tunadopted\x12\x17\n" +
@@ -22682,7 +23624,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04sums\x18\xa4\x03 \x03(\v2\x10.ozone.om.RowSumR\x04sums\x12*\n" +
 	"\x06damage\x18\xa5\x03 \x03(\v2\x11.ozone.om.FindingR\x06damage\x12&\n" +
 	"\x05place\x18\x84\a \x01(\v2\x0f.ozone.om.PlaceR\x05place\x12\x1c\n" +
-	"\tcaught_up\x18\x85\a \x01(\bR\bcaughtUp\"Z\n" +
+	"\tcaught_up\x18\x85\a \x01(\bR\bcaughtUp\x128\n" +
+	"\x06joined\x18\xfe\r \x03(\v2\x1f.ozone.om.GroupInfo.JoinedEntryR\x06joined\x1a9\n" +
+	"\vJoinedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"Z\n" +
 	"\x06RowSum\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -22899,11 +23845,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"created_ns\x18\x02 \x01(\x03R\tcreatedNs\x12\x1a\n" +
 	"\binactive\x18\x03 \x01(\bR\binactive\x12\x16\n" +
 	"\x06secret\x18\x04 \x01(\tR\x06secret\x12#\n" +
-	"\rsealed_secret\x18\x05 \x01(\fR\fsealedSecret\"_\n" +
+	"\rsealed_secret\x18\x05 \x01(\fR\fsealedSecret\"\x92\x01\n" +
 	"\tChangeIAM\x12\x1d\n" +
 	"\n" +
 	"if_version\x18\x01 \x01(\x04R\tifVersion\x123\n" +
-	"\tdocuments\x18\x02 \x03(\v2\x15.ozone.om.IAMDocumentR\tdocuments\"2\n" +
+	"\tdocuments\x18\x02 \x03(\v2\x15.ozone.om.IAMDocumentR\tdocuments\x121\n" +
+	"\arevoked\x18\x03 \x03(\v2\x11.ozone.om.SuspectB\x04\x88\xb5\x18\x02R\arevoked\"2\n" +
 	"\x06GetIAM\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\"\xbf\x01\n" +
@@ -22986,11 +23933,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12-\n" +
 	"\x06so_far\x18\x04 \x01(\v2\x16.ozone.om.AccidentListR\x05soFar\x12\x1d\n" +
 	"\n" +
-	"deleted_id\x18\x05 \x01(\x04R\tdeletedId\"h\n" +
+	"deleted_id\x18\x05 \x01(\x04R\tdeletedId\"\x94\x01\n" +
 	"\fAccidentList\x120\n" +
 	"\taccidents\x18\x01 \x03(\v2\x12.ozone.om.AccidentR\taccidents\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xfc\x01\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12*\n" +
+	"\x06bursts\x18\x04 \x03(\v2\x12.ozone.om.AccidentR\x06bursts\"\xf7\x02\n" +
 	"\bAccident\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1f\n" +
 	"\vfirst_index\x18\x02 \x01(\x04R\n" +
@@ -23002,7 +23950,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\adeleted\x18\x06 \x01(\x04R\adeleted\x12 \n" +
 	"\voverwritten\x18\a \x01(\x04R\voverwritten\x12\x14\n" +
 	"\x05bytes\x18\b \x01(\x04R\x05bytes\x12\x16\n" +
-	"\x06prefix\x18\t \x01(\tR\x06prefix\"\x9c\x03\n" +
+	"\x06prefix\x18\t \x01(\tR\x06prefix\x12!\n" +
+	"\fnewest_index\x18\n" +
+	" \x01(\x04R\vnewestIndex\x12\x12\n" +
+	"\x04peak\x18\v \x01(\x04R\x04peak\x12\x1a\n" +
+	"\brewrites\x18\f \x01(\bR\brewrites\x12&\n" +
+	"\x04tail\x18\r \x01(\v2\x12.ozone.om.AccidentR\x04tail\"\xdc\x03\n" +
 	"\bPlanUndo\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x1c\n" +
@@ -23012,35 +23965,32 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05after\x18\x06 \x01(\fR\x05after\x12\x14\n" +
 	"\x05limit\x18\a \x01(\rR\x05limit\x12,\n" +
 	"\x11accept_incomplete\x18\xd4\x02 \x01(\bR\x10acceptIncomplete\x12#\n" +
-	"\x05until\x18\xd6\x03 \x01(\v2\f.ozone.om.AtR\x05until\x12 \n" +
-	"\vshort_lived\x18\xd7\x03 \x01(\bR\n" +
-	"shortLived\x12\x15\n" +
+	"\x05until\x18\xd6\x03 \x01(\v2\f.ozone.om.AtR\x05until\x12\x1e\n" +
+	"\n" +
+	"lock_files\x18\xd7\x03 \x01(\bR\tlockFiles\x12\x15\n" +
 	"\x05exact\x18\xd8\x03 \x01(\bR\x05exact\x12\x1e\n" +
 	"\n" +
 	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\x12$\n" +
-	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\"\xe5\x03\n" +
+	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\x12\x1d\n" +
+	"\n" +
+	"deleted_by\x18\b \x01(\tR\tdeletedBy\x12!\n" +
+	"\fonly_deleted\x18\t \x01(\bR\vonlyDeleted\"\xcc\x02\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
 	"\n" +
 	"incomplete\x18\xd4\x02 \x01(\bR\n" +
-	"incomplete\x125\n" +
-	"\vshort_lived\x18\xd6\x03 \x01(\v2\x13.ozone.om.KeySampleR\n" +
-	"shortLived\x12*\n" +
-	"\x05newer\x18\xd7\x03 \x01(\v2\x13.ozone.om.KeySampleR\x05newer\x12*\n" +
-	"\x05taken\x18\xec\x04 \x01(\v2\x13.ozone.om.KeySampleR\x05taken\x12,\n" +
-	"\x06shared\x18\xed\x04 \x01(\v2\x13.ozone.om.KeySampleR\x06shared\x123\n" +
-	"\n" +
-	"relabelled\x18\x03 \x01(\v2\x13.ozone.om.KeySampleR\n" +
-	"relabelled\x12#\n" +
+	"incomplete\x121\n" +
+	"\bwarnings\x18\x06 \x03(\v2\x15.ozone.om.UndoWarningR\bwarnings\x12#\n" +
 	"\rlost_versions\x18\x04 \x01(\bR\flostVersions\x12%\n" +
 	"\x0elost_deletions\x18\x05 \x01(\bR\rlostDeletions\x12\x1a\n" +
 	"\bat_index\x18\xaa\x06 \x01(\x04R\aatIndex\x12 \n" +
 	"\vuntil_index\x18\xab\x06 \x01(\x04R\n" +
-	"untilIndex\"7\n" +
-	"\tKeySample\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
-	"\x05first\x18\x02 \x01(\tR\x05first\"\xce\x02\n" +
+	"untilIndexJ\x04\b\x03\x10\x04J\x06\b\xd6\x03\x10\xd7\x03J\x06\b\xd7\x03\x10\xd8\x03J\x06\b\xec\x04\x10\xed\x04J\x06\b\xed\x04\x10\xee\x04\"M\n" +
+	"\vUndoWarning\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x14\n" +
+	"\x05first\x18\x03 \x01(\tR\x05first\"\xaf\x02\n" +
 	"\bUndoStep\x120\n" +
 	"\arestore\x18\x01 \x01(\v2\x16.ozone.om.KeyToRestoreR\arestore\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.ozone.om.KeyInfoR\aversion\x12\x1a\n" +
@@ -23048,10 +23998,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"removed_ns\x18\x04 \x01(\x03R\tremovedNs\x12\x1d\n" +
 	"\n" +
-	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12#\n" +
-	"\rcreated_later\x18\x06 \x01(\bR\fcreatedLater\x12.\n" +
+	"removed_by\x18\x05 \x01(\tR\tremovedBy\x12.\n" +
 	"\arefusal\x18\xd6\x03 \x01(\v2\x13.ozone.common.ErrorR\arefusal\x124\n" +
-	"\totherwise\x18\a \x01(\v2\x16.ozone.om.KeyToRestoreR\totherwise\"\xe1\x02\n" +
+	"\totherwise\x18\a \x01(\v2\x16.ozone.om.KeyToRestoreR\totherwiseJ\x04\b\x06\x10\a\"\xe1\x02\n" +
 	"\fKeyToRestore\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12#\n" +
 	"\rremoved_index\x18\x02 \x01(\x04R\fremovedIndex\x12'\n" +
@@ -23131,7 +24080,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x15\n" +
 	"\x05sizes\x18\xa4\x03 \x01(\bR\x05sizes\"D\n" +
 	"\fSnapshotList\x124\n" +
-	"\tsnapshots\x18\x01 \x03(\v2\x16.ozone.om.SnapshotInfoR\tsnapshots\"\xba\x02\n" +
+	"\tsnapshots\x18\x01 \x03(\v2\x16.ozone.om.SnapshotInfoR\tsnapshots\"\xec\x02\n" +
 	"\fSnapshotInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x17\n" +
@@ -23146,7 +24095,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\xa6\x03 \x01(\bR\n" +
 	"incomplete\x12(\n" +
-	"\x0fexclusive_bytes\x18\xa7\x03 \x01(\x04R\x0eexclusiveBytes\"@\n" +
+	"\x0fexclusive_bytes\x18\xa7\x03 \x01(\x04R\x0eexclusiveBytes\x120\n" +
+	"\n" +
+	"deleted_by\x18\xa8\x03 \x01(\v2\x10.ozone.om.AuthorR\tdeletedBy\"@\n" +
 	"\x10SnapshotSchedule\x12\x16\n" +
 	"\x06hourly\x18\x01 \x01(\rR\x06hourly\x12\x14\n" +
 	"\x05daily\x18\x02 \x01(\rR\x05daily\"\xdc\x01\n" +
@@ -23211,11 +24162,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05quota\x18\x02 \x01(\v2\x12.ozone.om.SetQuotaH\x00R\x05quota\x125\n" +
 	"\x05rules\x18\x03 \x01(\v2\x1d.ozone.om.ChangeTargets.RulesH\x00R\x05rules\x128\n" +
 	"\atargets\x18\x04 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargetsB\a\n" +
-	"\x05value\"u\n" +
+	"\x05value\"\xbf\x01\n" +
 	"\rSettingChange\x12 \n" +
 	"\x02by\x18\x01 \x01(\v2\x10.ozone.om.AuthorR\x02by\x12)\n" +
 	"\x06before\x18\x02 \x01(\v2\x11.ozone.om.SettingR\x06before\x12\x17\n" +
-	"\aby_undo\x18\x03 \x01(\bR\x06byUndo\"\xd5\x01\n" +
+	"\aby_undo\x18\x03 \x01(\bR\x06byUndo\x12%\n" +
+	"\x03iam\x18\x04 \x01(\v2\x13.ozone.om.IAMChangeR\x03iam\x12!\n" +
+	"\frevoked_from\x18\x05 \x01(\fR\vrevokedFrom\"\xd5\x01\n" +
 	"\fUndoSettings\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1c\n" +
 	"\x02at\x18\x02 \x01(\v2\f.ozone.om.AtR\x02at\x12\"\n" +
@@ -23284,7 +24237,61 @@ const file_ompb_om_proto_rawDesc = "" +
 	"version_id\x18\x02 \x01(\tR\tversionId\x12*\n" +
 	"\x05found\x18\x03 \x03(\v2\x14.ozone.om.LockChangeR\x05found\x12(\n" +
 	"\x04left\x18\x04 \x03(\v2\x14.ozone.om.LockChangeR\x04left\x12\x19\n" +
-	"\bpast_row\x18\x05 \x01(\fR\apastRow\"G\n" +
+	"\bpast_row\x18\x05 \x01(\fR\apastRow\"\xda\x01\n" +
+	"\tIAMChange\x12-\n" +
+	"\x06before\x18\x01 \x01(\v2\x15.ozone.om.IAMDocumentR\x06before\x12+\n" +
+	"\x05after\x18\x02 \x01(\v2\x15.ozone.om.IAMDocumentR\x05after\x12\x1f\n" +
+	"\vnew_secrets\x18\x03 \x03(\tR\n" +
+	"newSecrets\x12+\n" +
+	"\arevoked\x18\x04 \x03(\v2\x11.ozone.om.SuspectR\arevoked\x12#\n" +
+	"\rby_revocation\x18\x05 \x01(\bR\fbyRevocation\"?\n" +
+	"\x0eListIAMChanges\x12\x19\n" +
+	"\bsince_ns\x18\x01 \x01(\x03R\asinceNs\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\fR\x04from\"w\n" +
+	"\n" +
+	"IAMHistory\x121\n" +
+	"\achanges\x18\x01 \x03(\v2\x17.ozone.om.SettingChangeR\achanges\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\fR\x04next\x12\"\n" +
+	"\rknown_from_ns\x18\x03 \x01(\x03R\vknownFromNs\"\x92\x01\n" +
+	"\x06Labels\x12\x1f\n" +
+	"\x03acl\x18\x01 \x01(\v2\r.ozone.om.ACLR\x03acl\x12.\n" +
+	"\x04tags\x18\x02 \x03(\v2\x1a.ozone.om.Labels.TagsEntryR\x04tags\x1a7\n" +
+	"\tTagsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +
+	"\vLabelChange\x12 \n" +
+	"\x02by\x18\x01 \x03(\v2\x10.ozone.om.AuthorR\x02by\x12(\n" +
+	"\x06before\x18\x02 \x01(\v2\x10.ozone.om.LabelsR\x06before\x12\x16\n" +
+	"\x06merged\x18\x03 \x01(\bR\x06merged\"\x88\x01\n" +
+	"\aSuspect\x12#\n" +
+	"\n" +
+	"access_key\x18\x01 \x01(\tB\x04\x88\xb5\x18\x02R\taccessKey\x12\x18\n" +
+	"\x04user\x18\x02 \x01(\tB\x04\x88\xb5\x18\x02R\x04user\x12\x1d\n" +
+	"\afrom_ns\x18\x03 \x01(\x03B\x04\x88\xb5\x18\x02R\x06fromNs\x12\x1f\n" +
+	"\buntil_ns\x18\x04 \x01(\x03B\x04\x88\xb5\x18\x02R\auntilNs\"\x97\x01\n" +
+	"\fListOpenings\x12%\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1d\n" +
+	"\n" +
+	"deleted_id\x18\x02 \x01(\x04R\tdeletedId\x12-\n" +
+	"\bsuspects\x18\x03 \x03(\v2\x11.ozone.om.SuspectR\bsuspects\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\fR\x04from\"\x87\x01\n" +
+	"\bOpenings\x12\x18\n" +
+	"\acreated\x18\x01 \x01(\bR\acreated\x12\x1a\n" +
+	"\bsettings\x18\x02 \x03(\tR\bsettings\x121\n" +
+	"\bversions\x18\x03 \x03(\v2\x15.ozone.om.OpenVersionR\bversions\x12\x12\n" +
+	"\x04next\x18\x04 \x01(\fR\x04next\"\x8e\x01\n" +
+	"\vOpenVersion\x12\x16\n" +
+	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\x02R\x03key\x12#\n" +
+	"\n" +
+	"version_id\x18\x02 \x01(\tB\x04\x88\xb5\x18\x02R\tversionId\x12\x1f\n" +
+	"\bpast_row\x18\x03 \x01(\fB\x04\x88\xb5\x18\x02R\apastRow\x12!\n" +
+	"\tupload_id\x18\x04 \x01(\tB\x04\x88\xb5\x18\x02R\buploadId\"\xcf\x01\n" +
+	"\rCloseOpenings\x12+\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefB\x04\x88\xb5\x18\x02R\x03ref\x12#\n" +
+	"\n" +
+	"deleted_id\x18\x02 \x01(\x04B\x04\x88\xb5\x18\x02R\tdeletedId\x123\n" +
+	"\bsuspects\x18\x03 \x03(\v2\x11.ozone.om.SuspectB\x04\x88\xb5\x18\x02R\bsuspects\x127\n" +
+	"\bversions\x18\x04 \x03(\v2\x15.ozone.om.OpenVersionB\x04\x88\xb5\x18\x02R\bversions\"G\n" +
 	"\bCopyFork\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x99\x01\n" +
@@ -23385,7 +24392,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 242)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 254)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -23571,7 +24578,7 @@ var file_ompb_om_proto_goTypes = []any{
 	(*Accident)(nil),                  // 181: ozone.om.Accident
 	(*PlanUndo)(nil),                  // 182: ozone.om.PlanUndo
 	(*UndoPlan)(nil),                  // 183: ozone.om.UndoPlan
-	(*KeySample)(nil),                 // 184: ozone.om.KeySample
+	(*UndoWarning)(nil),               // 184: ozone.om.UndoWarning
 	(*UndoStep)(nil),                  // 185: ozone.om.UndoStep
 	(*KeyToRestore)(nil),              // 186: ozone.om.KeyToRestore
 	(*RestoreKeys)(nil),               // 187: ozone.om.RestoreKeys
@@ -23606,65 +24613,84 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ReleaseLocks)(nil),              // 216: ozone.om.ReleaseLocks
 	(*ReleasedLocks)(nil),             // 217: ozone.om.ReleasedLocks
 	(*ReplaceLocks)(nil),              // 218: ozone.om.ReplaceLocks
-	(*CopyFork)(nil),                  // 219: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 220: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 221: ozone.om.BucketHistory
-	(*Routine)(nil),                   // 222: ozone.om.Routine
-	(*NoteRoutine)(nil),               // 223: ozone.om.NoteRoutine
-	(*Removal)(nil),                   // 224: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 225: ozone.om.BeforeAppend
-	nil,                               // 226: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 227: ozone.om.ChangeTargets.Rules
-	nil,                               // 228: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 229: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 230: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 231: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 232: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 233: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 234: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 235: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 236: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 237: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 238: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 239: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 240: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 241: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 242: ozone.om.EncodingReport.BySchemeEntry
-	(*SettingsUndo_Step)(nil),         // 243: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 244: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 245: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 246: ozone.om.ReplaceLocks.Version
-	(*ListUnsent)(nil),                // 247: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 248: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 249: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 250: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 251: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 252: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 253: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 254: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 255: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 256: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 257: ozone.om.Mend
-	(*commonpb.Error)(nil),            // 258: ozone.common.Error
-	(*BackupState)(nil),               // 259: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 260: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 261: ozone.om.KeyTrial
-	(*JobLease)(nil),                  // 262: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 263: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 264: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 265: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 266: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 267: ozone.common.Block
-	(*commonpb.Node)(nil),             // 268: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 269: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 270: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 271: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 272: ozone.om.Safety
-	(*JobStatus)(nil),                 // 273: ozone.om.JobStatus
-	(*Finding)(nil),                   // 274: ozone.om.Finding
-	(*Place)(nil),                     // 275: ozone.om.Place
-	(*ReplicationRule)(nil),           // 276: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 277: google.protobuf.FieldOptions
+	(*IAMChange)(nil),                 // 219: ozone.om.IAMChange
+	(*ListIAMChanges)(nil),            // 220: ozone.om.ListIAMChanges
+	(*IAMHistory)(nil),                // 221: ozone.om.IAMHistory
+	(*Labels)(nil),                    // 222: ozone.om.Labels
+	(*LabelChange)(nil),               // 223: ozone.om.LabelChange
+	(*Suspect)(nil),                   // 224: ozone.om.Suspect
+	(*ListOpenings)(nil),              // 225: ozone.om.ListOpenings
+	(*Openings)(nil),                  // 226: ozone.om.Openings
+	(*OpenVersion)(nil),               // 227: ozone.om.OpenVersion
+	(*CloseOpenings)(nil),             // 228: ozone.om.CloseOpenings
+	(*CopyFork)(nil),                  // 229: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 230: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 231: ozone.om.BucketHistory
+	(*Routine)(nil),                   // 232: ozone.om.Routine
+	(*NoteRoutine)(nil),               // 233: ozone.om.NoteRoutine
+	(*Removal)(nil),                   // 234: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 235: ozone.om.BeforeAppend
+	nil,                               // 236: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 237: ozone.om.ChangeTargets.Rules
+	nil,                               // 238: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 239: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 240: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 241: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 242: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 243: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 244: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 245: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 246: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 247: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 248: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 249: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 250: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 251: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 252: ozone.om.EncodingReport.BySchemeEntry
+	nil,                               // 253: ozone.om.GroupInfo.JoinedEntry
+	(*SettingsUndo_Step)(nil),         // 254: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 255: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 256: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 257: ozone.om.ReplaceLocks.Version
+	nil,                               // 258: ozone.om.Labels.TagsEntry
+	(*ListUnsent)(nil),                // 259: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 260: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 261: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 262: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 263: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 264: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 265: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 266: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 267: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 268: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 269: ozone.om.Mend
+	(*ReplaceDataKeys)(nil),           // 270: ozone.om.ReplaceDataKeys
+	(*CountKeyUses)(nil),              // 271: ozone.om.CountKeyUses
+	(*RecordKeyUses)(nil),             // 272: ozone.om.RecordKeyUses
+	(*ResealSecrets)(nil),             // 273: ozone.om.ResealSecrets
+	(*ReplaceSecrets)(nil),            // 274: ozone.om.ReplaceSecrets
+	(*commonpb.Error)(nil),            // 275: ozone.common.Error
+	(*BackupState)(nil),               // 276: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 277: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 278: ozone.om.KeyTrial
+	(*KeyUses)(nil),                   // 279: ozone.om.KeyUses
+	(*ResealedSecrets)(nil),           // 280: ozone.om.ResealedSecrets
+	(*JobLease)(nil),                  // 281: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 282: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 283: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 284: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 285: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 286: ozone.common.Block
+	(*commonpb.Node)(nil),             // 287: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 288: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 289: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 290: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 291: ozone.om.Safety
+	(*JobStatus)(nil),                 // 292: ozone.om.JobStatus
+	(*Finding)(nil),                   // 293: ozone.om.Finding
+	(*Place)(nil),                     // 294: ozone.om.Place
+	(*ReplicationRule)(nil),           // 295: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 296: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -23679,8 +24705,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	247, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	248, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	259, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	260, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
@@ -23746,379 +24772,408 @@ var file_ompb_om_proto_depIdxs = []int32{
 	136, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	124, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	249, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	250, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	251, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	261, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	262, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	263, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	121, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	135, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
 	158, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	133, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	252, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	253, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	264, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	265, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
 	150, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
 	151, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	254, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	255, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	256, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	257, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	182, // 94: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	179, // 95: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	187, // 96: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	189, // 97: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	191, // 98: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	192, // 99: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	193, // 100: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	194, // 101: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	195, // 102: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	196, // 103: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	197, // 104: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	201, // 105: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	204, // 106: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	213, // 107: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	216, // 108: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	218, // 109: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	207, // 110: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	223, // 111: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
-	208, // 112: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	209, // 113: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	219, // 114: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 115: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	258, // 116: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 117: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 118: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 119: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 120: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 121: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	61,  // 122: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	66,  // 123: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	63,  // 124: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 125: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	74,  // 126: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	77,  // 127: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	79,  // 128: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	83,  // 129: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	85,  // 130: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	114, // 131: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	110, // 132: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	131, // 133: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	159, // 134: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	164, // 135: ozone.om.Response.users:type_name -> ozone.om.UserList
-	139, // 136: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	90,  // 137: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	95,  // 138: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	55,  // 139: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
-	57,  // 140: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
-	100, // 141: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	126, // 142: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	134, // 143: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	259, // 144: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	175, // 145: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	104, // 146: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	170, // 147: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 148: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	116, // 149: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	260, // 150: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	261, // 151: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	262, // 152: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	263, // 153: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	264, // 154: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	137, // 155: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	183, // 156: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	180, // 157: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	188, // 158: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	190, // 159: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	199, // 160: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	198, // 161: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	202, // 162: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	214, // 163: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	217, // 164: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	265, // 165: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 166: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 167: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 168: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 169: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 170: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 171: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 172: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 173: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 174: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 175: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	226, // 176: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 177: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	178, // 178: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	206, // 179: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 180: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 181: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 182: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 183: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 184: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 185: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 186: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 187: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 188: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 189: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 190: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	200, // 191: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 192: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	266, // 193: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	227, // 194: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 195: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	228, // 196: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 197: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 198: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	229, // 199: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 200: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 201: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	230, // 202: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	231, // 203: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	232, // 204: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 205: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	225, // 206: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 207: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 208: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	267, // 209: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 210: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 211: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 212: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 213: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 214: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	52,  // 215: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	215, // 216: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	14,  // 217: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 218: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 219: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	267, // 220: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 221: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 222: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 223: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 224: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 225: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	177, // 226: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 227: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 228: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	233, // 229: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	268, // 230: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	269, // 231: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	270, // 232: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
-	52,  // 233: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
-	54,  // 234: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	267, // 235: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	234, // 236: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
-	54,  // 237: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
-	52,  // 238: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
-	46,  // 239: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
-	42,  // 240: ozone.om.PartPage.parts:type_name -> ozone.om.Part
-	52,  // 241: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
-	52,  // 242: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
-	14,  // 243: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 244: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 245: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 246: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 247: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 248: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	65,  // 249: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 250: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	67,  // 251: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	258, // 252: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 253: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 254: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 255: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 256: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 257: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 258: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 259: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 260: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 261: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	177, // 262: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 263: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 264: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 265: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 266: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	235, // 267: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 268: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 269: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 270: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 271: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 272: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 273: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 274: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 275: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 276: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 277: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 278: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 279: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 280: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 281: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 282: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	210, // 283: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 284: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 285: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 286: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	267, // 287: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 288: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	267, // 289: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 290: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	77,  // 291: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	74,  // 292: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 293: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 294: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 295: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 296: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 297: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 298: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 299: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	74,  // 300: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	236, // 301: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	86,  // 302: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	270, // 303: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	268, // 304: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	269, // 305: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	270, // 306: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	270, // 307: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	52,  // 308: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	267, // 309: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	271, // 310: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	91,  // 311: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	269, // 312: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	271, // 313: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	90,  // 314: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	96,  // 315: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	268, // 316: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	98,  // 317: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	237, // 318: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	107, // 319: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	238, // 320: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	239, // 321: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	240, // 322: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	107, // 323: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	99,  // 324: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	101, // 325: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	102, // 326: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	102, // 327: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	102, // 328: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	102, // 329: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	241, // 330: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	242, // 331: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	105, // 332: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	270, // 333: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 334: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	107, // 335: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	90,  // 336: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	268, // 337: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	112, // 338: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	111, // 339: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 340: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	272, // 341: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	123, // 342: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	122, // 343: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	101, // 344: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	273, // 345: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	120, // 346: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	119, // 347: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	117, // 348: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
-	118, // 349: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
-	2,   // 350: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	123, // 351: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	132, // 352: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	127, // 353: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	274, // 354: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	275, // 355: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	3,   // 356: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	132, // 357: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	269, // 358: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	271, // 359: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	268, // 360: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	269, // 361: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	153, // 362: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	270, // 363: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	154, // 364: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	159, // 365: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 366: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	167, // 367: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	166, // 368: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	166, // 369: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	172, // 370: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 371: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 372: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	173, // 373: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	200, // 374: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 375: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	180, // 376: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	181, // 377: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	14,  // 378: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	177, // 379: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	177, // 380: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	185, // 381: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	184, // 382: ozone.om.UndoPlan.short_lived:type_name -> ozone.om.KeySample
-	184, // 383: ozone.om.UndoPlan.newer:type_name -> ozone.om.KeySample
-	184, // 384: ozone.om.UndoPlan.taken:type_name -> ozone.om.KeySample
-	184, // 385: ozone.om.UndoPlan.shared:type_name -> ozone.om.KeySample
-	184, // 386: ozone.om.UndoPlan.relabelled:type_name -> ozone.om.KeySample
-	186, // 387: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 388: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	258, // 389: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	186, // 390: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 391: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	186, // 392: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	258, // 393: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 394: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 395: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	177, // 396: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 397: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 398: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 399: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 400: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	199, // 401: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	14,  // 402: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 403: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	177, // 404: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	203, // 405: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 406: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 407: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 408: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	177, // 409: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 410: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	205, // 411: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	205, // 412: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 413: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 414: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	227, // 415: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	263, // 416: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	210, // 417: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	211, // 418: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	14,  // 419: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	177, // 420: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	177, // 421: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	243, // 422: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	244, // 423: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	210, // 424: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 425: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 426: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	245, // 427: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 428: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	246, // 429: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	14,  // 430: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	200, // 431: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 432: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	222, // 433: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	222, // 434: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	276, // 435: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 436: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 437: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	106, // 438: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	102, // 439: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	258, // 440: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	210, // 441: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	215, // 442: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	215, // 443: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	277, // 444: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	277, // 445: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 446: ozone.om.operation:type_name -> ozone.om.Operation
-	447, // [447:447] is the sub-list for method output_type
-	447, // [447:447] is the sub-list for method input_type
-	446, // [446:447] is the sub-list for extension type_name
-	444, // [444:446] is the sub-list for extension extendee
-	0,   // [0:444] is the sub-list for field type_name
+	266, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	267, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	268, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	269, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	270, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
+	271, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
+	272, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
+	273, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
+	274, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
+	182, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	179, // 100: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	187, // 101: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	189, // 102: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	191, // 103: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	192, // 104: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	193, // 105: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	194, // 106: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	195, // 107: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	196, // 108: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	197, // 109: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	201, // 110: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	204, // 111: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	213, // 112: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	216, // 113: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	218, // 114: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	220, // 115: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
+	225, // 116: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
+	228, // 117: ozone.om.Request.close_openings:type_name -> ozone.om.CloseOpenings
+	207, // 118: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	233, // 119: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
+	208, // 120: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	209, // 121: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	229, // 122: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 123: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	275, // 124: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 125: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 126: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 127: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 128: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 129: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	61,  // 130: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	66,  // 131: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	63,  // 132: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 133: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	74,  // 134: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	77,  // 135: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	79,  // 136: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	83,  // 137: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	85,  // 138: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	114, // 139: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	110, // 140: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	131, // 141: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	159, // 142: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	164, // 143: ozone.om.Response.users:type_name -> ozone.om.UserList
+	139, // 144: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	90,  // 145: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	95,  // 146: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	55,  // 147: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
+	57,  // 148: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
+	100, // 149: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	126, // 150: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	134, // 151: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	276, // 152: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	175, // 153: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	104, // 154: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	170, // 155: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 156: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	116, // 157: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	277, // 158: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	278, // 159: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	279, // 160: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
+	280, // 161: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
+	281, // 162: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	282, // 163: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	283, // 164: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	137, // 165: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	183, // 166: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	180, // 167: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	188, // 168: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	190, // 169: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	199, // 170: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	198, // 171: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	202, // 172: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	214, // 173: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	217, // 174: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	221, // 175: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
+	226, // 176: ozone.om.Response.openings:type_name -> ozone.om.Openings
+	284, // 177: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 178: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 179: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 180: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 181: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 182: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 183: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 184: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 185: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 186: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 187: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	236, // 188: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 189: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	178, // 190: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	206, // 191: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 192: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 193: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 194: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 195: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 196: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 197: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 198: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 199: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 200: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 201: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 202: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	200, // 203: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 204: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	285, // 205: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	237, // 206: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 207: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	238, // 208: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 209: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 210: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	239, // 211: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 212: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 213: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	240, // 214: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	241, // 215: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	242, // 216: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 217: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	235, // 218: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 219: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 220: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	286, // 221: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 222: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 223: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 224: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 225: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 226: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	52,  // 227: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
+	215, // 228: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	223, // 229: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
+	14,  // 230: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 231: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 232: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	286, // 233: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 234: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 235: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 236: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 237: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 238: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	177, // 239: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 240: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 241: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	243, // 242: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	287, // 243: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	288, // 244: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	289, // 245: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	52,  // 246: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
+	54,  // 247: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
+	286, // 248: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	244, // 249: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	54,  // 250: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
+	52,  // 251: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
+	46,  // 252: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
+	42,  // 253: ozone.om.PartPage.parts:type_name -> ozone.om.Part
+	52,  // 254: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
+	52,  // 255: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
+	14,  // 256: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 257: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 258: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 259: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 260: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 261: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	65,  // 262: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 263: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	67,  // 264: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	275, // 265: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 266: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 267: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 268: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 269: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 270: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 271: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 272: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 273: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 274: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	177, // 275: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 276: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 277: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 278: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 279: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	245, // 280: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 281: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 282: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 283: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 284: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 285: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 286: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 287: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 288: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 289: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 290: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 291: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 292: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 293: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 294: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 295: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	210, // 296: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 297: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 298: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 299: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	286, // 300: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 301: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	286, // 302: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 303: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	77,  // 304: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	74,  // 305: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 306: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 307: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 308: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 309: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 310: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 311: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 312: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	74,  // 313: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	246, // 314: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	86,  // 315: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	289, // 316: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	287, // 317: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	288, // 318: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	289, // 319: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	289, // 320: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	52,  // 321: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
+	286, // 322: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	290, // 323: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	91,  // 324: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	288, // 325: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	290, // 326: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	90,  // 327: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	96,  // 328: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	287, // 329: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	98,  // 330: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	247, // 331: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	107, // 332: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	248, // 333: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	249, // 334: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	250, // 335: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	107, // 336: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	99,  // 337: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	101, // 338: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	102, // 339: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	102, // 340: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	102, // 341: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	102, // 342: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	251, // 343: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	252, // 344: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	105, // 345: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	289, // 346: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 347: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	107, // 348: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	90,  // 349: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	287, // 350: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	112, // 351: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	111, // 352: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 353: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	291, // 354: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	123, // 355: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	122, // 356: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	101, // 357: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	292, // 358: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	120, // 359: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	119, // 360: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	117, // 361: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	118, // 362: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 363: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	123, // 364: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	132, // 365: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	127, // 366: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	293, // 367: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	294, // 368: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	253, // 369: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	3,   // 370: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	132, // 371: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	288, // 372: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	290, // 373: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	287, // 374: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	288, // 375: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	153, // 376: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	289, // 377: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	154, // 378: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	159, // 379: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 380: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	167, // 381: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	166, // 382: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	224, // 383: ozone.om.ChangeIAM.revoked:type_name -> ozone.om.Suspect
+	166, // 384: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	172, // 385: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 386: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 387: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	173, // 388: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	200, // 389: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 390: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	180, // 391: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	181, // 392: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	181, // 393: ozone.om.AccidentList.bursts:type_name -> ozone.om.Accident
+	181, // 394: ozone.om.Accident.tail:type_name -> ozone.om.Accident
+	14,  // 395: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	177, // 396: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	177, // 397: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	185, // 398: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	184, // 399: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	186, // 400: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 401: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	275, // 402: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	186, // 403: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 404: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	186, // 405: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	275, // 406: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 407: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 408: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	177, // 409: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 410: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 411: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 412: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 413: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	199, // 414: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	210, // 415: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 416: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 417: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	177, // 418: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	203, // 419: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 420: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 421: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 422: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	177, // 423: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 424: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	205, // 425: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	205, // 426: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 427: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 428: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	237, // 429: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	282, // 430: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	210, // 431: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	211, // 432: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	219, // 433: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 434: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	177, // 435: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	177, // 436: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	254, // 437: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	255, // 438: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	210, // 439: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 440: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 441: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	256, // 442: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 443: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	257, // 444: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	166, // 445: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	166, // 446: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	224, // 447: ozone.om.IAMChange.revoked:type_name -> ozone.om.Suspect
+	212, // 448: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	27,  // 449: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	258, // 450: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	210, // 451: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	222, // 452: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 453: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	224, // 454: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	227, // 455: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	14,  // 456: ozone.om.CloseOpenings.ref:type_name -> ozone.om.BucketRef
+	224, // 457: ozone.om.CloseOpenings.suspects:type_name -> ozone.om.Suspect
+	227, // 458: ozone.om.CloseOpenings.versions:type_name -> ozone.om.OpenVersion
+	14,  // 459: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	200, // 460: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 461: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	232, // 462: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	232, // 463: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	295, // 464: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 465: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 466: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	106, // 467: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	102, // 468: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	275, // 469: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	210, // 470: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	215, // 471: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	215, // 472: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	296, // 473: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	296, // 474: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 475: ozone.om.operation:type_name -> ozone.om.Operation
+	476, // [476:476] is the sub-list for method output_type
+	476, // [476:476] is the sub-list for method input_type
+	475, // [475:476] is the sub-list for extension type_name
+	473, // [473:475] is the sub-list for extension extendee
+	0,   // [0:473] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -24227,6 +25282,11 @@ func file_ompb_om_proto_init() {
 		(*Request_CheckStore)(nil),
 		(*Request_RecordCheck)(nil),
 		(*Request_Mend)(nil),
+		(*Request_ReplaceDataKeys)(nil),
+		(*Request_CountKeyUses)(nil),
+		(*Request_RecordKeyUses)(nil),
+		(*Request_ResealSecrets)(nil),
+		(*Request_ReplaceSecrets)(nil),
 		(*Request_PlanUndo)(nil),
 		(*Request_ListAccidents)(nil),
 		(*Request_RestoreKeys)(nil),
@@ -24243,6 +25303,9 @@ func file_ompb_om_proto_init() {
 		(*Request_UndoSettings)(nil),
 		(*Request_ReleaseLocks)(nil),
 		(*Request_ReplaceLocks)(nil),
+		(*Request_ListIamChanges)(nil),
+		(*Request_ListOpenings)(nil),
+		(*Request_CloseOpenings)(nil),
 		(*Request_ConfigureHistory)(nil),
 		(*Request_NoteRoutine)(nil),
 		(*Request_ExpireHistory)(nil),
@@ -24285,6 +25348,8 @@ func file_ompb_om_proto_init() {
 		(*Response_Status)(nil),
 		(*Response_StopAnswer)(nil),
 		(*Response_KeyTrial)(nil),
+		(*Response_KeyUses)(nil),
+		(*Response_ResealedSecrets)(nil),
 		(*Response_JobLease)(nil),
 		(*Response_Targets)(nil),
 		(*Response_Unsent)(nil),
@@ -24298,6 +25363,8 @@ func file_ompb_om_proto_init() {
 		(*Response_Diff)(nil),
 		(*Response_SettingsUndo)(nil),
 		(*Response_ReleasedLocks)(nil),
+		(*Response_IamHistory)(nil),
+		(*Response_Openings)(nil),
 		(*Response_Check)(nil),
 	}
 	file_ompb_om_proto_msgTypes[16].OneofWrappers = []any{
@@ -24352,14 +25419,14 @@ func file_ompb_om_proto_init() {
 		(*Setting_Targets)(nil),
 	}
 	file_ompb_om_proto_msgTypes[210].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[216].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[226].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   242,
+			NumMessages:   254,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

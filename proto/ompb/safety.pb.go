@@ -350,6 +350,8 @@ type AnnounceGateway struct {
 	WaitsForDatanodes  []string               `protobuf:"bytes,12,rep,name=waits_for_datanodes,json=waitsForDatanodes,proto3" json:"waits_for_datanodes,omitempty"`     // likewise, by id
 	HasLocalDatanodes  bool                   `protobuf:"varint,13,opt,name=has_local_datanodes,json=hasLocalDatanodes,proto3" json:"has_local_datanodes,omitempty"`    // they run in its process, so there are no links to them
 	WaitsForProcessors bool                   `protobuf:"varint,14,opt,name=waits_for_processors,json=waitsForProcessors,proto3" json:"waits_for_processors,omitempty"` // its goroutines were ready to run, but found no processor
+	RootName           string                 `protobuf:"bytes,15,opt,name=root_name,json=rootName,proto3" json:"root_name,omitempty"`                                  // the access key of its root credentials
+	RootPasswordNs     int64                  `protobuf:"varint,16,opt,name=root_password_ns,json=rootPasswordNs,proto3" json:"root_password_ns,omitempty"`             // when its root password was new to the store; 0: it is the first one, or unknown
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -482,6 +484,20 @@ func (x *AnnounceGateway) GetWaitsForProcessors() bool {
 	return false
 }
 
+func (x *AnnounceGateway) GetRootName() string {
+	if x != nil {
+		return x.RootName
+	}
+	return ""
+}
+
+func (x *AnnounceGateway) GetRootPasswordNs() int64 {
+	if x != nil {
+		return x.RootPasswordNs
+	}
+	return 0
+}
+
 // Place is where an om keeps its metadata.
 type Place struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -575,7 +591,7 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"neighbours\x12\x18\n" +
 	"\areasons\x18\x04 \x03(\tR\areasons\x12+\n" +
 	"\x11stopping_gateways\x18\x05 \x03(\tR\x10stoppingGateways\x12-\n" +
-	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\x8e\x04\n" +
+	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\xd5\x04\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
@@ -591,7 +607,9 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\x10waits_for_memory\x18\v \x01(\bR\x0ewaitsForMemory\x12.\n" +
 	"\x13waits_for_datanodes\x18\f \x03(\tR\x11waitsForDatanodes\x12.\n" +
 	"\x13has_local_datanodes\x18\r \x01(\bR\x11hasLocalDatanodes\x120\n" +
-	"\x14waits_for_processors\x18\x0e \x01(\bR\x12waitsForProcessors\"Y\n" +
+	"\x14waits_for_processors\x18\x0e \x01(\bR\x12waitsForProcessors\x12\x1b\n" +
+	"\troot_name\x18\x0f \x01(\tR\brootName\x12(\n" +
+	"\x10root_password_ns\x18\x10 \x01(\x03R\x0erootPasswordNs\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/access/guessing"
 	"github.com/mini-ozone/mini-ozone/s3g/cache"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -48,16 +49,17 @@ type Control struct {
 	Granted func(r *request.Request, q *authz.Question)
 
 	signingKeys *sigv4.KeyCache
+	Guesses     *guessing.Brake
 }
 
 // New returns the access control for store.
-func New(cfg Security, store storage.Store) (*Control, error) {
+func New(cfg Security, store storage.Store, guesses *guessing.Brake) (*Control, error) {
 	a := &Control{Security: cfg, store: store, Policies: cache.NewDocuments(client.DocumentPolicy, store, parsePolicy)}
 	a.keys = cache.NewUsers(store.Credential, time.Now)
 	a.named = cache.NewUsers(func(ctx context.Context, name string) (client.User, error) {
 		return store.GetUser(ctx, client.UserQuery{Name: name})
 	}, time.Now)
-	a.signingKeys = sigv4.NewKeyCache()
+	a.signingKeys, a.Guesses = sigv4.NewKeyCache(), guesses
 	var err error
 	a.IAM, err = iam.New(store, iam.Config{
 		RootAccessKey: cfg.RootAccessKey, RootSecretKey: cfg.RootSecretKey, SessionKey: cfg.AdminKey, Now: time.Now,

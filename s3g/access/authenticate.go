@@ -62,24 +62,27 @@ func (a *Control) identifySigner(r *request.Request) error {
 	if err := r.Auth.Fresh(r.Start); err != nil {
 		return err
 	}
-	return a.identify(r, SecurityToken(r), func(secret string) error { return a.verifySignature(r, secret) })
+	return a.Identify(r, SecurityToken(r), func(secret string) error { return a.verifySignature(r, secret) })
 }
 
-// identify finds the caller and verifies the signature. If that fails, the secret may have been
+// Identify finds the caller and verifies the signature. If that fails, the secret may have been
 // changed since it was cached. token is that of temporary credentials.
-func (a *Control) identify(r *request.Request, token string, verify func(secret string) error) error {
+func (a *Control) Identify(r *request.Request, token string, verify func(secret string) error) error {
 	for {
-		caller, secret, err := a.FindCaller(r, token)
+		caller, secret, err := a.findCaller(r, token)
 		if err != nil {
 			return err
 		}
-		if err = verify(secret); err == nil {
+		if err = verify(secret); err != nil && a.keys.Outdated(request.Text(r.Auth.AccessKey)) {
+			continue
+		}
+		if token == "" { // the secret of a session is random
+			a.Guesses.Judge(r.Client, r.Auth.AccessKey, err == nil)
+		}
+		if err == nil {
 			r.Caller, r.Secret, r.Token = caller, secret, token
-			return nil
 		}
-		if !a.keys.Outdated(request.Text(r.Auth.AccessKey)) {
-			return err
-		}
+		return err
 	}
 }
 
@@ -107,9 +110,9 @@ func (a *Control) verifySignature(r *request.Request, secret string) error {
 // so that unauthenticated clients cannot fill the cache.
 const maxAccessKey = 128
 
-// FindCaller returns the user or the session whose access key r has, and the secret. The
+// findCaller returns the user or the session whose access key r has, and the secret. The
 // signature is not verified yet.
-func (a *Control) FindCaller(r *request.Request, token string) (*iam.Caller, string, error) {
+func (a *Control) findCaller(r *request.Request, token string) (*iam.Caller, string, error) {
 	unknown := s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", r.Auth.AccessKey)
 	if len(r.Auth.AccessKey) > maxAccessKey {
 		return nil, "", unknown
@@ -227,7 +230,7 @@ func (a *Control) AuthenticateForm(r *request.Request, f *form.Form) (err error)
 	}
 	if a.Secure && r.Auth.Kind != sigv4.Anonymous {
 		verify := func(secret string) error { return r.Auth.VerifyForm(f.Value("policy"), secret) }
-		if err := a.identify(r, f.Value("x-amz-security-token"), verify); err != nil {
+		if err := a.Identify(r, f.Value("x-amz-security-token"), verify); err != nil {
 			return err
 		}
 	}

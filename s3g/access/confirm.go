@@ -79,7 +79,7 @@ func (a *Control) confirmCaller(r *request.Request) (*request.Request, error) {
 	if !a.Secure || r.Caller == nil {
 		return &again, nil
 	}
-	caller, secret, err := a.FindCaller(r, r.Token)
+	caller, secret, err := a.findCaller(r, r.Token)
 	if err != nil {
 		return nil, err
 	}

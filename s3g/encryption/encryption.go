@@ -6,12 +6,15 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/cache"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -34,17 +37,22 @@ type MasterKeys struct {
 	CustomerKeysOverHTTP bool `conf:"mini.s3g.sse.c.over.http"`
 }
 
+var errNoVault = errors.New("the gateway does not use Vault")
+
+// Reason describes an error of a key for the operator.
+func Reason(err error) string { return strings.TrimPrefix(err.Error(), "sse: ") }
+
 // Try returns why a data key cannot be unwrapped, or nil.
 func (m MasterKeys) Try(ctx context.Context, key client.DataKey) error {
 	if !key.InVault {
 		return m.ClusterKeys.Try(key.Kind, key.KeyID, key.Context, key.Wrapped)
 	}
 	if m.KMS == nil {
-		return errors.New("the gateway does not use Vault")
+		return errNoVault
 	}
 	_, err := m.KMS.Unwrap(ctx, key.KeyID, key.Context, key.Wrapped)
-	if errors.Is(err, sse.ErrKMSKey) { // Vault has the same answer for both
-		return errors.New("the key is not in Vault, or another key has its name there")
+	if errors.Is(err, sse.ErrKMSKey) {
+		return fmt.Errorf("%w; the key or its version is not in Vault, or another key has its name there", err)
 	}
 	return err
 }
@@ -117,7 +125,7 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 			wrapped, err = k.cfg.KMS.Wrap(ctx, w.KeyID, w.context, key)
 			e.WrappedKey, e.KeyID, e.KeyChecksum = wrapped.Ciphertext, wrapped.KeyID, wrapped.KeyChecksum
 			if err != nil && ctx.Err() == nil && (w.isDefault || k.cfg.KMS.NeedsOperator(e.KeyID, err)) {
-				k.failed.add(client.DataKey{KeyID: sse.VaultKeyName(e.KeyID), InVault: true})
+				k.failed.add(client.DataKey{KeyID: sse.VaultKeyName(e.KeyID), InVault: true}, Reason(err))
 			}
 		} else {
 			e.WrappedKey, e.KeyID, err = k.cfg.ClusterKeys.WrapKMS(w.KeyID, w.context, key)
@@ -135,13 +143,17 @@ func kmsError(err error) error {
 	case errors.Is(err, sse.ErrKMSKey):
 		return s3err.KMSNotFound.Wrap(err)
 	case errors.Is(err, sse.ErrKMSDenied):
-		return s3err.AccessDenied.Wrap(err)
+		return s3err.AccessDenied.With("The KMS has refused the use of the key.").Wrap(err)
 	}
 	return s3err.ServiceUnavailable.Wrap(err)
 }
 
 // PartEncrypter returns the encryption of a part of up.
 func (k *Service) PartEncrypter(r *request.Request, up *client.Upload) (*Encrypter, error) {
+	if up.Encryption == nil && up.Bucket.Encryption != nil { // om refuses only after the plain text is on the disks
+		return nil, ozerr.New(ozerr.InvalidRequest, "bucket %q now encrypts by default: begin a new upload",
+			up.Bucket.Name)
+	}
 	customer, err := k.uploadKey(r, up)
 	if err != nil || up.Encryption == nil {
 		return nil, err
@@ -207,7 +219,7 @@ func randomETag() string {
 func (k *Service) DataKey(ctx context.Context, e *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
 	key, err := k.unwrap(ctx, e, customer)
 	if err != nil && e.Kind != sse.KindCustomer && ctx.Err() == nil {
-		k.failed.add(e.DataKey())
+		k.failed.add(e.DataKey(), "") // the next retry finds the reason
 	}
 	return key, err
 }

@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -30,21 +31,31 @@ type failedKeys struct {
 }
 
 type failedKey struct {
-	key  client.DataKey
-	last time.Time // when a request has last failed
+	key    client.DataKey
+	last   time.Time // when a request has last failed
+	reason string    // "" until it is known
 }
 
 func isFailedWrite(entry client.DataKey) bool { return entry.InVault && entry.Wrapped == nil }
 
-func (f *failedKeys) add(key client.DataKey) {
+func (f *failedKeys) add(key client.DataKey, reason string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byID == nil {
 		f.byID = map[string]failedKey{}
 	}
 	id := key.KeyID + ":" + key.KeyChecksum
-	if _, known := f.byID[id]; known || len(f.byID) < maxFailedKeys {
-		f.byID[id] = failedKey{key, time.Now()}
+	if old, known := f.byID[id]; known || len(f.byID) < maxFailedKeys {
+		f.byID[id] = failedKey{key, time.Now(), cmp.Or(reason, old.reason)}
+	}
+}
+
+func (f *failedKeys) setReason(id, reason string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if failed, known := f.byID[id]; known {
+		failed.reason = reason
+		f.byID[id] = failed
 	}
 }
 
@@ -77,13 +88,29 @@ func (k *Service) MissingKeys() (ids []string) {
 	return slices.Compact(ids)
 }
 
-// Watch keeps MissingKeys and FileLacksKeys current until ctx ends.
+// WhyMissing returns the known reasons why one of the MissingKeys cannot be used.
+func (k *Service) WhyMissing(id string) (reasons []string) {
+	k.failed.mu.Lock()
+	defer k.failed.mu.Unlock()
+	for _, failed := range k.failed.byID {
+		if failed.key.KeyID == id && failed.reason != "" {
+			reasons = append(reasons, failed.reason)
+		}
+	}
+	slices.Sort(reasons)
+	return slices.Compact(reasons)
+}
+
+// Watch keeps MissingKeys and FileLacksKeys current, and renews the token of Vault, until ctx ends.
 func (k *Service) Watch(ctx context.Context) {
 	var watchers sync.WaitGroup
 	watchers.Go(func() { k.retryMissingKeys(ctx) })
 	watchers.Go(func() { k.watchVault(ctx) })
 	watchers.Go(func() { k.forgetUnneededKeys(ctx) })
 	watchers.Go(func() { k.watchKeyFile(ctx) })
+	if k.cfg.KMS != nil {
+		watchers.Go(func() { k.cfg.KMS.KeepToken(ctx) })
+	}
 	watchers.Wait()
 }
 
@@ -92,19 +119,21 @@ func (k *Service) Watch(ctx context.Context) {
 func (k *Service) retryMissingKeys(ctx context.Context) {
 	for range ticks.Every(ctx, lookEvery) {
 		for id, key := range k.failed.all() {
-			if k.worksAgain(ctx, key) {
+			if err := k.retry(ctx, key); err != nil {
+				k.failed.setReason(id, Reason(err))
+			} else {
 				k.failed.remove(id)
 			}
 		}
 	}
 }
 
-func (k *Service) worksAgain(ctx context.Context, key client.DataKey) bool {
+func (k *Service) retry(ctx context.Context, key client.DataKey) error {
 	if isFailedWrite(key) {
 		_, err := k.cfg.KMS.Wrap(ctx, key.KeyID, "", sse.NewDataKey())
-		return err == nil
+		return err
 	}
-	return k.cfg.Try(ctx, key) == nil
+	return k.cfg.Try(ctx, key)
 }
 
 // watchVault encrypts with each default key until ctx ends, so that an idle gateway also notices a failure.

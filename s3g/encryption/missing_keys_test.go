@@ -14,10 +14,10 @@ import (
 func TestOnlyFailedWritesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var k Service
-		k.failed.add(client.DataKey{KeyID: "lost", InVault: true, Wrapped: []byte("vault:v1:x")})
-		k.failed.add(client.DataKey{KeyID: "retired", InVault: true})
+		k.failed.add(client.DataKey{KeyID: "lost", InVault: true, Wrapped: []byte("vault:v1:x")}, "")
+		k.failed.add(client.DataKey{KeyID: "retired", InVault: true}, "")
 		for range 10 {
-			k.failed.add(client.DataKey{KeyID: "busy", InVault: true})
+			k.failed.add(client.DataKey{KeyID: "busy", InVault: true}, "")
 			time.Sleep(time.Minute)
 		}
 		if got := k.MissingKeys(); !slices.Equal(got, []string{"busy", "lost"}) {

@@ -47,6 +47,10 @@ func (c *Config) connections() int {
 	return openfiles.Connections(min(c.MaxConnections, c.Memory.Connections()), openfiles.S3)
 }
 
+// MaxDelayed returns how many requests may be kept waiting before they are authenticated. That is half of the
+// connections that Admission.Enter keeps from anonymous callers.
+func (c *Config) MaxDelayed() int { return c.connections() / 8 }
+
 // Validate checks what package conf does not.
 func (c *Config) Validate() error {
 	if (c.CertFile == "") != (c.KeyFile == "") || strings.Count(c.CertFile, ",") != strings.Count(c.KeyFile, ",") {

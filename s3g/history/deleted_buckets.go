@@ -17,11 +17,12 @@ import (
 
 // deletedBucket is a bucket in the response to ListDeletedBuckets.
 type deletedBucket struct {
-	ID      uint64 `json:",string"`
-	Name    string
-	Deleted time.Time
-	Bytes   uint64
-	Full    string // the moment before it was emptied
+	ID        uint64 `json:",string"`
+	Name      string
+	Deleted   time.Time
+	DeletedBy string
+	Bytes     uint64
+	Full      string // the moment before it was emptied
 }
 
 // ListDeletedBuckets handles GET ?ozone-deleted: the deleted buckets that ListBuckets would show, and whose past
@@ -34,7 +35,7 @@ func (s *Service) ListDeletedBuckets(w http.ResponseWriter, r *request.Request, 
 	list := []deletedBucket{}
 	for _, b := range all {
 		if h := b.History; s.allowDeleted(r.Unrecorded(), on, b) == nil {
-			list = append(list, deletedBucket{b.ID, b.Name, h.Deleted, h.Bytes, h.Full.String()})
+			list = append(list, deletedBucket{b.ID, b.Name, h.Deleted, h.DeletedBy, h.Bytes, h.Full.String()})
 		}
 	}
 	return request.WriteJSON(w, list)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -91,11 +92,15 @@ func (s *Service) SetBucketHistory(w http.ResponseWriter, r *request.Request, on
 
 var errNoName = s3err.InvalidRequest.With("The request must name a snapshot.")
 
-// CreateSnapshot handles PUT ?ozone-snapshot=NAME.
+// CreateSnapshot handles PUT ?ozone-snapshot=NAME. In secure mode it refuses the names of scheduled snapshots, because
+// a stolen key could otherwise keep the schedule from taking them.
 func (s *Service) CreateSnapshot(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
 	name := r.Query.Get("ozone-snapshot")
 	if name == "" {
 		return errNoName
+	}
+	if s.Access.Secure && snapshotpath.Scheduled(name) {
+		return s3err.InvalidRequest.With("This name is reserved for a scheduled snapshot.")
 	}
 	made, err := s.Store.CreateSnapshot(r.Context(), r.BucketRef(), name, client.Moment{})
 	if err != nil {

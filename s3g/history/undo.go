@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -19,11 +20,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// accident is an entry of the response to ListAccidents. The last four fields are the parameters of its undo.
+// accident is an entry of the response to ListAccidents. The last five fields are the parameters of its undo.
 type accident struct {
 	Description           string
 	Began                 time.Time
 	At, Until, By, Prefix string
+	Scope                 client.AccidentScope
 }
 
 // ListAccidents handles GET ?ozone-accidents: who has deleted or overwritten what below the prefix, the latest first.
@@ -40,7 +42,7 @@ func (s *Service) ListAccidents(w http.ResponseWriter, r *request.Request, on *r
 	list := []accident{}
 	for _, a := range found {
 		u := a.Undo
-		list = append(list, accident{a.Description, a.Began, u.At.String(), u.Until.String(), u.By, u.Prefix})
+		list = append(list, accident{a.Description, a.Began, u.At.String(), u.Until.String(), u.By, u.Prefix, u.Scope})
 	}
 	return request.WriteJSON(w, list)
 }
@@ -60,11 +62,7 @@ type undoPage struct {
 	Changes           []change
 	Next              string // the parameter "after" of the next page; "" on the last one
 	Before, After, By string // an exact undo of this user's changes between these moments takes this page back
-	Incomplete        bool   // see client.UndoPlan
-	ShortLived, Newer client.KeySample
-	Relabelled        client.KeySample
-	LostVersions      bool
-	LostDeletions     bool
+	Warnings          []warning
 	bucketChanges
 }
 
@@ -94,8 +92,7 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 	})
 	page := undoPage{
 		Changes: make([]change, len(plan.Steps)), Next: base64.RawURLEncoding.EncodeToString(plan.Next),
-		Incomplete: plan.Incomplete, ShortLived: plan.ShortLived, Newer: plan.Newer, Relabelled: plan.Relabelled,
-		LostVersions: plan.LostVersions, LostDeletions: plan.LostDeletions,
+		Warnings: s.wordWarnings(r, on, plan.Warnings, o.By),
 	}
 	if page.bucketChanges, err = s.findBucketChanges(r, o); err != nil {
 		return err
@@ -134,7 +131,8 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 	q := r.Query
 	o = client.UndoOptions{
 		At: client.ParseMoment(q.Get("ozone-undo")), Until: client.ParseMoment(q.Get("until")), Prefix: q.Get("prefix"),
-		By: q.Get("by"), Exact: q.Has("exact"), ShortLived: q.Has("all"), AcceptIncomplete: true,
+		By: q.Get("by"), Exact: q.Has("exact"), LockFiles: q.Has("all"), AcceptIncomplete: true,
+		DeletedBy: q.Get("deleted-by"),
 	}
 	if o.After, err = base64.RawURLEncoding.DecodeString(q.Get("after")); err != nil || o.At.IsZero() {
 		return o, sel, s3err.InvalidRequest.With(
@@ -142,6 +140,9 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 	}
 	if err := cmp.Or(s.Access.Allow(r, on, authz.Undo, r.KeyRef()),
 		s.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: o.At})); err != nil {
+		return o, sel, err
+	}
+	if o.Scope, err = s.readScope(r, on, o.At); err != nil {
 		return o, sel, err
 	}
 	if q.Has("deleted") {
@@ -158,6 +159,20 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 		err = request.ReadJSON(r, &sel)
 	}
 	return o, sel, err
+}
+
+// readScope reads the optional parameter "scope", which is in JSON. The caller must be allowed to list its folder.
+func (s *Service) readScope(r *request.Request, on *request.Resource,
+	at client.Moment) (scope client.AccidentScope, err error) {
+	if !r.Query.Has("scope") {
+		return scope, nil
+	}
+	if json.Unmarshal([]byte(r.Query.Get("scope")), &scope) != nil {
+		return scope, s3err.InvalidRequest.With("The scope of an undo must come from the list of accidents.")
+	}
+	listing := *r
+	listing.Query = url.Values{"prefix": {scope.Folder}}
+	return scope, s.Access.Allow(&listing, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: at})
 }
 
 // allowStep decides whether the caller may read the version that a step brings back, and could write it with its

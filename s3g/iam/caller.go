@@ -32,6 +32,7 @@ type Caller struct {
 	accessKey AccessKeyDetails // of the access key that signed the request, or began the session
 	actor     string           // of a session; see Actor
 	firstKey  string           // of a session; see PermanentKey
+	keyProof  []byte           // of a session: that firstKey had its present secret
 }
 
 func (c *Caller) isRoot() bool { return c.Principal != nil && c.Principal.Root }
@@ -268,7 +269,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	}
 	c, p := *base, *base.principal()
 	c.Principal, c.Temporary, c.WebIdentity = &p, true, t.WebIdentity
-	c.actor, c.firstKey = cmp.Or(t.WebIdentity, base.String()), t.FirstKey
+	c.actor, c.firstKey, c.keyProof = cmp.Or(t.WebIdentity, base.String()), t.FirstKey, t.Proof
 	c.ConditionKeys = base.copyKeys()
 	c.ConditionKeys["aws:tokenissuetime"] = []string{time.Unix(t.Issued, 0).UTC().Format(time.RFC3339)}
 	c.ConditionKeys["aws:multifactorauthpresent"] = []string{strconv.FormatBool(false)}

@@ -11,7 +11,6 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -170,13 +169,7 @@ type Tx struct {
 func (tx *Tx) PutIdentity(i *Identity) {
 	maps.DeleteFunc(i.AccessKeyDetails, func(id string, _ AccessKeyDetails) bool { return i.key(id) == nil })
 	maps.DeleteFunc(i.LastUsed, func(id string, _ time.Time) bool { return id != i.Name && i.key(id) == nil })
-	if i.Kind == User && tx.isRoot != nil && tx.isRoot(i.Name) {
-		i.OfRoot = true
-	}
-	if tx.ofFormerRoot(i) && !i.Disabled { // it is enabled again, as an ordinary user
-		i.OfRoot = false
-		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return arn == AdministratorAccess })
-	}
+	tx.root.stamp(i)
 	tx.put(string(i.Kind)+"/"+i.Name, i, i.AccessKeys)
 	tx.changed = append(tx.changed, i)
 }

@@ -33,6 +33,7 @@ func (k Kind) parameter() string { return k.title() + "Name" }
 // The kinds of the other documents.
 const (
 	policyKind   = "policy/"
+	markKind     = "mark/"
 	providerKind = "oidc-provider/"
 )
 
@@ -62,6 +63,8 @@ type Identity struct {
 	Disabled bool `json:",omitempty"`
 	// OfRoot means that the user holds the additional access keys of root. It is disabled when root has another name.
 	OfRoot bool `json:",omitempty"`
+	// RootProof identifies the root password under which the access keys of root's user are active.
+	RootProof string `json:",omitempty"`
 	// LastUsed is when the access keys of a user last signed a request, by id. See last_use.go.
 	LastUsed map[string]time.Time `json:",omitempty"`
 	// Owner is the user's own name if the user was created with "ozone s3": such a user owns what

@@ -46,7 +46,7 @@ func (c *call) find(s *State, kind Kind, name string) (*Identity, error) {
 	case c.IsRoot(name):
 		return c.rootUser(), nil
 	case c.Open && c.Caller != nil && name == c.Caller.User:
-		return plainUser(client.User{Name: name}), nil
+		return PlainUser(client.User{Name: name}), nil
 	}
 	return nil, err
 }
@@ -67,7 +67,7 @@ func (d *Directory) Find(ctx context.Context, s *State, kind Kind, name string) 
 	if err != nil {
 		return nil, err
 	}
-	return plainUser(u), nil
+	return PlainUser(u), nil
 }
 
 // withIdentity returns an operation on the user, group or role that the request names.

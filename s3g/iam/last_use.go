@@ -72,7 +72,8 @@ func (tx *Tx) putUses(last map[string]time.Time) {
 	users := map[*Identity]*Identity{} // the changed copies
 	for key, at := range last {
 		u := tx.signer(key)
-		if u == nil || !at.After(u.LastUsed[key]) {
+		// A gateway with another root password would store root's keys as inactive, also for the other gateways.
+		if u == nil || !at.After(u.LastUsed[key]) || tx.root.differFrom(u) {
 			continue
 		}
 		if users[u] == nil {

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"time"
@@ -64,19 +65,14 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 	return state.session(base, t), t.secret, nil
 }
 
-// parent returns the user or the role that a session belongs to, nil if the role no longer exists. Sessions of
-// users are valid as long as the access key that began them has the same secret, and those of single sign-on as long
-// as its settings are the same.
+// parent returns the user or the role that a session belongs to, nil if the session has ended. A session is valid as
+// long as the access key that began it is active and has the same secret. A session of single sign-on is valid as long
+// as the settings are the same.
 func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*Caller, error) {
-	if t.Kind != roleSession && t.Kind != signOnSession {
-		user, secret, err := s.authenticate(ctx, find, t.Parent, "", s.now())
-		switch {
-		case err != nil || hmac.Equal(t.Proof, s.sealer.proof(secret)):
+	if key := cmp.Or(t.Parent, t.FirstKey); key != "" {
+		if user, err := s.beginner(ctx, find, key, t); err != nil || t.Kind != roleSession {
 			return user, err
-		case s.cfg.Outdated(t.Parent): // the session may have begun with a newer secret
-			return s.parent(ctx, find, t)
 		}
-		return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", t.Key)
 	}
 	state, err := s.dir.State(ctx, 0)
 	if err != nil {
@@ -89,8 +85,21 @@ func (s *Service) parent(ctx context.Context, find FindCredential, t *token) (*C
 		return state.signOnCaller(t), nil
 	}
 	role := state.Identity(Role, t.Name)
-	if role == nil {
+	if role == nil || t.Issued <= state.marks[RoleSessionsMark].Time.Unix() {
 		return nil, nil
 	}
 	return state.caller(role), nil
+}
+
+// beginner returns the user of the access key that began a session, or an error if that key is no longer valid. The
+// tokens that the release candidate has issued for roles have no proof.
+func (s *Service) beginner(ctx context.Context, find FindCredential, key string, t *token) (*Caller, error) {
+	user, secret, err := s.authenticate(ctx, find, key, "", s.now())
+	switch {
+	case err != nil, hmac.Equal(t.Proof, s.sealer.proof(secret)), t.Proof == nil && t.Kind == roleSession:
+		return user, err
+	case s.cfg.Outdated(key): // the session may have begun with a newer secret
+		return s.beginner(ctx, find, key, t)
+	}
+	return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", t.Key)
 }

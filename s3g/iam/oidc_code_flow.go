@@ -187,6 +187,9 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, sender netip.Addr, c
 	client := &http.Client{Transport: v.direct, Timeout: fetchTimeout, CheckRedirect: stay}
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
 	token, err := config.Exchange(ctx, code.Code, oauth2.VerifierOption(code.Verifier))
+	if p.signOn != nil && ctx.Err() == nil {
+		v.trouble.noteExchange(err, v.now())
+	}
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		reason := refused.Response.Status
 		if slices.Contains(redeemErrors, refused.ErrorCode) {

@@ -30,6 +30,7 @@ type verifier struct {
 	now     func() time.Time
 	redeems *rate.Limiter   // codes of browsers
 	senders fairqueue.Queue // of the codes that wait for redeems
+	trouble providerTrouble
 }
 
 const (
@@ -135,9 +136,13 @@ func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, e
 		Keys string `json:"jwks_uri"`
 	}
 	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, v.client), address)
-	if err != nil || provider.Claims(&document) != nil {
-		return nil, fail(http.StatusBadRequest, "IDPCommunicationError",
-			"Couldn't retrieve the configuration of the identity provider %s.", p.URL)
+	if err == nil {
+		err = provider.Claims(&document)
+	}
+	if err != nil {
+		v.trouble.suspected.Store(true)
+		return nil, &unreadableError{reason: err, error: fail(http.StatusBadRequest, "IDPCommunicationError",
+			"Couldn't retrieve the configuration of the identity provider %s.", p.URL)}
 	}
 	for _, endpoint := range []string{document.Keys, provider.Endpoint().AuthURL, provider.Endpoint().TokenURL} {
 		if leavesTLS(address, endpoint) {

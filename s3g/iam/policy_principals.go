@@ -79,7 +79,7 @@ func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (stri
 		}
 		return i.entity().String(), nil
 	}
-	return plainUser(u).entity().String(), nil
+	return PlainUser(u).entity().String(), nil
 }
 
 // entity returns the entity that never means another user or role. Users of "ozone s3" are identified by name, like

@@ -18,6 +18,7 @@ type Service struct {
 	sealer     *sealer
 	oidc       *verifier
 	now        func() time.Time
+	started    time.Time
 	uses       uses
 }
 
@@ -55,7 +56,8 @@ func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 	sealer, err := newSealer(cfg.SessionKey)
 	oidc := newVerifier(cfg.Now, authorities.Transport(cfg.Authorities))
 	s := &Service{cfg: cfg, dir: dir, credential: credential, sealer: sealer, oidc: oidc, now: cfg.Now}
-	dir.state.Load().isRoot = s.IsRoot
+	s.started = cfg.Now().Truncate(time.Second)
+	dir.state.Load().root = &rootCredentials{name: cfg.RootAccessKey, password: cfg.RootSecretKey}
 	return s, err
 }
 

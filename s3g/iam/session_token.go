@@ -35,7 +35,7 @@ type token struct {
 	// new one gets the same name.
 	Name, ID   string
 	Parent     string   `json:",omitempty"` // the access key of the user; the session is valid as long as this key
-	Proof      []byte   `json:",omitempty"` // that Parent had its present secret; or see signOnProof
+	Proof      []byte   `json:",omitempty"` // that FirstKey had its present secret; or see signOnProof
 	Session    string   `json:",omitempty"` // name of the session or of the federated user
 	Policy     string   `json:",omitempty"`
 	PolicyARNs []string `json:",omitempty"`

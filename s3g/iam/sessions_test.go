@@ -174,3 +174,35 @@ func TestChainsOfRolesExpireWithTheirAccessKey(t *testing.T) {
 		who = Request{Caller: session}
 	}
 }
+
+func TestAdditionalKeysOfRootEndWithThePassword(t *testing.T) {
+	m := &memory{documents: map[string]client.IAMDocument{}}
+	start := func(password string) *Service {
+		return newService(t, m, Config{RootAccessKey: "admin", RootSecretKey: password}, nil)
+	}
+	works := func(s *Service, key string) bool {
+		_, err := s.dir.Caller(t.Context(), key)
+		return err == nil
+	}
+	m.documents["user/admin"] = client.IAMDocument{ // as the release candidate has stored it
+		Name: "user/admin", Content: []byte(`{"Name":"admin","Path":"/","ID":"A","OfRoot":true}`),
+		Keys: []client.AccessKey{{ID: "trusted"}, {ID: "thiefs"}},
+	}
+	if _, err := start("leaked").RecordSecrets(t.Context()); err != nil || !works(start("leaked"), "trusted") {
+		t.Fatalf("a restart ends the keys: %v", err)
+	}
+	s := start("another")
+	if ended, err := s.RecordSecrets(t.Context()); len(ended) != 2 || works(s, "trusted") {
+		t.Fatalf("only %v have ended: %v", ended, err)
+	}
+	serve(t, s, Request{Caller: root()}, "UpdateAccessKey", "AccessKeyId", "trusted", "Status", "Active")
+	notRestarted := start("leaked")
+	works(notRestarted, "trusted") // reads the documents
+	notRestarted.Used("admin", time.Now())
+	if err := notRestarted.SaveUses(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if s = start("another"); !works(s, "trusted") || works(s, "thiefs") {
+		t.Error("activating one key does not activate exactly that key")
+	}
+}

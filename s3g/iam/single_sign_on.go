@@ -194,6 +194,8 @@ func (c *call) beginSignOn(p *Provider) (fields, error) {
 	switch {
 	case left <= 0: // MinIO has no grace period
 		return nil, expiredToken(id.Expiry)
+	case id.IssuedAt.Before(c.clientSecretMark(c.state).Time):
+		return nil, invalidToken("The web identity token is older than the client secret. Sign in again.")
 	case id.Subject == "":
 		return nil, invalidToken("The web identity token has no subject.")
 	case c.state.role(c.roleARN()) != nil: // any other ARN is a placeholder, or MinIO's name for the role policy

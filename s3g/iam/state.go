@@ -18,11 +18,12 @@ import (
 type State struct {
 	version, recovery uint64
 	read              time.Time
-	isRoot            func(accessKey string) bool // nil: the root credentials are not known
+	root              *rootCredentials // nil: the root credentials are not known
 
 	identities map[string]*Identity // by kind/name
 	policies   map[string]*Policy   // by name
 	providers  map[string]*Provider // by name
+	marks      map[string]Mark      // by the name of the document
 	keys       map[string]*Identity // users by access key
 	callers    *sync.Map            // *Caller by kind/name
 
@@ -34,7 +35,7 @@ func newState() *State {
 	none := func() map[string]*Identity { return nil }
 	return &State{
 		identities: map[string]*Identity{}, policies: map[string]*Policy{}, providers: map[string]*Provider{},
-		keys: map[string]*Identity{}, callers: new(sync.Map), lower: none, grantees: none,
+		keys: map[string]*Identity{}, marks: map[string]Mark{}, callers: new(sync.Map), lower: none, grantees: none,
 	}
 }
 
@@ -45,11 +46,12 @@ func (s *State) with(c client.IAMChanges) *State {
 		return &same
 	}
 	next := newState()
-	next.version, next.recovery, next.isRoot = c.Version, c.Recovery, s.isRoot
+	next.version, next.recovery, next.root = c.Version, c.Recovery, s.root
 	if !c.Complete {
 		maps.Copy(next.identities, s.identities)
 		maps.Copy(next.policies, s.policies)
 		maps.Copy(next.providers, s.providers)
+		maps.Copy(next.marks, s.marks)
 	}
 	for _, name := range c.Deleted {
 		next.remove(name)
@@ -109,36 +111,41 @@ func (s *State) add(d client.IAMDocument) {
 		if json.Unmarshal(d.Content, p) == nil {
 			s.providers[name] = p
 		}
+	case markKind:
+		var m Mark
+		if json.Unmarshal(d.Content, &m) == nil {
+			s.marks[d.Name] = m
+		}
 	default:
-		i := &Identity{}
-		if json.Unmarshal(d.Content, i) != nil {
-			return
-		}
-		i.Kind, i.AccessKeys, i.Boundary = Kind(kind), d.Keys, ownARN(i.Boundary)
-		i.Disabled = i.Disabled || s.ofFormerRoot(i)
-		for n := range i.Attached {
-			i.Attached[n] = ownARN(i.Attached[n])
-		}
-		for _, policy := range slices.Sorted(maps.Keys(i.Inline)) {
-			a := authz.Attached{Name: policy, Policy: parsed(i.Inline[policy], authz.ParseIdentity)}
-			i.inline = append(i.inline, a)
-		}
-		for id, k := range i.AccessKeyDetails {
-			if k.Policy != "" {
-				k.parsed = parsed(k.Policy, authz.ParseIdentity)
-				i.AccessKeyDetails[id] = k
-			}
-		}
-		if i.Trust != "" {
-			i.trust = parsed(i.Trust, authz.ParseTrust)
-			i.trust.Bind(i.Trusted)
-		}
-		s.identities[d.Name] = i
+		s.addIdentity(Kind(kind), d)
 	}
 }
 
-func (s *State) ofFormerRoot(i *Identity) bool {
-	return i.OfRoot && s.isRoot != nil && !s.isRoot(i.Name)
+func (s *State) addIdentity(kind Kind, d client.IAMDocument) {
+	i := &Identity{}
+	if json.Unmarshal(d.Content, i) != nil {
+		return
+	}
+	i.Kind, i.AccessKeys, i.Boundary = kind, d.Keys, ownARN(i.Boundary)
+	s.root.endFormerKeys(i)
+	for n := range i.Attached {
+		i.Attached[n] = ownARN(i.Attached[n])
+	}
+	for _, policy := range slices.Sorted(maps.Keys(i.Inline)) {
+		a := authz.Attached{Name: policy, Policy: parsed(i.Inline[policy], authz.ParseIdentity)}
+		i.inline = append(i.inline, a)
+	}
+	for id, k := range i.AccessKeyDetails {
+		if k.Policy != "" {
+			k.parsed = parsed(k.Policy, authz.ParseIdentity)
+			i.AccessKeyDetails[id] = k
+		}
+	}
+	if i.Trust != "" {
+		i.trust = parsed(i.Trust, authz.ParseTrust)
+		i.trust.Bind(i.Trusted)
+	}
+	s.identities[d.Name] = i
 }
 
 // ownARN returns the ARN of a policy that a document names. Some documents use AWS's partition or account,

@@ -106,7 +106,10 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 	}
 	t.Key, t.Issued, t.Expires = newID("ASIA", keyLength), c.now().Unix(), expires.Unix()
 	if c.Caller.WebIdentity == "" {
-		t.FirstKey = c.Caller.PermanentKey(c.AccessKey)
+		t.FirstKey, t.Proof = c.Caller.PermanentKey(c.AccessKey), c.Caller.keyProof
+		if !c.Caller.Temporary {
+			t.Proof = c.sealer.proof(c.Secret)
+		}
 	}
 	c.Name("AccessKeyId", t.Key)
 	sealed, secret, err := c.sealer.seal(t)
@@ -136,9 +139,7 @@ func (c *call) ownSession(kind string) (*token, error) {
 	if c.Caller.Temporary {
 		return nil, accessDenied("Cannot call this operation with session credentials")
 	}
-	return &token{
-		Kind: kind, Name: c.Caller.User, ID: c.Caller.ID, Parent: c.AccessKey, Proof: c.sealer.proof(c.Secret),
-	}, nil
+	return &token{Kind: kind, Name: c.Caller.User, ID: c.Caller.ID, Parent: c.AccessKey}, nil
 }
 
 func getSessionToken(c *call) (fields, error) {

@@ -103,7 +103,7 @@ func (d *Directory) Users(ctx context.Context) ([]*Identity, error) {
 		for _, u := range page {
 			after = u.Name
 			if s.Identity(User, u.Name) == nil {
-				users = append(users, plainUser(u))
+				users = append(users, PlainUser(u))
 			}
 		}
 	}
@@ -111,8 +111,8 @@ func (d *Directory) Users(ctx context.Context) ([]*Identity, error) {
 	return users, nil
 }
 
-// plainUser returns the identity of a user without a document.
-func plainUser(u client.User) *Identity {
+// PlainUser returns the identity of a user without a document.
+func PlainUser(u client.User) *Identity {
 	return &Identity{
 		Kind: User, Name: u.Name, Path: "/", ID: derivedID("AIDA", u.Name, idLength), Owner: u.Name,
 		Created: u.Created.UTC().Truncate(time.Second),

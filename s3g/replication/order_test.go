@@ -60,7 +60,7 @@ func (s *site) snapshot() (undo func()) {
 	must(c.CreateSnapshot(s.ctx, ref, "before", client.Moment{}))(s.t)
 	return func() {
 		s.t.Helper()
-		plan := must(c.PlanUndo(s.ctx, ref, client.UndoOptions{At: client.Moment{Snapshot: "before"}, Exact: true, ShortLived: true}))(s.t)
+		plan := must(c.PlanUndo(s.ctx, ref, client.UndoOptions{At: client.Moment{Snapshot: "before"}, Exact: true, LockFiles: true}))(s.t)
 		for _, err := range must(c.Restore(s.ctx, ref, plan.Steps, ""))(s.t).Errs {
 			check(s.t, err)
 		}

@@ -27,7 +27,7 @@ func (r *Request) WithCaller() {
 		origin.Address = r.Client.Addr.String()
 	}
 	if r.Caller != nil {
-		origin.AccessKey = r.Caller.PermanentKey(r.Auth.AccessKey)
+		origin.AccessKey = r.Caller.PermanentKey(Text(r.Auth.AccessKey))
 	}
 	if name == identity.Account && r.Caller != nil {
 		origin.Actor = r.Caller.Actor()

@@ -23,6 +23,7 @@ type Cluster interface {
 	ReportProblems(ctx context.Context, source string, problems []client.Problem) error
 	AnnounceGateway(ctx context.Context, a client.Announcement) (client.KeyTrial, error)
 	NeedsEncryptionKey(ctx context.Context, of client.DataKey) (bool, error)
+	RewrapStep(ctx context.Context, from client.RewrapPosition, rewrap client.Rewrapper) client.RewrapProgress
 	ListNodes(ctx context.Context) ([]client.NodeInfo, error)
 	Roles(ctx context.Context) (client.Roles, error)
 	Status(ctx context.Context) (client.ClusterStatus, error)

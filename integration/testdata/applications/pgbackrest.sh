@@ -27,6 +27,8 @@ work() {
 	sql 'select now()' >moment
 	sql 'delete from numbers'
 	as_postgres pgbackrest check # waits until the log is in the store
+	empty_key_by_key
+	undo_first_suggestion
 }
 
 verify() {

@@ -148,6 +148,17 @@ func (p *Place) badKeys(ctx context.Context) (bad []string, empty bool, err erro
 	}
 }
 
+// VerifyKeyFiles returns an error with advice if one of the two key files is missing or damaged.
+func (p *Place) VerifyKeyFiles(ctx context.Context) error {
+	bad, _, err := p.badKeys(ctx)
+	if err != nil || len(bad) == 0 {
+		return err
+	}
+	return fmt.Errorf(`%s/%s is %w. The restore points are intact, but depend on the other key file. The store's `+
+		`daily check and "ozone backup run" write the file again; or copy it yourself: %q and %q are equal`,
+		p, bad[0], ErrDamaged, keyFile, keyCopy)
+}
+
 // checkThere tells a backup that lacks files from one whose disk is not mounted, or has been swapped.
 func (p *Place) checkThere(ctx context.Context) error {
 	switch bad, empty, err := p.badKeys(ctx); {

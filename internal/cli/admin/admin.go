@@ -31,6 +31,8 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		newReplicationManagerCommand(s),
 		newBalancerCommand(s),
 		newLocksCommand(s),
+		newRewrapCommand(s),
+		newRevokeCommand(s),
 		newTokenCommand(s),
 	)
 }

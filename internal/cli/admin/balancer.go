@@ -59,7 +59,8 @@ metadata server becomes leader.
 func newBalancerStopCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use: "stop", Short: "Stop the container balancer",
-		Long: `Stop the container balancer. Moves in progress are completed.
+		Long: `Stop the container balancer. Moves in progress are completed. The balancer may start again by
+itself when a disk is added or nearly full, or after a metadata server was elected.
 
   ozone admin containerbalancer stop`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {

@@ -90,7 +90,7 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	if err != nil {
 		return err
 	}
-	chosen, err := findNodes(all, names)
+	chosen, err := findNodes(all, names, true)
 	if err != nil {
 		return err
 	}
@@ -120,8 +120,8 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	return nil
 }
 
-// findNodes finds datanodes by id, host or address.
-func findNodes(all []client.NodeInfo, names []string) ([]client.NodeInfo, error) {
+// findNodes finds datanodes by id, host or address. With wholeHosts, one of several hosts stands for all its datanodes.
+func findNodes(all []client.NodeInfo, names []string, wholeHosts bool) ([]client.NodeInfo, error) {
 	var out []client.NodeInfo
 	for _, name := range names {
 		var match []client.NodeInfo
@@ -130,11 +130,11 @@ func findNodes(all []client.NodeInfo, names []string) ([]client.NodeInfo, error)
 				match = append(match, n)
 			}
 		}
-		switch len(match) {
-		case 0:
+		switch {
+		case len(match) == 0:
 			return nil, ozerr.New(ozerr.InvalidArgument, "there is no datanode %s", name)
-		case 1:
-			out = append(out, match[0])
+		case len(match) == 1 || (wholeHosts && len(match) < len(all)):
+			out = append(out, match...)
 		default:
 			return nil, ozerr.New(ozerr.InvalidArgument,
 				"%d datanodes match %s: use the address with its port, or the id", len(match), name)
@@ -187,7 +187,7 @@ server does so by itself after mini.om.datanode.forget.after.
 			if err != nil {
 				return err
 			}
-			chosen, err := findNodes(all, args)
+			chosen, err := findNodes(all, args, false)
 			if err != nil {
 				return err
 			}

@@ -98,6 +98,8 @@ func waitsFor(c *ompb.ContainerInfo, inService int) string {
 		return "without a replica on a living datanode"
 	case c.Health == "UNHEALTHY":
 		return "with damaged replicas only"
+	case c.Health == "EMPTY" && c.Fenced:
+		return "without an object, to be cleared"
 	case c.Health == "EMPTY":
 		return "without a block, to be fenced"
 	case least.Shards() > inService:

@@ -28,3 +28,11 @@ func TestDecommissionWaitsForDatanodes(t *testing.T) {
 		}
 	}
 }
+
+func TestFencedContainerDoesNotWaitForItsFence(t *testing.T) {
+	var out strings.Builder
+	printWaits(&out, []*ompb.ContainerInfo{{Id: 7, Nodes: []string{"a"}, Health: "EMPTY", Fenced: true}}, 3)
+	if !strings.Contains(out.String(), "1 without an object, to be cleared: #7") {
+		t.Error(&out)
+	}
+}

@@ -55,6 +55,15 @@ that still works is removed only when its data have been moved.
 		newDiskRecoverCommand(s))
 }
 
+// onThisMachine is like Session.OnCluster. In a cluster, every machine manages its own disks.
+func onThisMachine(s *cli.Session,
+	f func(context.Context, cli.Cluster, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		s.ThisMachine = true
+		return s.OnCluster(f)(cmd, args)
+	}
+}
+
 func newDiskListCommand(s *cli.Session) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -63,7 +72,7 @@ func newDiskListCommand(s *cli.Session) *cobra.Command {
 		Long: `List the disks, with their state and space. METADATA marks those with a copy of the metadata.
 
   ozone admin disk list`,
-		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+		RunE: onThisMachine(s, func(ctx context.Context, c cli.Cluster, _ []string) error {
 			status, err := c.Status(ctx)
 			switch {
 			case err != nil:
@@ -124,7 +133,7 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 	var force bool
 	cmd := &cobra.Command{
 		Use: use, Short: short, Long: long,
-		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, args []string) error {
+		RunE: onThisMachine(s, func(ctx context.Context, c cli.Cluster, args []string) error {
 			ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 			defer cancel()
 			status, err := c.Status(ctx)

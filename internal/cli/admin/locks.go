@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
@@ -47,7 +46,7 @@ const nothingToRelease = "Nothing to release. \"ozone admin locks list\" shows w
 
 func newLocksReleaseCommand(s *cli.Session) *cobra.Command {
 	var yes, dryRun, user bool
-	var last time.Duration
+	var since string
 	cmd := &cobra.Command{
 		Use:   "release <access-key>",
 		Short: "Take back what an access key has locked during the last day",
@@ -56,7 +55,7 @@ last day, in all buckets and their histories, and also in COMPLIANCE mode.
 Older locks and those of other keys stay. Nothing is deleted. Disable the key first.
 
   ozone admin locks release app --dry-run
-  ozone admin locks release --user alice --last 2h`,
+  ozone admin locks release --user alice --since 10:05`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, args []string) error {
 			o := client.ReleaseOptions{AccessKey: args[0], DryRun: dryRun || !yes}
 			if args[0] == "" {
@@ -64,10 +63,11 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 			} else if user {
 				o.AccessKey, o.User = "", args[0]
 			}
-			if last < 0 || last > 24*time.Hour {
-				return cli.Usagef("--last must be between 0 and 24h")
-			} else if last > 0 {
-				o.Since = time.Now().Add(-last)
+			if since != "" {
+				var err error
+				if o.Since, err = parseSince(since); err != nil {
+					return err
+				}
 			}
 			versions, err := releaseEverywhere(ctx, s.Out, c, o)
 			switch {
@@ -90,7 +90,7 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 	}
 	f := cmd.Flags()
 	f.BoolVar(&user, "user", false, "the name is that of a user, and stands for all its access keys")
-	f.DurationVar(&last, "last", 0, "only the changes of this `period`, such as 2h (default: a day)")
+	f.StringVar(&since, "since", "", "only the changes since this `time` (default: a day ago)")
 	f.BoolVar(&dryRun, "dry-run", false, "count the versions, and change nothing")
 	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
@@ -102,9 +102,7 @@ func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
 	buckets, err := presentAndDeletedBuckets(ctx, c)
 	for _, b := range buckets {
 		ref := client.S3Bucket(b.Name)
-		if o.DeletedID = 0; b.History != nil && !b.History.Deleted.IsZero() {
-			o.DeletedID = b.ID
-		}
+		o.DeletedID = deletedID(b)
 		done, failed := c.ReleaseLocks(ctx, ref, o)
 		if errors.Is(failed, ozerr.PermissionDenied) { // the other buckets would refuse it too
 			return versions, failed
@@ -143,4 +141,12 @@ func presentAndDeletedBuckets(ctx context.Context, c cli.Cluster) (found []clien
 	}
 	deleted, err := c.ListDeletedBuckets(ctx, client.BucketRef{}, "")
 	return append(found, deleted...), err
+}
+
+// deletedID returns the id of a deleted bucket, and 0 for a present one.
+func deletedID(b client.Bucket) uint64 {
+	if b.History == nil || b.History.Deleted.IsZero() {
+		return 0
+	}
+	return b.ID
 }

@@ -40,7 +40,7 @@ follow it. The other metadata servers join it when they are started with empty d
 
 // nextSteps follow a recovery or a restore.
 const nextSteps = `Next:
-  1. Start this metadata server, and run "ozone admin om adopt". A store in one process does that by itself.
+  1. Start this metadata server, and run "ozone admin om adopt". A store on one server does that by itself.
   2. Start the other metadata servers with empty directories; in secure mode, with secret.key and admin.key in them.`
 
 // errNotConfirmed is the error of a command that was not confirmed.

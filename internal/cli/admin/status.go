@@ -32,10 +32,13 @@ a WARNING should be repaired soon.
 			if err != nil {
 				return err
 			}
-			if j := statusJSONOf(status); asJSON {
+			switch j := statusJSONOf(status); {
+			case !asJSON:
+				err = printStatus(s.Out, status)
+			case status.CheckFigures() != nil:
+				err = cli.PrintJSON(s.Out, withoutFiguresJSON{j.Safety, j.Healthy, j.Problems, j.Notes, j.Disks})
+			default:
 				err = cli.PrintJSON(s.Out, j)
-			} else {
-				err = printStatus(s.Out, j, status.Encoding)
 			}
 			if err == nil && check && len(status.Problems) > 0 {
 				err = ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(status.Problems), "problem", ""))
@@ -48,8 +51,9 @@ a WARNING should be repaired soon.
 	return cmd
 }
 
-func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) error {
+func printStatus(out io.Writer, status client.ClusterStatus) error {
 	var b strings.Builder
+	s := statusJSONOf(status)
 	if s.Healthy {
 		b.WriteString("Healthy. ")
 	}
@@ -61,6 +65,21 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 		}
 		fmt.Fprintf(&b, "  %s\n  What to do: %s\n\n", p.Meaning, p.Action)
 	}
+	if status.CheckFigures() == nil {
+		b.WriteString(describeFigures(s, status.Encoding))
+	} else {
+		fmt.Fprintf(&b, "Disks      %s\n", countDisks(s.Disks))
+	}
+	for _, n := range s.Notes {
+		fmt.Fprintf(&b, "Note       %s\n", n.Text)
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// describeFigures returns the lines with the counts, sizes and jobs of the store.
+func describeFigures(s statusJSON, encoding client.EncodingReport) string {
+	var b strings.Builder
 	fmt.Fprintf(&b, "Objects    %s, %s\n",
 		english.Plural(int(s.Objects), "version", ""), humanize.IBytes(s.ObjectBytes))
 	if s.HistoryBytes > 0 {
@@ -85,11 +104,7 @@ func printStatus(out io.Writer, s statusJSON, encoding client.EncodingReport) er
 	for _, j := range s.Jobs {
 		fmt.Fprintf(&b, "%-10s %s\n", j.Title, j.Summary)
 	}
-	for _, n := range s.Notes {
-		fmt.Fprintf(&b, "Note       %s\n", n.Text)
-	}
-	_, err := io.WriteString(out, b.String())
-	return err
+	return b.String()
 }
 
 // describeUse returns the lines that say what takes the space.
@@ -165,6 +180,15 @@ type statusJSON struct {
 
 	CheckPassed     time.Time `json:"checkPassed,omitzero"`
 	DataCheckPassed time.Time `json:"dataCheckPassed,omitzero"`
+}
+
+// withoutFiguresJSON is the part of statusJSON that is known while the metadata is not available.
+type withoutFiguresJSON struct {
+	Safety   client.Safety `json:"safety"`
+	Healthy  bool          `json:"healthy"`
+	Problems []problemJSON `json:"problems"`
+	Notes    []client.Note `json:"notes,omitempty"`
+	Disks    []diskJSON    `json:"disks"`
 }
 
 type jobJSON struct {

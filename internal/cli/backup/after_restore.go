@@ -90,7 +90,7 @@ func (w *roomWatch) check(ctx context.Context, c statusSource, left uint64) erro
 	}
 	w.since = time.Now()
 	status, err := c.Status(ctx)
-	if err != nil || status.Copies > 0 || status.RoomBytes >= left {
+	if err != nil || status.CheckFigures() != nil || status.Copies > 0 || status.RoomBytes >= left {
 		return err
 	}
 	return ozerr.New(ozerr.DiskFull, "%s are only in the backup, and the disks that work have room for %s: "+

@@ -178,7 +178,7 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 					"Warning: %v, but was never a restore point of this backup. Who else writes there?\n", junk)
 			}
 			if len(v.Broken) == 0 {
-				if err := verifyKeys(cmd.Context(), s, at, v); err != nil {
+				if err := cmp.Or(verifyKeys(cmd.Context(), s, at, v), at.VerifyKeyFiles(cmd.Context())); err != nil {
 					return failed(err)
 				}
 				return s.Printf("%s can be restored; %s were read.\n",

@@ -26,6 +26,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -253,11 +254,11 @@ func noteFurtherKeys(s *cli.Session, point *backup.Loaded, settings *conf.Config
 	return true
 }
 
-func secretKeyFile(key []byte) []byte {
-	if key == nil {
-		return nil
+func secretKeyFile(keys []byte) (text []byte) {
+	for key := range slices.Chunk(keys, keyfile.Size) {
+		text = fmt.Appendf(text, "%x\n", key)
 	}
-	return fmt.Appendf(nil, "%x\n", key)
+	return text
 }
 
 // prepare creates empty folders, and returns how many bytes each can take.

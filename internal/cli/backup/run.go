@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"runtime/debug"
 	"slices"
@@ -100,7 +101,9 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
 	keys, err := backup.EncryptionKeys(settings)
 	stores := discovery.Find(s.Running)
-	i := slices.IndexFunc(stores, func(r discovery.Store) bool { return cli.SameOM(r.OM, om) })
+	i := slices.IndexFunc(stores, func(r discovery.Store) bool {
+		return cli.SameOM(r.OM, om) || slices.Contains(slices.Collect(maps.Values(r.Cluster)), om)
+	})
 	source := "the configured keys of server-side encryption"
 	if keys == nil && err == nil && i >= 0 && stores[i].EncryptionKeys != "" {
 		source = stores[i].EncryptionKeys

@@ -109,7 +109,7 @@ func count(ctx context.Context, f *files, given flags, args []string) error {
 
 func diskFree(ctx context.Context, f *files, given flags, _ []string) error {
 	s, err := f.store.Status(ctx)
-	if err != nil {
+	if err = cmp.Or(err, s.CheckFigures()); err != nil {
 		return err
 	}
 	percent := uint64(0)

@@ -3,6 +3,7 @@ package root
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -435,5 +436,54 @@ func TestMergeRefusesAForkThatExpires(t *testing.T) {
 	w.put("alice", "a")
 	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
 	w.ozone("sh bucket fork s3v/empty s3v/photos --expires 2h", "", 0)
-	w.ozone("sh bucket undelete s3v/photos --merge", "", 255, "gets no older versions", "a fork that expires")
+	w.ozone("sh bucket undelete s3v/photos --merge", "yes\n", 255, "gets no older versions", "a fork that expires")
+}
+
+// The settings of a thief's bucket could publish the objects.
+func TestMergeAsksBeforeItUsesOtherSettings(t *testing.T) {
+	w := newTheft(t)
+	w.put("alice", "a")
+	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
+	w.ozone("sh bucket create s3v/photos", "", 0)
+	w.set("thief", client.BucketChange{Versioning: "Enabled"})
+	w.ozone("sh bucket undelete s3v/photos --merge", "", 255,
+		"other settings", "nothing was changed", "--as photos-old")
+	w.ozone("sh bucket undelete s3v/photos --merge", "yes\n", 0, "Restored 1 key")
+}
+
+func TestUndoOfOneLineWarnsOfTheRestOfAWipe(t *testing.T) {
+	w, warning := newTheft(t), "only a part of the damage"
+	w.put("alice", "a/1")
+	w.erase("a/1")
+	if out := w.ozone("undo photos --dry-run", "1\n", 0); strings.Contains(out, warning) {
+		t.Errorf("a needless warning: %s", out)
+	}
+	w.put("alice", "b/1")
+	w.erase("b/1")
+	w.ozone("undo photos -y", "1\n", 255, "Restored 1 key", warning, "repeat the command")
+	w.ozone("undo photos", "1\nyes\n", 255, warning)
+	w.ozone("undo photos --exact -y", "1\n", 255, warning)
+	w.ozone("undo photos", "1\nroutine\n", 0)
+	w.ozone("undo photos -y", "2\n", 0, "Restored 1 key")
+}
+
+func TestUndoFindsThePartOfAWipeThatAFullListHides(t *testing.T) {
+	w := newTheft(t)
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	w.addLine("thief", "hidden")
+	w.fillList()
+	w.addLine("thief", "c", "d")
+	w.ozone("undo photos -y", "1\n", 255, "Restored 2 keys", "only a part of the damage")
+	w.addLine("thief", "e", "f")
+	w.ozone("undo photos -y --at before --by thief", "", 0, "Restored 3 keys")
+	w.ozone("undo photos -y", "1\n", 0)
+
+	// A key that the application rewrites is no further damage. Without the snapshots, the history would keep an
+	// overwrite only if a new second had begun.
+	for i := range 2 {
+		w.put("app", "manifest")
+		w.ozone(fmt.Sprint("sh snapshot create s3v/photos rewritten", i), "", 0)
+	}
+	w.addLine("app", "manifest", "segment")
+	w.ozone("undo photos -y", "1\n", 0, "Restored 2 keys")
 }

@@ -2,6 +2,7 @@ package root
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -100,8 +102,8 @@ func TestUndoAsks(t *testing.T) {
 	ozone("undo photos/holiday", "1\nno\n", 255, "holiday/beach", "Would restore 2 keys", "nothing was changed")
 	ozone("undo photos --exact", "2\nno\n", 255, "all that backup has deleted", "in the whole bucket, from then until now")
 	ozone("undo photos/holiday --exact", "1\nno\n", 255, "in all of holiday/")
-	ozone("undo photos --at 5m", "", 0, "overwritten since, so only a later one helps: notes",
-		"temporary keys: holiday/beach and 1 other", "backup overwrote notes")
+	ozone("undo photos --at 5m --dry-run", "", 0, "so only a later one helps: notes", "Would restore 2 keys")
+	ozone("undo photos --at 5m --prefix notes", "", 0, "backup overwrote notes")
 	ozone("undo photos --at 5m --exact -y", "", 255, "exists only since")
 	out := ozone("undo s3://photos", "1\nyes\n", 0, "Restored 2 keys", "To take this undo back: ozone undo /s3v/photos --at @")
 	ozone("sh key cat s3v/photos/notes", "", 0, "bad")
@@ -121,13 +123,90 @@ func TestUndoAsks(t *testing.T) {
 	create()
 	ozone("sh key put s3v/photos/notes -", "encrypted", 0)
 	ozone("undo photos", "1\nyes\n", 255, "has another object there: notes", "--as photos-old")
-	ozone("undo photos --at 5m -y", "", 255, "was deleted after that point in time", "ozone undo /s3v/photos")
+	ozone("undo photos --at 5m -y", "", 255, "was deleted after that point in time", "undelete /s3v/photos --at")
 	ozone("sh bucket delete -r -y s3v/photos", "", 0)
 	ozone("sh bucket undelete s3v/photos --at "+time.Now().Add(-5*time.Minute).UTC().Format(time.RFC3339), "", 0)
 	ozone("sh key cat s3v/photos/notes", "", 0, "good")
 
 	ozone("sh bucket fork /s3v/photos /s3v/photos-test --expires 2h", "", 0)
 	ozone("undo photos-test --at 5m -y", "", 0, "The bucket is a fork that expires at")
+}
+
+// undoCommands returns a function that runs a command in a new store with the bucket vol1/photos.
+func undoCommands(t *testing.T) func(line, in string, code int, want string) string {
+	c := standalone.ClientOf(ozonetest.Start(t))
+	ozone := func(line, in string, code int, want string) string {
+		t.Helper()
+		r := runWith(c, in, strings.Fields(line)...)
+		if r.code != code || !strings.Contains(r.out+r.err, want) {
+			t.Fatalf("%s does not end with %d and say %q: %v", line, code, want, r)
+		}
+		return r.out + r.err
+	}
+	ozone("sh volume create vol1", "", 0, "")
+	ozone("sh bucket create vol1/photos", "", 0, "")
+	return ozone
+}
+
+func TestUndeleteLeavesOutLockFiles(t *testing.T) {
+	ozone := undoCommands(t)
+	ozone("sh key put vol1/photos/locks/1 -", "held", 0, "")
+	ozone("sh key put vol1/photos/notes -", "good", 0, "")
+	ozone("sh bucket delete -r -y vol1/photos", "", 0, "")
+	out := ozone("sh bucket undelete vol1/photos", "", 0, "Left out as lock files: locks/1")
+	ozone("sh key cat vol1/photos/locks/1", "", 255, "")
+	_, command, _ := strings.Cut(out, "To bring them back: ozone ")
+	ozone(command, "", 0, "Restored 1 key")
+	ozone("sh key cat vol1/photos/locks/1", "", 0, "held")
+}
+
+// A sync from the wrong folder overwrites one object, and deletes the others.
+func TestUndoOfASyncNamesItsOnlyOverwrite(t *testing.T) {
+	ozone := undoCommands(t)
+	for i := range 10 {
+		ozone(fmt.Sprintf("sh key put vol1/photos/old/%d -", i), "good", 0, "")
+	}
+	ozone("sh key put vol1/photos/index.html -", "good", 0, "")
+	nextSecond(t)
+	ozone("sh key put vol1/photos/index.html -", "wrong", 0, "")
+	ozone("fs -rm -r /vol1/photos/old", "", 0, "")
+	ozone("undo /vol1/photos -y", "1\n", 255, "only a part of the damage")
+}
+
+// nextSecond waits until the next second has begun, and returns it. An undo names whole seconds.
+func nextSecond(t *testing.T) time.Time {
+	next := time.Now().Truncate(time.Second).Add(time.Second)
+	testenv.EventuallyWithin(t, time.Minute, "the next second", func() (any, bool) {
+		return nil, time.Now().After(next)
+	})
+	return next
+}
+
+// A thief encrypts an object, deletes the bucket, and creates it again. Each piece of advice leads to the original.
+func TestUndoInARecreatedBucket(t *testing.T) {
+	ozone := undoCommands(t)
+	ozone("sh key put vol1/photos/notes -", "good", 0, "")
+	at := nextSecond(t).UTC().Format(time.RFC3339)
+	ozone("sh key put vol1/photos/notes -", "encrypted", 0, "")
+	ozone("sh bucket delete -r -y vol1/photos", "", 0, "")
+	nextSecond(t)
+	ozone("sh bucket create vol1/photos", "", 0, "")
+
+	list := ozone("undo /vol1/photos", "1\nyes\n", 0, "Each key gets its last version")
+	ozone("sh key cat vol1/photos/notes", "", 0, "encrypted")
+	line := regexp.MustCompile(`(\d)  today .* overwrote notes`).FindStringSubmatch(list)
+	if line == nil {
+		t.Fatalf("the overwrite is not listed: %s", list)
+	}
+	ozone("undo /vol1/photos", line[1]+"\nyes\n", 0, "Restored 1 key")
+	ozone("sh key cat vol1/photos/notes", "", 0, "good")
+
+	ozone("sh key put vol1/photos/notes -", "ransom note", 0, "")
+	advice := ozone("undo /vol1/photos --exact -y --at "+at, "", 255, "an earlier bucket with this name was deleted")
+	for _, command := range regexp.MustCompile(`"ozone (.*?)"`).FindAllStringSubmatch(advice, -1) {
+		ozone(command[1], "yes\n", 0, "")
+	}
+	ozone("sh key cat vol1/photos/notes", "", 0, "good")
 }
 
 // An attacker can let lifecycle rules do the deleting. The undo names those objects, and a command that restores them.
@@ -155,4 +234,46 @@ func TestUndoByUserNamesExpiredObjects(t *testing.T) {
 	advice, _, _ = strings.Cut(advice, "\n")
 	ozone(advice, "Restored 1 key")
 	ozone("sh key cat vol1/photos/beach", "content")
+}
+
+func TestUndoRefusesAPolicyForAnEarlierName(t *testing.T) {
+	const deny = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":["arn:aws:s3:::%s/*"]}}`
+	w := newTheft(t)
+	w.set("alice", policyChange(fmt.Sprintf(deny, "photos")))
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	w.set("alice", policyChange(""))
+	w.ozone("undo photos --at before -y", "", 0, "is taken back")
+	w.set("alice", policyChange(""), client.BucketChange{S3Name: "pictures"})
+	w.ref = client.S3Bucket("pictures")
+	w.set("alice", policyChange(fmt.Sprintf(deny, "pictures")))
+	for _, flag := range []string{"--dry-run", "-y"} {
+		w.ozone("undo pictures --at before "+flag, "", 255, `refers to the name "photos"`, "--keep-settings")
+	}
+	w.ozone("undo pictures --at before -y --keep-settings", "", 0)
+	w.wantPolicy(fmt.Sprintf(deny, "pictures"))
+}
+
+func TestUndeleteNamesWhatAnotherUserHasDeleted(t *testing.T) {
+	w := newTheft(t)
+	w.put("alice", "kept")
+	w.put("alice", "withdrawn")
+	w.must(w.c.DeleteObjects(w.as("bob"), w.ref, []client.DeleteKey{{Key: "withdrawn"}}, ""))
+	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
+	w.ozone("sh bucket undelete s3v/photos", "", 0, "deleted by different users: withdrawn.")
+}
+
+func TestTwoUndosAreTakenBackInTurn(t *testing.T) {
+	w := newTheft(t)
+	for _, snapshot := range []string{"first", "second", "third"} {
+		w.put("app", "k")
+		w.ozone("sh snapshot create s3v/photos "+snapshot, "", 0)
+	}
+	var reversals []string
+	for _, snapshot := range []string{"second", "first"} {
+		_, command, _ := strings.Cut(w.ozone("undo photos -y --at "+snapshot, "", 0), "To take this undo back: ozone ")
+		reversals = append(reversals, strings.ReplaceAll(command, "'", ""))
+	}
+	w.ozone(reversals[1], "yes\n", 0, "Restored 1 key")
+	w.ozone(reversals[0], "yes\n", 0, "Restored 1 key")
+	w.ozone("undo photos -y --at third", "", 0, "Nothing to undo")
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,8 +14,20 @@ import (
 // Folders for the data in images that people replace with ours.
 var imageDirs = []string{"/bitnami/minio/data", "/data"}
 
+// packageDir is the folder for the data in release/systemd/ozone.service.
+const packageDir = "/var/lib/ozone/data"
+
+// defaultFolders returns the folders in which the machine with this name may have the data of a single server. A
+// loopback address stands for a trial on one host, which has nothing to do with the server of that host.
+func defaultFolders(host string) []string {
+	if net.ParseIP(host).IsLoopback() {
+		return nil
+	}
+	return append([]string{packageDir}, imageDirs...)
+}
+
 // dataDirs returns the folders for the data: the arguments, or MINIO_VOLUMES, or the one of the
-// image. It refuses what would need a cluster, and folders with the data of MinIO.
+// image. In a cluster, they are URLs. It refuses folders with the data of MinIO.
 func dataDirs(env *environment, args []string) ([]string, error) {
 	if volumes := env.get("MINIO_VOLUMES"); len(args) == 0 {
 		args = strings.Fields(volumes)
@@ -24,10 +37,6 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 	}
 	var dirs []string
 	for _, arg := range args {
-		if strings.Contains(arg, "://") {
-			return nil, cli.Usagef("ozone server uses the disks of one machine; " +
-				"for several machines, start the servers separately (docs/cluster.md)")
-		}
 		dirs = append(dirs, cli.ExpandFolders(arg)...)
 	}
 	switch {

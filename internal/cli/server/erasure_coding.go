@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -11,11 +12,8 @@ import (
 )
 
 // configureSchemes sets the schemes of erasure coding that MinIO's variables ask for, unless the user has configured
-// them in Ozone's way. With one folder, the variables are not supported.
-func configureSchemes(c *conf.Config, env *environment, folders int) error {
-	if folders == 1 {
-		return nil
-	}
+// them in Ozone's way. mostShards returns on how many disks a stripe with some parity can be.
+func configureSchemes(c *conf.Config, env *environment, mostShards func(parity int) int) error {
 	const classes = "mini.s3g.storage.classes"
 	for _, v := range []struct{ variable, key, prefix string }{
 		{"MINIO_STORAGE_CLASS_STANDARD", "mini.om.encoding.default", ""},
@@ -25,7 +23,7 @@ func configureSchemes(c *conf.Config, env *environment, folders int) error {
 		if value == "" {
 			continue
 		}
-		scheme, err := schemeOf(value, folders)
+		scheme, err := schemeOf(value, mostShards)
 		if err == nil {
 			err = env.apply(c, v.variable, map[string]string{v.key: v.prefix + scheme})
 		}
@@ -43,11 +41,12 @@ const (
 )
 
 // schemeOf returns the scheme for MinIO's EC:N, which is N parity shards among the shards on all disks.
-func schemeOf(value string, folders int) (string, error) {
+func schemeOf(value string, mostShards func(parity int) int) (string, error) {
 	number, ok := strings.CutPrefix(value, "EC:")
 	parity, err := strconv.Atoi(number)
+	folders := mostShards(math.MaxInt)
 	if most := min(folders/2, maxParity); !ok || err != nil || parity < 1 || parity > most {
 		return "", fmt.Errorf("invalid value %q; with %d folders, use EC:N with N from 1 to %d", value, folders, most)
 	}
-	return client.Scheme{Data: min(folders, maxShards) - parity, Parity: parity}.String(), nil
+	return client.Scheme{Data: min(mostShards(parity), maxShards) - parity, Parity: parity}.String(), nil
 }

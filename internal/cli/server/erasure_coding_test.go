@@ -1,9 +1,11 @@
 package server
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
@@ -27,7 +29,8 @@ func TestMinIOStorageClasses(t *testing.T) {
 			t.Fatal(err)
 		}
 		c, got := conf.Default(), ""
-		if err = configureSchemes(c, env, tc.folders); err == nil {
+		folders := []string{fmt.Sprintf("/disk{1...%d}", tc.folders)}
+		if _, err = new(options).chooseFolders(t.Context(), &cli.Session{}, c, env, folders); err == nil {
 			classes := c.Strings("mini.s3g.storage.classes")
 			got = strings.Join([]string{c.String("mini.om.encoding.default"), classes[len(classes)-1]}, " ")
 		}

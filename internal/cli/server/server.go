@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -45,10 +46,15 @@ command has the arguments, the environment variables and the ports of MinIO's se
 
   ozone server ~/data
   ozone server /disk{1...4}
+  ozone server http://node{1...4}/disk{1...6}
   MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=secret-password ozone server ~/data --console-address :9001
 
 With 2 to 60 folders on different disks, in any order, the store survives the loss of any one
 of them, and with four or more of any two. "ozone admin disk" manages them while it runs.
+
+With URLs, three or more machines form a cluster that survives the loss of any one of them. Run the
+same line on each, with the same credentials and OZONE_ADMIN_KEY ("openssl rand -hex 32"). One of
+the machines may have the data of a single server, which then grows into the cluster.
 
 The administrator may do everything; "ozone s3 getsecret" creates further users. The folder is
 created if necessary. If it is the only one, empty folders in it become buckets. Other variables:
@@ -99,7 +105,7 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 			if err != nil {
 				return nil, err
 			}
-			if len(cluster.Folders()) > 1 {
+			if !cluster.HasOneFolder() {
 				return cluster, nil
 			}
 			return running{cluster, watchFolders(ctx, cluster.Client(), cluster.DataDir())}, nil
@@ -128,16 +134,9 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err := o.configure(c, env, s.Home); err != nil {
 		return nil, err
 	}
-	dirs, err := dataDirs(env, args)
+	dir, err := o.chooseFolders(ctx, s, c, env, args)
 	if err != nil {
 		return nil, err
-	}
-	if err := configureSchemes(c, env, len(dirs)); err != nil {
-		return nil, err
-	}
-	dir := dirs[0]
-	if o.DataDir = dir; len(dirs) > 1 { // only the store uses these folders, because their disks may hang
-		dir, o.DataDirs, o.OM = "", dirs, cmdlocal.OMProcess(s)
 	}
 	buckets, err := newBuckets(env, dir)
 	if err != nil {
@@ -165,6 +164,31 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	return cluster, nil
 }
 
+// chooseFolders sets the options and the schemes for the folders or URLs in args. It returns the folder of a store that
+// has only one. Other folders are used by the store alone, because their disks may hang.
+func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Config, env *environment,
+	args []string) (only string, _ error) {
+	dirs, err := dataDirs(env, args)
+	if err != nil {
+		return "", err
+	}
+	o.OM = cmdlocal.OMProcess(s)
+	if slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") }) {
+		if o.Machine, err = findMachine(ctx, c, env, dirs); err != nil {
+			return "", err
+		}
+		return "", configureSchemes(c, env, o.Machine.Line.MostShards)
+	}
+	if env.get(adminKeyVariable) != "" {
+		env.overridden = append(env.overridden, adminKeyVariable+" has no effect on one machine")
+	}
+	if o.DataDir = dirs[0]; len(dirs) == 1 {
+		return dirs[0], nil
+	}
+	o.DataDirs = dirs
+	return "", configureSchemes(c, env, func(int) int { return len(dirs) })
+}
+
 // isRestored reports whether a store is paused after a restore. Its backup did not have the root credentials.
 func isRestored(ctx context.Context, store *client.Client) bool {
 	state, _ := store.BackupState(ctx, &ompb.GetBackupState{}) // a store that cannot answer serves nothing either
@@ -175,7 +199,8 @@ func isRestored(ctx context.Context, store *client.Client) bool {
 // find, unless the command line asks for that port.
 func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (*standalone.Cluster, error) {
 	cluster, err := standalone.Start(ctx, o)
-	if errors.Is(err, syscall.EADDRINUSE) && !strings.HasPrefix(o.Conf.Source(cli.OMAddressKey), "command line") {
+	isPortFixed := o.Machine != nil || strings.HasPrefix(o.Conf.Source(cli.OMAddressKey), "command line")
+	if errors.Is(err, syscall.EADDRINUSE) && !isPortFixed {
 		_, taken, _ := net.SplitHostPort(o.Conf.String(cli.OMAddressKey))
 		if err := o.Conf.Set(cli.OMAddressKey, "127.0.0.1:0", conf.SourceDefault); err != nil {
 			return nil, err

@@ -13,12 +13,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/minio/minio-go/v7"
+	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
+
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
-	"github.com/minio/minio-go/v7"
-	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 func testEnvironment(t *testing.T, vars ...string) *environment {
@@ -148,7 +149,7 @@ func TestDataDirs(t *testing.T) {
 		{nil, []string{"/srv/{1...4}"}, "[/srv/1 /srv/2 /srv/3 /srv/4]"},
 		{nil, []string{"/a{09...10}/b", "/c"}, "[/a09/b /a10/b /c]"},
 		{[]string{"MINIO_VOLUMES=/{1...2}/{1...2}"}, nil, "[/1/1 /1/2 /2/1 /2/2]"},
-		{nil, []string{"http://host/srv"}, "one machine"},
+		{nil, []string{"http://host/srv"}, "[http://host/srv]"},
 		{nil, []string{minio}, "data of MinIO"},
 	} {
 		dirs, err := dataDirs(testEnvironment(t, c.vars...), c.args)

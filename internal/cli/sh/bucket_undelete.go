@@ -42,7 +42,6 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 				return err
 			}
 			u.options.At, u.options.DeletedID = cmp.Or(u.options.At, b.History.Full), b.ID
-			u.keepSettings = true
 			u.warnOfOlderVersions(b)
 			return u.confirmAndRestore(ctx)
 		}),
@@ -56,8 +55,12 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 	return cmd
 }
 
-// warnOfOlderVersions says that only the current versions of a deleted bucket can be merged into another bucket.
+// warnOfOlderVersions says that a merge into another bucket brings back only one version of each key.
 func (u *undo) warnOfOlderVersions(deleted client.Bucket) {
+	if u.options.At.Emptied {
+		fmt.Fprintf(u.s.Out, "Each key gets its last version. For what was deleted or overwritten earlier, "+
+			"choose its line in \"ozone undo %s\".\n", bucketPath(u.bucket))
+	}
 	if deleted.Versioning != "" {
 		fmt.Fprintf(u.s.Out, "The present bucket gets no older versions. For those, use: %s\n", u.undeleteCommand())
 	}
@@ -91,7 +94,8 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	if _, ok := u.bucket.Documents[client.DocumentPolicy]; ok && u.bucket.Name != deleted.Name {
 		fmt.Fprintln(u.s.Out, "Its policy has the old name, so it neither allows nor denies anything: write it again.")
 	}
-	u.options.At, u.options.ShortLived = cmp.Or(u.options.At, u.bucket.History.Full), true
+	u.options.At = cmp.Or(u.options.At, u.bucket.History.Full)
+	u.options.DeletedBy = deleted.History.DeletedBy
 	if u.options.At.IsZero() {
 		return nil
 	}

@@ -1,9 +1,11 @@
 package sh
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,9 +16,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 )
 
-const undoHelp = `New objects stay, and deleted lock files and temporary objects are not restored. --exact returns
+const undoHelp = `New objects stay, and deleted lock files are not restored. --exact returns
 the bucket to exactly the objects that it had at that time. Tags and ACLs of objects are not
 reverted. An undo prints the command that reverses it. If an undo is interrupted, run it again.
 
@@ -79,7 +82,7 @@ func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f.StringVarP(&u.options.Prefix, "prefix", "p", "", "only keys that begin with this `prefix`")
 	f.StringVar(&u.options.By, "by", "", "only what this `user` has changed")
 	f.BoolVar(&u.options.Exact, "exact", false, "also delete the keys that were created since, and cut off appends")
-	f.BoolVar(&u.options.ShortLived, "all", false, "also bring back lock files and temporary keys")
+	f.BoolVar(&u.options.LockFiles, "all", false, "also bring back lock files")
 	f.BoolVar(&u.keepSettings, "keep-settings", false, "only name the changes of the bucket's settings")
 	f.BoolVar(&u.dryRun, "dry-run", false, "list what would change, and change nothing")
 	cmd.RunE = u.s.OnURI(cli.ParseAnyPrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
@@ -111,10 +114,10 @@ func (u *undo) run(ctx context.Context, a cli.URI) error {
 	if err := u.resolveSnapshot(ctx); err != nil {
 		return err
 	}
-	if err := u.confirmAndRestore(ctx); err != nil {
+	if err = u.confirmAndRestore(ctx); err != nil && !errors.Is(err, ozerr.HistoryExpired) {
 		return err
 	}
-	return u.checkSameBucket(ctx, a.BucketRef())
+	return cmp.Or(u.checkSameBucket(ctx, a.BucketRef()), err)
 }
 
 // checkSameBucket returns an error if the name has belonged to another bucket since the moment. The undo has not
@@ -129,7 +132,10 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 		return err
 	}
 	return ozerr.New(ozerr.HistoryExpired, `an earlier bucket with this name was deleted after that point in time, `+
-		`and its objects are not back: run "ozone undo %s" without --at, and choose the deletion`, bucketPath(u.bucket))
+		`and this undo does not reach its objects. `+
+		`"ozone sh bucket undelete %[1]s --at %[2]s --merge" adds the missing ones. `+
+		`Only if you need none of the present objects, run "ozone sh bucket delete -r %[1]s" and `+
+		`"ozone sh bucket undelete %[1]s --at %[2]s" instead`, bucketPath(u.bucket), u.options.At)
 }
 
 // resolveSnapshot checks the snapshot that --at names. If there is none, a duration such as 5m means "5m ago".
@@ -162,14 +168,32 @@ func (u *undo) confirmAndRestore(ctx context.Context) error {
 	}
 	if u.asks && !u.yes {
 		preview := u.preview(ctx, previewed)
-		if err := u.report(ctx, preview); preview.err != nil || preview.changes() == 0 {
-			return err
+		if preview.err != nil || preview.changes() == 0 {
+			return u.conclude(ctx, preview)
 		}
+		_ = u.report(ctx, preview) // the undo restores what it can, and then returns the same error
 		if err := u.confirm(); err != nil {
 			return err
 		}
 	}
-	return u.report(ctx, u.restore(ctx))
+	return u.conclude(ctx, u.restore(ctx))
+}
+
+// conclude reports the last outcome. If the chosen line may be only a part of a wipe, the undo succeeds only if the
+// user says that the rest was routine work.
+func (u *undo) conclude(ctx context.Context, o *outcome) error {
+	if err := u.report(ctx, o); err != nil || !o.warnings.Has(undowarning.Adjacent) {
+		return err
+	}
+	if u.asks && !u.yes {
+		fmt.Fprint(u.s.Out, "Enter 'routine' if those other changes were intended: ")
+		if answer, _ := bufio.NewReader(u.s.In).ReadString('\n'); strings.TrimSpace(answer) == "routine" {
+			return nil
+		}
+		fmt.Fprintln(u.s.Out)
+	}
+	return ozerr.New(ozerr.InvalidBucketState, "this line is undone, but the adjacent changes of %s are not: "+
+		"repeat the command for their lines, or use --at and --by", cli.OneLine(u.options.By))
 }
 
 func (u *undo) confirm() error {
@@ -182,7 +206,7 @@ func (u *undo) confirm() error {
 
 // commandLine returns the command for an undo of the bucket with these options.
 func (u *undo) commandLine(o client.UndoOptions) string {
-	if o.DeletedID != 0 {
+	if o.DeletedID != 0 || o.Scope.OnlyDeleted { // no flag expresses these
 		return "the same command"
 	}
 	words := []string{cmp.Or(u.command, "ozone sh bucket undo"), bucketPath(u.bucket), "--at", o.At.String()}
@@ -197,7 +221,7 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	if o.Exact {
 		words = append(words, "--exact")
 	}
-	if o.ShortLived {
+	if o.LockFiles {
 		words = append(words, "--all")
 	}
 	if u.keepSettings {

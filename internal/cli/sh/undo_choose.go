@@ -108,7 +108,7 @@ func (u *undo) undoIncident(ctx context.Context, in incident) error {
 	}
 	switch {
 	case in.deleted == nil:
-		in.Undo.Exact, in.Undo.ShortLived = u.options.Exact, u.options.ShortLived
+		in.Undo.Exact, in.Undo.LockFiles = u.options.Exact, u.options.LockFiles
 		if in.Undo.Exact { // a ransom note is written after the last overwrite, and maybe in another folder
 			in.Undo.Until, in.Undo.Prefix = client.Moment{}, u.options.Prefix
 			u.explainExact(in.Undo)
@@ -128,7 +128,7 @@ func (u *undo) undoIncident(ctx context.Context, in incident) error {
 	if err := u.confirm(); err != nil {
 		return err
 	}
-	u.options = client.UndoOptions{At: in.Undo.At, Prefix: u.options.Prefix}
+	u.options = client.UndoOptions{At: in.Undo.At, Prefix: u.options.Prefix, LockFiles: u.options.LockFiles}
 	return u.undelete(ctx, *in.deleted, "")
 }
 

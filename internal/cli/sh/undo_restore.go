@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,28 +15,24 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 )
 
 // outcome is what an undo has done, or would do.
 type outcome struct {
-	preview           bool
-	undone            map[string]uint64 // by UndoStep.Change; without the next two
-	returnedVersions  uint64            // that were deleted by their id
-	removedCopies     uint64            // from another store
-	bytes             uint64            // that came back
-	raced, failed     uint64
-	shortLived, newer client.KeySample
-	taken, shared     client.KeySample
-	relabelled        client.KeySample
-	incomplete        bool          // versions of the moment may have been dropped
-	failure           error         // of the first step that failed
-	err               error         // that has ended the undo
-	before, after     client.Moment // the first and the last change
-	by                string        // whom the history names for them
+	preview          bool
+	undone           map[string]uint64 // by UndoStep.Change; without the next two
+	returnedVersions uint64            // that were deleted by their id
+	removedCopies    uint64            // from another store
+	bytes            uint64            // that came back
+	raced, failed    uint64
+	firstRaced       string        // the first key that a client has written during the undo
+	failure          error         // of the first step that failed
+	err              error         // that has ended the undo
+	before, after    client.Moment // the first and the last change
+	by               string        // whom the history names for them
 
-	uploads      client.KeySample // that stay unfinished
-	expired      client.KeySample // see findExpired
-	lostVersions bool             // see client.UndoPlan
+	warnings     undowarning.List
 	staleTargets []string
 
 	settings       uint64 // that were taken back
@@ -53,6 +50,7 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	switch {
 	case errors.Is(err, ozerr.PreconditionFailed):
 		o.raced++
+		o.firstRaced = cmp.Or(o.firstRaced, step.Version.Key)
 	case err != nil:
 		o.failed++
 		o.failure = cmp.Or(o.failure, ozerr.Wrap(ozerr.Internal, err, "%s", cli.OneLine(step.Version.Key)))
@@ -74,12 +72,7 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 	if result.err = u.undoSettings(ctx, result); result.err != nil {
 		return result
 	}
-	if u.keepObjects {
-		result.expired, result.err = u.findExpired(ctx)
-		return result
-	}
 	var running errgroup.Group
-	var last client.UndoPlan
 	o := u.options
 	o.AcceptIncomplete, o.ByAdministrator = true, true
 	for more := true; more; more = len(o.After) > 0 {
@@ -87,17 +80,18 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 		if result.err = cmp.Or(running.Wait(), err); result.err != nil {
 			return result
 		}
-		o.After, result.incomplete = plan.Next, result.incomplete || plan.Incomplete
-		last = plan
-		result.shortLived.Add(plan.ShortLived)
-		result.newer.Add(plan.Newer)
-		result.taken.Add(plan.Taken)
-		result.shared.Add(plan.Shared)
-		result.relabelled.Add(plan.Relabelled)
+		if u.keepObjects { // of the objects, only those matter that the user's lifecycle rules may have deleted
+			plan.Steps = nil
+			plan.Warnings = slices.DeleteFunc(plan.Warnings, func(w undowarning.Warning) bool {
+				return w.Kind != undowarning.Expired
+			})
+		}
+		o.After = plan.Next
+		result.warnings.Add(plan.Warnings...)
 		running.Go(func() error { return f(result, plan.Steps) })
 	}
 	if result.err = running.Wait(); result.err == nil {
-		result.err = u.findLeftovers(ctx, result, last)
+		result.staleTargets, result.err = u.findStaleTargets(ctx, result.warnings)
 	}
 	return result
 }
@@ -138,8 +132,7 @@ func (u *undo) restore(ctx context.Context) *outcome {
 	})
 }
 
-const incompleteText = "nothing more is left: " +
-	"some versions of that point in time may have left the undo window, or were purged, or evicted for lack of space"
+const incompleteText = "nothing more is left: versions may have left the undo window, or were purged or evicted"
 
 // report prints an outcome, also that of an undo which has ended early. It returns an error unless all is undone.
 func (u *undo) report(ctx context.Context, o *outcome) error {
@@ -152,18 +145,15 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	found := o.changes()+o.raced+o.failed > 0
 	if found {
 		u.summarize(o)
-	} else if o.shortLived.Count+o.newer.Count+o.taken.Count+o.shared.Count+o.relabelled.Count+o.expired.Count == 0 &&
-		!o.incomplete && !o.lostVersions && len(o.staleTargets) == 0 && !o.namedSettings {
+	} else if len(o.warnings) == 0 && !o.namedSettings {
 		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
 	}
 	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
 		fmt.Fprintf(u.s.Out, "The bucket is a fork that expires at %s, unless it has a snapshot.\n",
 			h.Expires.Format(time.RFC3339))
 	}
-	u.nameLeftovers(o)
-	if n := o.taken; n.Count > 0 {
-		fmt.Fprintf(u.s.Out, "Left out, because the new bucket has another object there: %s.\n", sample(n))
-	} else if !found {
+	u.printWarnings(o.warnings)
+	if !found && !o.warnings.Has(undowarning.Taken) {
 		o.err = u.hint(ctx)
 	}
 	return u.verdict(o)
@@ -179,19 +169,21 @@ func (u *undo) verdict(o *outcome) error {
 		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", counted(o.failed, "change"))
 	case o.settingFailure != nil:
 		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings cannot be taken back")
-	case o.taken.Count > 0 && u.command != "": // a merge asks only for the missing keys
+	case o.warnings.Has(undowarning.Taken) && u.command != "": // a merge asks only for the missing keys
 		return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
-	case o.incomplete && u.options.Exact && u.options.By == "":
+	case o.warnings.Has(undowarning.Incomplete) && u.options.Exact && u.options.By == "":
 		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted. "+
 			"Add --by USER to delete those of one user", incompleteText)
-	case o.incomplete:
-		return ozerr.New(ozerr.HistoryExpired, incompleteText)
 	case len(o.staleTargets) > 0:
 		return ozerr.New(ozerr.HistoryExpired, "deletions that were not sent to %s were dropped from the history for "+
 			"lack of space", strings.Join(o.staleTargets, " and "))
-	case o.lostVersions:
-		return ozerr.New(ozerr.HistoryExpired,
-			"older versions that were deleted by their id may have been evicted for lack of space")
+	case o.warnings.Has(undowarning.Incomplete), o.warnings.Has(undowarning.LostVersions):
+		return ozerr.New(ozerr.HistoryExpired, incompleteText)
+	case o.raced > 0 && !o.preview && u.options.DeletedID == 0:
+		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
+			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
+	case o.warnings.Has(undowarning.ChangedSince) && !u.options.Scope.Began.IsZero(): // --by asks for no more
+		return ozerr.New(ozerr.InvalidBucketState, "not all objects of this line are back: see the advice above")
 	}
 	return nil
 }
@@ -234,14 +226,6 @@ func (u *undo) summarize(o *outcome) {
 	if _, ok := u.bucket.Documents[client.DocumentLifecycle]; ok {
 		fmt.Fprintln(out, "The bucket has lifecycle rules, which delete restored keys again if they are due.")
 	}
-}
-
-// sample returns the first key, and the number of the others.
-func sample(s client.KeySample) string {
-	if s.Count == 1 {
-		return cli.OneLine(s.First)
-	}
-	return cli.OneLine(s.First) + " and " + counted(s.Count-1, "other")
 }
 
 // bucketPath returns the path of a bucket. Nobody knows the volumes that S3 creates, so it is /s3v/NAME for those.

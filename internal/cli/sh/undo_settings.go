@@ -90,11 +90,17 @@ func (u *undo) compareWithDeleted(ctx context.Context) error {
 		return nil
 	}
 	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
-	if u.keepSettings {
+	trusted, consent := u.keepSettings, "add --keep-settings"
+	if u.command == "" { // a merge has no such flag
+		fmt.Fprintln(u.s.Out, "The present settings will apply to the restored objects, and may open them to others.")
+		trusted, consent = u.confirm() == nil, "answer 'yes'"
+	}
+	if trusted {
 		return nil
 	}
-	return ozerr.New(ozerr.InvalidBucketState, "nothing was changed: if you trust the present settings, add "+
-		"--keep-settings; otherwise delete the present bucket first, or use: %s", u.undeleteCommand())
+	return ozerr.New(ozerr.InvalidBucketState, "nothing was changed: if you trust the present settings, %s; "+
+		"otherwise delete the present bucket and undelete the earlier one with --id %d, or use: %s",
+		consent, u.options.DeletedID, u.undeleteCommand())
 }
 
 // countSetting adds the result of a step, and returns it in words.
@@ -134,6 +140,9 @@ func (u *undo) nameSettings(ctx context.Context) error {
 	for _, in := range all {
 		fmt.Fprintf(u.s.Out, "Since %s, %s. \"ozone undo\" can take that back.\n", dayAndTime(in.Began, time.Now()),
 			cli.OneLine(in.Description))
+	}
+	if len(all) > 0 {
+		fmt.Fprintln(u.s.Out, "Check those settings now: they apply again, and may open the objects to others.")
 	}
 	if u.bucket.ObjectLock != nil {
 		fmt.Fprintln(u.s.Out, locksHint)

@@ -179,15 +179,15 @@ func (f Folder) exists(ctx context.Context, s Store, bucket client.BucketRef) (b
 	if own, err := stored(ctx, s, bucket, f.Prefix); own || err != nil {
 		return false, err
 	}
-	if f.At.Snapshot == "" || scheduled(f.At.Snapshot) {
+	if f.At.Snapshot == "" || Scheduled(f.At.Snapshot) {
 		return true, nil
 	}
 	snapshots, err := s.ListSnapshots(ctx, bucket)
 	return slices.ContainsFunc(snapshots, func(s client.Snapshot) bool { return s.Name == f.At.Snapshot }), err
 }
 
-// scheduled reports whether schedules give snapshots such a name. Writers could otherwise hide future ones.
-func scheduled(name string) bool {
+// Scheduled reports whether schedules give snapshots such a name. Writers could otherwise hide future ones.
+func Scheduled(name string) bool {
 	_, notHourly := time.Parse("hourly-20060102-15", name)
 	_, notDaily := time.Parse("daily-20060102", name)
 	return notHourly == nil || notDaily == nil

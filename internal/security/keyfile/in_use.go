@@ -7,17 +7,20 @@ import (
 )
 
 // Keeps reports whether the present content of a key file has every line that the file had when it was loaded.
-func Keeps(present, loaded []byte) bool {
+func Keeps(present, loaded []byte) bool { return len(Dropped(present, loaded)) == 0 }
+
+// Dropped returns the lines that a key file had when it was loaded, and that its present content lacks.
+func Dropped(present, loaded []byte) (dropped []byte) {
 	lines := map[string]bool{"": true}
 	for line := range bytes.Lines(present) {
 		lines[string(bytes.TrimSpace(line))] = true
 	}
 	for line := range bytes.Lines(loaded) {
 		if !lines[string(bytes.TrimSpace(line))] {
-			return false
+			dropped = append(dropped, line...)
 		}
 	}
-	return true
+	return dropped
 }
 
 // InUseName returns the name under which a server saves the keys that it has loaded, if their file has lost them.

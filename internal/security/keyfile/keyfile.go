@@ -32,6 +32,22 @@ func Parse(text string) ([]byte, error) {
 	return key, nil
 }
 
+// ParseList parses one or more keys, which are separated by white space or commas.
+func ParseList(text string) (keys [][]byte, _ error) {
+	for field := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+		key, err := Parse(field)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	if keys == nil {
+		_, err := Parse(text)
+		return nil, err
+	}
+	return keys, nil
+}
+
 // Read returns the content of a file with keys. It fails if others than the owner and the group of the file
 // have access to it.
 func Read(path string) ([]byte, error) {
@@ -52,33 +68,43 @@ func Read(path string) ([]byte, error) {
 }
 
 // Load reads the key in the file path, see Read.
-func Load(path string) ([]byte, error) {
+func Load(path string) ([]byte, error) { return load(path, Parse) }
+
+func load[Keys any](path string, parse func(string) (Keys, error)) (keys Keys, _ error) {
 	text, err := Read(path)
 	if err != nil {
-		return nil, err
+		return keys, err
 	}
-	key, err := Parse(string(text))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+	if keys, err = parse(string(text)); err != nil {
+		return keys, fmt.Errorf("%s: %w", path, err)
 	}
-	return key, nil
+	return keys, nil
 }
 
 // LoadOrCreate reads the key in the file path. If the file does not exist, it creates it with a
 // random key and mode 0600. Concurrent callers all get the same key.
 func LoadOrCreate(path string) (key []byte, created bool, err error) {
-	key, err = Load(path)
+	return loadOrCreate(path, Parse)
+}
+
+// LoadOrCreateList is like LoadOrCreate for a file that may have several keys.
+func LoadOrCreateList(path string) (keys [][]byte, created bool, err error) {
+	return loadOrCreate(path, ParseList)
+}
+
+func loadOrCreate[Keys any](path string, parse func(string) (Keys, error)) (keys Keys, created bool, err error) {
+	keys, err = load(path, parse)
 	if !errors.Is(err, fs.ErrNotExist) {
-		return key, false, err
+		return keys, false, err
 	}
 	if err := atomicfile.MkdirAll(filepath.Dir(path), 0o750); err != nil {
-		return nil, false, fmt.Errorf("create key file: %w", err)
+		return keys, false, fmt.Errorf("create key file: %w", err)
 	}
 	if created, err = atomicfile.CreateFile(path, New()); err != nil {
-		return nil, false, fmt.Errorf("create key file: %w", err)
+		return keys, false, fmt.Errorf("create key file: %w", err)
 	}
-	key, err = Load(path)
-	return key, created, err
+	keys, err = load(path, parse)
+	return keys, created, err
 }
 
 // New returns the content of a file with a new key.

@@ -31,6 +31,17 @@ func (s *Set) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.enrol(ctx, disks); err != nil {
+		return err
+	}
+	if err := onAll(ctx, s.o.patience, disks, (*Disk).eraseJournal); err != nil {
+		return err
+	}
+	return s.beginJournal(ctx, disks, om)
+}
+
+// enrol makes the disks the members of a first state, and writes the keys to them, but no labels yet.
+func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 	now := state{Store: newID()}
 	for _, d := range disks { // an interrupted attempt may have written a label
 		now.Store, now.Cluster = cmp.Or(d.label.Store, now.Store), cmp.Or(now.Cluster, d.cluster)
@@ -50,10 +61,7 @@ func (s *Set) create(ctx context.Context) error {
 		}
 		d.become(d.label.Disk)
 	}
-	if err := onAll(ctx, s.o.patience, disks, (*Disk).eraseJournal); err != nil {
-		return err
-	}
-	return s.beginJournal(ctx, disks, om)
+	return nil
 }
 
 // checkInitialDisks returns an error unless all these disks can be used to create a store.

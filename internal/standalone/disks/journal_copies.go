@@ -245,6 +245,9 @@ func (d *Disk) eraseJournal() error {
 // addCopies copies the journal to more disks until there are enough copies. leaving is the id of a disk whose copy does
 // not count, or "". Appends continue during the copying.
 func (s *Set) addCopies(ctx context.Context, leaving string) error {
+	if s.o.Role != nil {
+		return nil
+	}
 	if err := s.copying.LockContext(ctx); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,9 +38,12 @@ func checksum(key []byte) string {
 // chooseKeys finds the right content of each key file, and lets Options.Keys add those that are missing.
 func (s *Set) chooseKeys(disks []*Disk) error {
 	s.keys = map[string][]byte{}
+	if s.o.Role != nil { // keys in a blank folder are left over from an interrupted attempt
+		disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d.blank() })
+	}
 	for _, name := range keyFiles() {
 		key, found, err := chooseKey(name, s.auth.state.Keys[name], disks)
-		if err != nil {
+		if err != nil && s.o.Role == nil { // in a cluster, Options.Keys takes the key from another machine
 			return err
 		}
 		if found {
@@ -98,8 +102,10 @@ func (s *Set) furnish(d *Disk) error {
 			return err
 		}
 	}
-	// The ListFile comes first, because it shows that the other files are the store's.
-	if list, _ := d.root.ReadFile(ListFile); string(list) != listText {
+	// The ListFile comes first, because it shows that the other files are the store's. But the only folder of a
+	// server that founds a cluster stays usable until it has its label.
+	founds := s.o.Role != nil && d.hasOM && d.label.Generation == 0
+	if list, _ := d.root.ReadFile(ListFile); string(list) != listText && !founds {
 		if err := replaceFile(d.root, ListFile, []byte(listText)); err != nil {
 			return err
 		}
@@ -120,7 +126,7 @@ func (s *Set) furnish(d *Disk) error {
 // replaceKey is an operation that writes a key to a disk. An existing key file is kept under another name, because it
 // may hold a new key that the operator has not yet put on all disks.
 func (s *Set) replaceKey(d *Disk, name string, own []byte, has bool) error {
-	if has {
+	if isGiven := s.o.Role != nil && name == AdminKey; has && !isGiven {
 		aside := fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix())
 		if err := replaceFile(d.root, aside, own); err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/standalone/machines"
 )
 
 // label says to which store a disk belongs, and what the disk knows of the others.
@@ -36,6 +37,8 @@ type state struct {
 	Tables  string            // name of the folder with om's tables, on whichever disk it is
 	Cluster string            // id that om has given to the store
 	Keys    map[string]string // checksums of the key files, by name
+	// Role is set if the disks are those of one machine of a cluster. See in_cluster.go.
+	Role *machines.Role `json:",omitempty"`
 }
 
 // version orders the states of a store. Generation 0 means that no state has been written to the disk yet.

@@ -31,7 +31,9 @@ var (
 func (s *Set) Run(ctx context.Context) {
 	var copying sync.WaitGroup
 	defer copying.Wait()
-	copying.Go(func() { s.keepCopies(ctx) })
+	if s.o.Role == nil {
+		copying.Go(func() { s.keepCopies(ctx) })
+	}
 	for range ticks.Every(ctx, tendInterval) {
 		for _, d := range s.all() {
 			d.watch()
@@ -304,8 +306,8 @@ func (s *Set) Remove(ctx context.Context, id string) error {
 		return err
 	}
 	defer s.admitMu.Unlock()
-	if len(s.committed().Members) <= Fewest {
-		return ozerr.New(ozerr.InvalidRequest, "a store on several disks needs at least %d; replace the disk", Fewest)
+	if err := s.CheckEnough(len(s.committed().Members) - 1); err != nil {
+		return err
 	}
 	if err := s.addCopies(ctx, id); err != nil {
 		return err
@@ -317,6 +319,18 @@ func (s *Set) Remove(ctx context.Context, id string) error {
 		if d.ID() == id {
 			d.end(errRemoved, false)
 		}
+	}
+	return nil
+}
+
+// CheckEnough returns an error if the server cannot go on with this number of disks.
+func (s *Set) CheckEnough(count int) error {
+	switch {
+	case s.o.Role == nil && count < Fewest:
+		return ozerr.New(ozerr.InvalidRequest, "a store on several disks needs at least %d; replace the disk instead",
+			Fewest)
+	case count == 0:
+		return ozerr.New(ozerr.InvalidRequest, "a machine needs at least one disk; replace the disk instead")
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/standalone/machines"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -39,7 +40,12 @@ type Options struct {
 	// survives the loss of as many disks.
 	Parity int
 	// Keys, if not nil, is called at startup with the key files found on the disks, and adds any missing keys.
-	Keys  func(keys map[string][]byte) error
+	Keys func(keys map[string][]byte) error
+	// Role makes the disks those of one machine of a cluster, which have no journal; nil: the store is on one machine.
+	Role *machines.Role
+	// DefaultFolders are where a single server on this machine has its data unless it is told otherwise. See Survey.
+	DefaultFolders []string
+
 	Fstab string // for tests; "" is /etc/fstab
 	Log   zerolog.Logger
 
@@ -152,6 +158,9 @@ func (s *Set) step(ctx context.Context, next state) error {
 		}
 	}
 	slices.Sort(ids)
+	if next.Role != nil { // the journal is not written any more
+		return s.commit(ctx, next, s.working(ids))
+	}
 	copies := s.completeCopies(ctx, s.working(next.Journal))
 	disks := s.working(ids)
 	next.InUse = idsOf(disks)
@@ -168,12 +177,18 @@ func (s *Set) step(ctx context.Context, next state) error {
 			return errNoAnswer // the next step decides anew
 		}
 	}
-	next.Journal = common(idsOf(copies), next.InUse)
+	if next.Journal = common(idsOf(copies), next.InUse); len(next.Journal) == 0 {
+		return errNoJournal
+	}
+	return s.commit(ctx, next, disks)
+}
+
+// commit writes a state to the disks, which are then the ones in use.
+func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
+	next.InUse = idsOf(disks)
 	switch {
 	case !s.auth.open && reflect.DeepEqual(next, s.auth.state):
 		return nil
-	case len(next.Journal) == 0:
-		return errNoJournal
 	case !s.auth.propose(&next):
 		return errTooFew
 	}

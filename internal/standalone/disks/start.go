@@ -24,6 +24,8 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 	s, labelled, err := examineAll(ctx, o)
 	switch {
 	case err != nil:
+	case o.Role != nil:
+		err = s.openInCluster(ctx, labelled)
 	case len(labelled) == 0:
 		err = s.create(ctx)
 	default:
@@ -145,6 +147,9 @@ func (s *Set) checkOneStore() error {
 			seen[id] = d.Path
 		}
 	}
+	if err := s.checkOneMachine(); err != nil {
+		return err
+	}
 	for _, groups := range []map[string][]string{byCluster, byStore} {
 		all := slices.SortedFunc(maps.Values(groups), func(a, b []string) int { return len(a) - len(b) })
 		if len(all) > 1 {
@@ -169,12 +174,18 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 	if err := s.prepare(ctx, members); err != nil {
 		return err
 	}
+	if s.o.Role != nil {
+		return s.explain(s.leaveJournal(ctx))
+	}
 	return s.explain(s.resumeJournal(ctx))
 }
 
 // recognise returns the disks that are members, and gives them their ids.
 func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 	now := &s.auth.state
+	if now.Role != nil && s.o.Role == nil {
+		return nil, errInCluster(labelled[0].Path)
+	}
 	for _, d := range labelled {
 		if err := s.checkLabel(d.label); errors.Is(err, errDiverged) {
 			return nil, ozerr.New(ozerr.InvalidRequest, "%s: %v. Nothing was changed. Start with the disks of only "+

@@ -67,6 +67,9 @@ func (s *Set) Status() Status {
 			st.Disks = append(st.Disks, Info{Member: Member{Path: d.Path}, Trouble: err})
 		}
 	}
+	if s.o.Role != nil { // there is no journal, and the cluster survives the loss of all these disks
+		return Status{Disks: st.Disks, Former: st.Former, Bearable: len(now.Members)}
+	}
 	return st
 }
 

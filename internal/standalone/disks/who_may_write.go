@@ -75,6 +75,8 @@ func (a *authority) commit(next state) {
 func (a *authority) agree(voters, inUse []string) bool {
 	half := common(voters, inUse)
 	switch {
+	case a.state.hasLeftJournal():
+		return len(inUse) > 0
 	case 2*len(half) != len(voters):
 		return 2*len(half) > len(voters)
 	case a.found == nil:

@@ -137,7 +137,7 @@ function servers({ Datanodes: nodes, OMs: oms }) {
   rows.push(...oms.map(o => {
     const trouble = [o.Trouble, o.Clock].filter(Boolean).join('; ');
     return h('tr', {}, h('td', { class: 'name' }, icon('server'), o.ID), h('td', { class: 'kind' }, 'Metadata server'),
-      h('td', { class: trouble ? 'warn' : 'good' }, o.Role === 'LEADER' ? 'Leader' : o.Role.toLowerCase(), trouble && `: ${trouble}`), h('td', {}), h('td', {}));
+      h('td', { class: trouble ? 'warn' : 'good' }, o.Role[0] + o.Role.slice(1).toLowerCase(), trouble && `: ${trouble}`), h('td', {}), h('td', {}));
   }));
   return h('section', {}, h('h2', {}, 'Servers'), h('div', { class: 'card' }, h('table', { class: 'list flow' },
     h('thead', {}, h('tr', {}, h('th', {}, 'Name'), h('th', {}, 'Kind'), h('th', {}, 'State'), h('th', { class: 'size' }, 'Space'), h('th', { class: 'size' }, 'Disks'))),

@@ -28,14 +28,17 @@ export const localValue = ms => new Date(ms - new Date(ms).getTimezoneOffset() *
 /** Returns who has deleted or replaced what in a folder, the latest first. Each entry has the options of its undo. */
 export async function accidentsOf(s3, bucket, prefix) {
   const all = await s3.json({ bucket, query: { 'ozone-accidents': '', prefix } }).catch(() => []);
-  return all.map(a => ({ text: a.Description, began: a.Began, at: a.At, until: a.Until, by: a.By, prefix: a.Prefix }));
+  return all.map(a => ({
+    text: a.Description, began: a.Began, at: a.At, until: a.Until, by: a.By, prefix: a.Prefix, scope: a.Scope,
+  }));
 }
 
 /** Yields the pages of an undo, or of its preview. selection has the keys to undo (Only), or to leave (Skip). */
-async function* pages(s3, bucket, { at, until = '', by = '', prefix = '', deleted, exact, all, trusted, selection, preview, signal }) {
+async function* pages(s3, bucket, { at, until = '', by = '', prefix = '', scope, deleted, deletedBy, exact, all, trusted, selection, preview, signal }) {
   const flags = { ...deleted && { deleted }, ...exact && { exact: '' }, ...all && { all: '' }, ...trusted && { 'keep-settings': '' }, ...preview && { 'dry-run': '' } };
   for (let after = ''; ;) {
-    const query = { 'ozone-undo': at, until, by, prefix, after, ...flags };
+    const query = { 'ozone-undo': at, until, by, prefix, after, ...flags, ...deletedBy && { 'deleted-by': deletedBy } };
+    if (scope) query.scope = JSON.stringify(scope);
     const page = await (await s3.send('POST', { bucket, query, body: selection ? JSON.stringify(selection) : '', signal })).json();
     yield page;
     if (!(after = page.Next)) return;
@@ -51,31 +54,41 @@ const reasons = {
 const skipped = changes => changes.length > 0 &&
   `${count(changes.length, 'object')} cannot come back: ${reasons[changes[0].Error] ?? 'it is no longer kept'}.`;
 
-/** Returns the sentences about what a page of an undo leaves undone. With deleted, its objects come from a deleted bucket. */
-const warningsOf = (page, { deleted }) => [
-  page.Incomplete && 'The history of that time is no longer complete, so some objects may be missing, and none is deleted.',
-  page.LostVersions && 'Some older versions may no longer be kept.',
-  page.LostDeletions && 'The replicas of this bucket may still have versions that were deleted here.',
-  page.Replaced && 'An earlier bucket with this name was deleted since. To get its objects, restore it under “Deleted buckets”.',
-  page.Settings && (deleted ? `The deleted bucket has had other settings: ${page.Settings.join(', ')}.`
-    : `These settings have changed, and are not undone: ${page.Settings.join(', ')}. An administrator can take them back with “ozone undo”.`),
+/** Returns the sentences about the bucket itself. With deleted, the objects of the page come from a deleted bucket. */
+const bucketChanges = (page, { deleted }) => [
+  page.Replaced && 'An earlier bucket with this name was deleted since. To get its objects, restore it under “Deleted buckets”',
+  page.Settings && (deleted ? `The deleted bucket has had other settings: ${page.Settings.join(', ')}`
+    : `These settings have changed, and are not undone: ${page.Settings.join(', ')}. An administrator can take them back with “ozone undo”`),
 ].filter(Boolean);
+
+/** Adds the warnings of a page to those of the earlier pages, a map by their kind. */
+function addWarnings(warnings, page, options) {
+  for (const w of page.Warnings) {
+    const earlier = warnings.get(w.Kind);
+    warnings.set(w.Kind, earlier ? { ...earlier, Count: earlier.Count + w.Count } : w);
+  }
+  bucketChanges(page, options).forEach(Text => warnings.set(Text, { Text }));
+}
+
+/** Returns the sentences of such a map. */
+const sentences = warnings => [...warnings.values()].map(({ Text, Count, First }) =>
+  `${Text}${Count ? `: ${First}` : ''}${Count > 1 ? ` and ${count(Count - 1, 'other')}` : ''}.`);
 
 /** Carries out an undo and says what has happened. */
 async function undo(app, bucket, options, progress) {
   const failed = [], back = { prefix: options.prefix, exact: true, text: 'the last undo' };
   let restored = 0, deleted = 0;
-  const warnings = new Set();
+  const warnings = new Map();
   for await (const page of pages(app.s3, bucket, options)) {
     const { Changes: changes, Before, After, By } = page;
-    warningsOf(page, options).forEach(text => warnings.add(text));
+    addWarnings(warnings, page, options);
     failed.push(...changes.filter(c => c.Error));
     deleted += changes.filter(c => !c.Error && c.Change === 'created').length;
     restored += changes.filter(c => !c.Error && c.Change !== 'created').length;
     [back.at, back.until, back.by] = [back.at || Before, After || back.until, By || back.by];
     progress(`${count(restored, 'object')} restored…`);
   }
-  notify([`${count(restored, 'object')} restored.`, deleted && `${count(deleted, 'newer object')} deleted.`, skipped(failed), ...warnings].filter(Boolean).join(' '),
+  notify([`${count(restored, 'object')} restored.`, deleted && `${count(deleted, 'newer object')} deleted.`, skipped(failed), ...sentences(warnings)].filter(Boolean).join(' '),
     back.at && { label: 'Undo', run: () => undoDialog(app, bucket, options.prefix, back) });
 }
 
@@ -83,21 +96,18 @@ const previewed = 20_000, named = 200; // objects
 
 /** Reads what an undo would do. */
 async function preview(s3, bucket, options) {
-  const found = { changes: [], shortLived: 0, newer: 0, relabelled: 0, warnings: new Set() };
+  const found = { changes: [], warnings: new Map() };
   for await (const page of pages(s3, bucket, { ...options, preview: true })) {
     found.changes.push(...page.Changes);
-    found.shortLived += page.ShortLived.Count;
-    found.newer += page.Newer.Count;
-    found.relabelled += page.Relabelled.Count;
     found.otherSettings ||= !!page.Settings;
-    warningsOf(page, options).forEach(text => found.warnings.add(text));
+    addWarnings(found.warnings, page, options);
     if ((found.more = !!page.Next) && found.changes.length >= previewed) break;
   }
   return found;
 }
 
 /** Returns the elements that show a preview, and selection, which returns the keys that the user has chosen in it. */
-function previewList({ changes, more, newer, relabelled, warnings }, enable) {
+function previewList({ changes, more, warnings }, enable) {
   const possible = changes.filter(c => !c.Error), denied = skipped(changes.filter(c => c.Error));
   const every = h('input', { type: 'checkbox', checked: true }), boxes = new Map(), sum = h('strong');
   const chosen = c => (boxes.get(c.Key) ?? every).checked;
@@ -121,9 +131,7 @@ function previewList({ changes, more, newer, relabelled, warnings }, enable) {
   return {
     elements: [
       possible.length ? [h('p', {}, sum), list] : !denied && h('p', { class: 'dim' }, 'Nothing comes back with these choices.'),
-      newer > 0 && h('p', { class: 'dim' }, `${count(newer, 'object')} did not exist yet and ${newer > 1 ? 'were' : 'was'} replaced later. Choose a later time for ${newer > 1 ? 'them' : 'it'}.`),
-      relabelled > 0 && h('p', { class: 'warn' }, `The tags or ACLs of ${count(relabelled, 'object')} have changed since, and are not undone.`),
-      denied && h('p', { class: 'warn' }, denied), [...warnings].map(text => h('p', { class: 'warn' }, text)),
+      denied && h('p', { class: 'warn' }, denied), sentences(warnings).map(text => h('p', { class: 'warn' }, text)),
     ].flat().filter(Boolean),
     selection: () => ({ [every.checked ? 'Skip' : 'Only']: [...boxes].filter(([, box]) => box.checked !== every.checked).map(([key]) => key) }),
   };
@@ -158,7 +166,7 @@ async function chooser(s3, bucket, prefix) {
 export async function undoDialog(app, bucket, prefix, given) {
   const choices = given ? { read: () => ({ prefix, ...given }) } : await chooser(app.s3, bucket, prefix);
   const [exact, all] = [given?.exact, given?.all].map(checked => h('input', { type: 'checkbox', checked: !!checked }));
-  const allChoice = choice(all, 'Also bring back lock files and temporary objects'), found = h('div', { class: 'collection', role: 'status' });
+  const allChoice = choice(all, 'Also bring back lock files'), found = h('div', { class: 'collection', role: 'status' });
   const trusted = h('input', { type: 'checkbox', onchange: event => event.stopPropagation() }); // the preview stays
   const trustChoice = choice(trusted, 'I trust the present settings of this bucket');
   // A ransom note is written after the last overwrite, so an exact undo of an accident has no end.
@@ -183,7 +191,7 @@ export async function undoDialog(app, bucket, prefix, given) {
     found.replaceChildren(h('p', { class: 'dim' }, 'Looking for changes…'));
     const result = await preview(app.s3, bucket, { ...options(), signal }).catch(error => ({ error }));
     if (signal.aborted) return;
-    allChoice.hidden = !result.shortLived && !(all.checked && !given?.all);
+    allChoice.hidden = !result.warnings?.has('lock-file') && !(all.checked && !given?.all);
     trustChoice.hidden = !(given?.deleted && result.otherSettings);
     shown = result.error ? { elements: [problem(result.error)] } : previewList(result, any => { button.disabled = !any; });
     found.replaceChildren(...shown.elements);
@@ -213,7 +221,7 @@ export async function deletedBuckets(app) {
       h('tbody', {}, all.map(row)))));
 }
 
-async function undelete(app, { Name: bucket, ID: id, Full: full }) {
+async function undelete(app, { Name: bucket, ID: id, Full: full, DeletedBy: deletedBy }) {
   if (await historyOf(app.s3, bucket)) { // it has been created again
     return undoDialog(app, bucket, '', { at: full, deleted: id, text: `the deletion of ${bucket}. The bucket exists again, so it gets the missing objects and keeps its present settings` });
   }
@@ -222,7 +230,7 @@ async function undelete(app, { Name: bucket, ID: id, Full: full }) {
     content: h('p', {}, 'The bucket comes back with its settings, its access rights and the objects that were deleted with it.'),
     async submit(progress) {
       const { Full: at } = await (await app.s3.send('POST', { bucket, query: { 'ozone-undelete': id }, body: '' })).json();
-      if (at) await guard(() => undo(app, bucket, { at, prefix: '', all: true }, progress));
+      if (at) await guard(() => undo(app, bucket, { at, prefix: '', deletedBy }, progress));
       app.go({ bucket });
     },
   });

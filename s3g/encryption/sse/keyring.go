@@ -30,7 +30,7 @@ var ErrUnknownKey = errors.New("sse: no cluster key of that id")
 
 // Keyring holds the keys of the cluster. The first one wraps the data keys of new objects; all of
 // them can unwrap. To rotate keys, add a new first one. Existing objects keep their wrapped keys
-// until they are copied. If several keys have the same id, the first of them wraps, and each can unwrap.
+// until a rewrap. If several keys have the same id, the first of them wraps, and each can unwrap.
 type Keyring struct {
 	ids  []string            // without duplicates
 	keys map[string][][]byte // by id
@@ -225,11 +225,18 @@ func (k *Keyring) Checksum(id string) string {
 
 // Try returns why the keyring cannot unwrap a data key, or nil. The keyring may be nil.
 func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) error {
-	switch _, err := k.unwrap(kind, id, encryptionContext, wrapped); {
+	_, err := k.Open(kind, id, encryptionContext, wrapped)
+	return err
+}
+
+// Open unwraps a data key of either kind. Its errors are meant for people. The keyring may be nil.
+func (k *Keyring) Open(kind, id, encryptionContext string, wrapped []byte) (DataKey, error) {
+	key, err := k.unwrap(kind, id, encryptionContext, wrapped)
+	switch {
 	case errors.Is(err, ErrUnknownKey):
-		return errors.New("no key has this id")
+		return key, errors.New("no key has this id")
 	case err != nil:
-		return errors.New("another key has this id")
+		return key, errors.New("another key has this id")
 	}
-	return nil
+	return key, nil
 }

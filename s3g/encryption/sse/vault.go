@@ -1,21 +1,20 @@
 package sse
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
+	"path"
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
@@ -48,10 +47,16 @@ type Vault struct {
 
 	// checksums has the name of each key with which Vault has encrypted, and the last checksum that was seen.
 	checksums sync.Map
+
+	token       atomic.Pointer[tokenState]       // nil until KeepToken has asked Vault
+	certificate atomic.Pointer[x509.Certificate] // of Vault; nil without TLS
 }
 
 // vaultTimeout limits a call, because a PUT waits for it.
 const vaultTimeout = 10 * time.Second
+
+// idleConnections lets concurrent calls, as in a rewrap, use their connections again.
+const idleConnections = 32
 
 // NewVault checks the configuration. It does not call Vault.
 func NewVault(cfg VaultConfig) (*Vault, error) {
@@ -65,7 +70,9 @@ func NewVault(cfg VaultConfig) (*Vault, error) {
 	if _, err := os.Stat(cfg.TokenFile); err != nil {
 		return nil, fmt.Errorf("sse: the token of Vault: %w", err)
 	}
-	client := &http.Client{Timeout: vaultTimeout, Transport: authorities.Transport(cfg.Authorities)}
+	transport := authorities.Transport(cfg.Authorities)
+	transport.MaxIdleConnsPerHost = idleConnections
+	client := &http.Client{Timeout: vaultTimeout, Transport: transport}
 	return &Vault{cfg: cfg, base: base, http: client}, nil
 }
 
@@ -181,47 +188,9 @@ func (v *Vault) call(ctx context.Context, operation, keyID string, body vaultReq
 	if !keyName.MatchString(name) {
 		return vaultResponse{}, fmt.Errorf("%w: %q", ErrKMSKey, keyID)
 	}
-	token, err := os.ReadFile(v.cfg.TokenFile)
-	if err != nil {
-		return vaultResponse{}, fmt.Errorf("sse: the token of Vault: %w", err)
-	}
-	raw, err := json.Marshal(body)
-	if err != nil {
-		return vaultResponse{}, fmt.Errorf("sse: %w", err)
-	}
-	to := v.base.JoinPath("v1", v.cfg.Mount, operation, v.cfg.Prefix+name).String()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(raw))
-	if err != nil {
-		return vaultResponse{}, fmt.Errorf("sse: %w", err)
-	}
-	req.Header.Set("X-Vault-Token", strings.TrimSpace(string(token)))
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := v.http.Do(req)
-	if err != nil {
-		return vaultResponse{}, fmt.Errorf("sse: Vault: %w", err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	return readResponse(resp, operation, keyID)
-}
-
-// maxResponse limits the size of a response.
-const maxResponse = 64 << 10
-
-func readResponse(resp *http.Response, operation, keyID string) (vaultResponse, error) {
-	switch resp.StatusCode {
-	case http.StatusOK:
-	case http.StatusBadRequest, http.StatusNotFound:
-		return vaultResponse{}, fmt.Errorf("%w: %q", ErrKMSKey, keyID)
-	case http.StatusForbidden:
-		return vaultResponse{}, fmt.Errorf("%w the operation %s with the key %q", ErrKMSDenied, operation, keyID)
-	default:
-		return vaultResponse{}, fmt.Errorf("sse: Vault answers %s", resp.Status)
-	}
-	var doc struct {
+	var answer struct {
 		Data vaultResponse `json:"data"`
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&doc); err != nil {
-		return vaultResponse{}, fmt.Errorf("sse: Vault's answer: %w", err)
-	}
-	return doc.Data, nil
+	err := v.send(ctx, http.MethodPost, path.Join(v.cfg.Mount, operation, v.cfg.Prefix+name), body, &answer)
+	return answer.Data, err
 }

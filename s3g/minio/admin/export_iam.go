@@ -39,6 +39,9 @@ func exportIAM(c *call) (task, error) {
 		if err != nil {
 			return nil, err
 		}
+		if err := c.iam.Directory().MarkExport(c.ctx); err != nil {
+			return nil, err
+		}
 		zipped, err := e.Zip()
 		return file(zipped), err
 	}, nil

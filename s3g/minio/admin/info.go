@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -17,7 +18,7 @@ const (
 	maxUsages  = 10_000  // buckets with their size
 )
 
-// serverInfo returns the state of the store as that of one server. A cluster counts as one drive.
+// serverInfo returns the state of the store as that of one server, which has the disks of all machines.
 func serverInfo(c *call) (any, error) {
 	st, err := c.Store.Status(c.ctx)
 	if err != nil {
@@ -30,6 +31,11 @@ func serverInfo(c *call) (any, error) {
 	roles, err := c.Store.Roles(c.ctx)
 	if err != nil {
 		return nil, err
+	}
+	if len(st.Disks) == 0 {
+		if st.Disks, err = c.disksOfCluster(); err != nil {
+			return nil, err
+		}
 	}
 	drives, backend := describeDrives(st, c.received.Host)
 	server := map[string]any{
@@ -46,7 +52,33 @@ func serverInfo(c *call) (any, error) {
 	}, nil
 }
 
-// describeDrives returns the disks of one machine as MinIO's drives in one erasure set, and the summary of them.
+// disksOfCluster returns the disks that the datanodes have reported, or nil if all are on one host.
+func (c *call) disksOfCluster() (disks []client.StoreDisk, _ error) {
+	nodes, err := c.Store.ListNodes(c.ctx)
+	nodes = slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
+		wasReplaced := n.OpState == "DECOMMISSIONING" && n.Health != "HEALTHY"
+		return n.IsBackup() || n.OpState == "DECOMMISSIONED" || wasReplaced
+	})
+	if err != nil || !slices.ContainsFunc(nodes, func(n client.NodeInfo) bool { return n.Host != nodes[0].Host }) {
+		return nil, err
+	}
+	for _, n := range nodes {
+		if len(n.Disks) == 0 { // the datanode has not reported to this leader
+			n.Disks = []client.DiskInfo{{Path: n.ID, Failed: true}}
+		}
+		for _, d := range n.Disks {
+			disk := client.StoreDisk{Path: n.Host + ":" + d.Path, ID: n.ID, CapacityBytes: d.Capacity,
+				UsedBytes: d.Used, FreeBytes: d.Remaining}
+			if d.Failed || n.Health != "HEALTHY" {
+				disk.State = client.DiskLost
+			}
+			disks = append(disks, disk)
+		}
+	}
+	return disks, nil
+}
+
+// describeDrives returns the disks as MinIO's drives in one erasure set, and the summary of them.
 func describeDrives(st client.ClusterStatus, host string) (drives []any, backend map[string]any) {
 	if len(st.Disks) == 0 {
 		return []any{map[string]any{"endpoint": host, "state": "ok", "totalspace": st.CapacityBytes,

@@ -8,7 +8,6 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -64,21 +63,24 @@ func (s *Service) IdentifyScraper(r *request.Request) error {
 		return s3err.AccessDenied.With(`Metrics need a token: "mc admin prometheus generate" prints one.`)
 	}
 	claims := new(jwt.RegisteredClaims)
-	var caller *iam.Caller
-	_, err := jwt.ParseWithClaims(raw, claims, func(*jwt.Token) (any, error) {
+	_, _, err := jwt.NewParser().ParseUnverified(raw, claims)
+	if err == nil {
 		r.Auth.AccessKey = claims.Subject
-		found, secret, err := s.Access.FindCaller(r, "")
-		caller = found
-		return []byte(secret), err
-	}, jwt.WithValidMethods([]string{jwt.SigningMethodHS512.Name}), jwt.WithIssuer(scraper),
-		jwt.WithExpirationRequired())
+		err = s.Access.Identify(r, "", func(secret string) error { return verifyScraper(raw, secret) })
+	}
 	switch refused, ok := errors.AsType[*ozerr.Error](err); {
 	case ok: // om does not respond
 		return refused
 	case err != nil:
 		return s3err.AccessDenied.Wrap(err).With("The token for metrics is invalid or has expired.")
 	}
-	r.Caller = caller
 	r.WithCaller()
 	return nil
+}
+
+func verifyScraper(token, secret string) error {
+	_, err := jwt.Parse(token, func(*jwt.Token) (any, error) { return []byte(secret), nil },
+		jwt.WithValidMethods([]string{jwt.SigningMethodHS512.Name}), jwt.WithIssuer(scraper),
+		jwt.WithExpirationRequired())
+	return err
 }

@@ -50,6 +50,7 @@ func TestScriptsAsWithBash(t *testing.T) {
 		`mkdir d; cd d; p=$(realpath ../d/new) q=$(readlink -f .); echo ${p#$q} ${q##*/}; readlink . || realpath no/x; echo $?`:      "/new d 1",
 		`date +%F | wc -c; test $(date +%s) -gt 1700000000 && date -u +%Z%z%%; date | wc -w; sleep 0.01s; echo $?`:                   "11 UTC+0000% 6 0",
 		`mkdir -p d/e; chown -R $(id -u):$(id -g) d; echo $?; chown $(id -u) missing; echo $?; head --nothing; echo $?`:              "0 1 1",
+		`mkdir -p d/e o; echo x > d/e/f; tar cf - $PWD/d | tar -xmf - -C o; cat o$PWD/d/e/f; tar -cf a -C d e/f; tar tf a`:           "x e/f",
 	} {
 		for shell, path := range shells {
 			cmd := exec.CommandContext(t.Context(), shell, "-c", script)

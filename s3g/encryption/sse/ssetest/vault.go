@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -36,6 +37,8 @@ func Vault(t testing.TB, sealed bool, keys ...string) sse.VaultConfig {
 			http.Error(w, `{"errors":["Vault is sealed"]}`, http.StatusServiceUnavailable)
 		case r.Header.Get("X-Vault-Token") != Token:
 			http.Error(w, `{"errors":["permission denied"]}`, http.StatusForbidden)
+		case r.URL.Path == "/v1/auth/token/lookup-self":
+			_, _ = io.WriteString(w, `{"data":{"ttl":0}}`) // fails only if the client has gone
 		case key == nil:
 			http.Error(w, `{"errors":["encryption key not found"]}`, http.StatusBadRequest)
 		default:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/pflag"
 )
@@ -25,7 +26,7 @@ func Run(name string, args []string) (code int, ok bool) {
 	define, ok := map[string]program{
 		"basename": basename, "chown": chown, "cut": cut, "date": date, "dirname": dirname, "env": env, "expr": expr,
 		"head": head, "id": id, "readlink": readlink, "realpath": realpath, "seq": seq, "sleep": sleep,
-		"sort": sortLines, "tail": tail, "tee": tee, "timeout": timeout, "tr": tr, "wc": wc,
+		"sort": sortLines, "tail": tail, "tar": tarArchive, "tee": tee, "timeout": timeout, "tr": tr, "wc": wc,
 	}[name]
 	if !ok {
 		return 0, false
@@ -35,6 +36,8 @@ func Run(name string, args []string) (code int, ok bool) {
 	switch {
 	case !f.HasFlags(): // so -1 is a number
 		args = append([]string{"--"}, args...)
+	case name == "tar" && len(args) > 0 && !strings.HasPrefix(args[0], "-"): // as in "tar cf"
+		args = append([]string{"-" + args[0]}, args[1:]...)
 	case (name == "head" || name == "tail") && len(args) > 0 && isNegative(args[0]):
 		args = append([]string{"-n", args[0][1:]}, args[1:]...)
 	}

@@ -32,7 +32,7 @@ const (
 // tools are the built-in programs that the image has links for.
 var tools = []string{
 	"[", "base64", "cat", "chmod", "cp", "echo", "false", "find", "ls", "mkdir", "mktemp", "mv", "printf",
-	"pwd", "rm", "tar", "test", "touch", "true", "xargs",
+	"pwd", "rm", "test", "touch", "true", "xargs",
 }
 
 // HasTool reports whether name is one of the built-in programs.
@@ -122,13 +122,20 @@ func run(ctx context.Context, script io.Reader, name string, params []string) in
 }
 
 func newRunner(options ...interp.RunnerOption) (*interp.Runner, error) {
-	programs := interp.DefaultExecHandler(stopTimeout)
 	return interp.New(append(options,
 		interp.OpenHandler(open),
 		interp.StdIO(os.Stdin, os.Stdout, os.Stderr),
-		interp.ExecHandlers(coreutils.ExecHandler,
-			func(interp.ExecHandlerFunc) interp.ExecHandlerFunc { return programs }),
+		interp.ExecHandlers(func(interp.ExecHandlerFunc) interp.ExecHandlerFunc { return execute }),
 	)...)
+}
+
+// execute runs a built-in program, or else one from the PATH.
+func execute(ctx context.Context, args []string) error {
+	programs := interp.DefaultExecHandler(stopTimeout)
+	if args[0] == "tar" { // the library's tar cannot use pipes, so the image has its own
+		return programs(ctx, args)
+	}
+	return coreutils.ExecHandler(programs)(ctx, args)
 }
 
 func exitCode(ctx context.Context, err error) int {

@@ -1,0 +1,44 @@
+package root
+
+import (
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// An application finds its bucket empty, and writes a new manifest.
+func TestUndoFailsForAKeyThatAnotherUserHasWrittenSince(t *testing.T) {
+	w := newTheft(t)
+	w.putAll("app", "manifest", "segment")
+	w.deleteAll("thief", "manifest", "segment")
+	w.put("app", "manifest")
+	out := w.ozone("undo photos -y", "1\n", 255, "Restored 1 key", "since: manifest.")
+	advice := regexp.MustCompile(`stop those clients and run: ozone (.*)`).FindStringSubmatch(out)
+	if advice == nil {
+		t.Fatal(out)
+	}
+	w.ozone(strings.ReplaceAll(advice[1], "'", ""), "yes\n", 0, "Restored 1 key")
+	w.ozone("undo photos -y --by thief", "1\n", 0)
+}
+
+func TestUndoFailsForAKeyThatIsWrittenMeanwhile(t *testing.T) {
+	store := ozonetest.Start(t)
+	c, replies := connect(t, store)
+	other, _ := connect(t, store)
+	w, app := &theft{t, c, client.S3Bucket("photos")}, &theft{t, other, client.S3Bucket("photos")}
+	var hasWritten atomic.Bool
+	replies.edit = func(r *ompb.Response) {
+		if r.GetUndoPlan() != nil && !hasWritten.Swap(true) {
+			app.put("app", "manifest")
+		}
+	}
+	w.ozone("sh bucket create s3v/photos", "", 0)
+	w.addLine("app", "manifest", "segment")
+	w.ozone("undo photos -y", "1\n", 255, "Restored 1 key", "such as manifest", "stop those clients")
+	w.ozone("undo photos -y", "1\n", 0, "Restored 1 key")
+}

@@ -1,0 +1,95 @@
+package sh
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/mini-ozone/mini-ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
+)
+
+// printWarnings prints each warning with its keys, and with what the user can do about it.
+func (u *undo) printWarnings(warnings undowarning.List) {
+	for _, w := range warnings {
+		text := w.Kind.Text(u.options.By)
+		if w.Count > 0 {
+			text += ": " + w.First
+		}
+		if w.Count > 1 {
+			text += " and " + counted(w.Count-1, "other")
+		}
+		fmt.Fprintf(u.s.Out, "%s.%s\n", cli.OneLine(text), u.advice(w))
+	}
+}
+
+// advice returns the text that follows a warning on the command line, or "".
+func (u *undo) advice(w undowarning.Warning) string {
+	switch w.Kind {
+	case undowarning.LockFile:
+		return u.adviceForLockFiles()
+	case undowarning.Shared:
+		return " Use --at without --by for that."
+	case undowarning.ChangedSince:
+		return u.adviceForChangedKeys(w)
+	case undowarning.RestoredEarlier:
+		later := client.UndoOptions{At: u.options.At, By: u.options.By, Prefix: u.options.Prefix}
+		return "\nTo return to just before this change instead: " + u.commandForObjects(later)
+	case undowarning.ReplacesLater:
+		return "\nIf an application needs those later writes, take the undo back for its keys: " +
+			"add --prefix KEY to the command that the finished undo prints."
+	case undowarning.Newer:
+		return fmt.Sprintf(` If they are damaged, choose their line in "ozone undo %s".`, bucketPath(u.bucket))
+	case undowarning.Expired:
+		ofAll := u.options
+		ofAll.By, ofAll.Exact, ofAll.Scope = "", false, client.AccidentScope{}
+		return "\nTo restore them, and what other users have deleted or overwritten: " + u.commandLine(ofAll)
+	case undowarning.Adjacent:
+		return " Unless that was routine work, undo those lines too, or all of them with --at and --by."
+	case undowarning.Uploads:
+		return ` "ozone mc rm --incomplete" aborts them.`
+	case undowarning.LostDeletions:
+		return " Undo the changes there too, or replicate to a new bucket."
+	}
+	return ""
+}
+
+// adviceForChangedKeys names the narrowest undo for all users that reaches the keys of a warning.
+func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
+	ofAll := client.UndoOptions{At: u.options.At, Until: u.options.Until, Prefix: u.options.Prefix}
+	caution := "\nRead its preview: it reverts the changes of all users in that period, unless --prefix selects a key."
+	if w.Count == 1 && cli.OneLine(w.First) == w.First {
+		ofAll.Prefix, caution = w.First, ""
+	}
+	return "\nIf you need the earlier objects, stop those clients and run: " + u.commandForObjects(ofAll) + caution
+}
+
+// commandForObjects returns the command for an undo that shows a preview, and leaves the bucket's settings alone.
+func (u *undo) commandForObjects(o client.UndoOptions) string {
+	other := undo{command: "ozone undo", bucket: u.bucket, keepSettings: true}
+	return other.commandLine(o)
+}
+
+// adviceForLockFiles names a command for those who cannot simply repeat theirs with --all, as after an undelete.
+func (u *undo) adviceForLockFiles() string {
+	switch {
+	case u.options.DeletedID != 0:
+		return fmt.Sprintf(` To bring them back, choose the line of the deleted bucket in "ozone undo %s --all".`,
+			bucketPath(u.bucket))
+	case u.options.DeletedBy != "":
+		return "\nTo bring them back: " + u.commandLine(client.UndoOptions{At: u.options.At, LockFiles: true})
+	}
+	return " --all brings them back."
+}
+
+// findStaleTargets returns the targets of replication that may have missed deletions which the undo cannot send.
+func (u *undo) findStaleTargets(ctx context.Context, warnings undowarning.List) (names []string, err error) {
+	if !warnings.Has(undowarning.LostDeletions) {
+		return nil, nil
+	}
+	targets, err := u.store.ListTargets(ctx, u.bucket.Ref())
+	for _, t := range targets {
+		names = append(names, cli.OneLine(t.URL+"/"+t.Bucket))
+	}
+	return names, err
+}

@@ -1,0 +1,58 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// undoWarnings returns the warnings of a page of a plan. The last page also warns of unfinished uploads and of
+// adjacent accidents.
+func (c *Client) undoWarnings(ctx context.Context, ref BucketRef, o UndoOptions,
+	plan *ompb.UndoPlan) (list undowarning.List, err error) {
+	for _, w := range plan.GetWarnings() {
+		list.Add(undowarning.Warning{Kind: undowarning.Kind(w.Kind), Count: w.Count, First: w.First})
+	}
+	if plan.GetIncomplete() {
+		list.Add(undowarning.Warning{Kind: undowarning.Incomplete})
+	}
+	if plan.GetLostVersions() {
+		list.Add(undowarning.Warning{Kind: undowarning.LostVersions})
+	}
+	if plan.GetLostDeletions() {
+		list.Add(undowarning.Warning{Kind: undowarning.LostDeletions})
+	}
+	if len(plan.GetNext()) > 0 {
+		return list, nil
+	}
+	uploads, err := c.unfinishedUploads(ctx, ref, o, plan)
+	if err != nil {
+		return nil, err
+	}
+	adjacent, err := c.adjacentAccidents(ctx, ref, o)
+	return slices.Concat(list, uploads, adjacent), err
+}
+
+// unfinishedUploads warns of the uploads among the changes of a plan. They may be those of honest clients, and an abort
+// cannot be undone, so they stay.
+func (c *Client) unfinishedUploads(ctx context.Context, ref BucketRef, o UndoOptions,
+	plan *ompb.UndoPlan) (found undowarning.List, err error) {
+	next := UploadListOptions{Prefix: o.Prefix}
+	for {
+		page, err := c.ListUploads(ctx, ref, next)
+		for _, upload := range page.Uploads {
+			ofUser := o.By == "" || o.By == upload.CreatedBy
+			if ofUser && plan.GetAtIndex() < upload.CreatedIndex && upload.CreatedIndex <= plan.GetUntilIndex() {
+				name := upload.Key + " by " + cmp.Or(upload.CreatedBy, "-")
+				found.Add(undowarning.Warning{Kind: undowarning.Uploads, Count: 1, First: name})
+			}
+		}
+		if err != nil || !page.Truncated {
+			return found, err
+		}
+		next.AfterKey, next.AfterUploadID = page.NextKey, page.NextUploadID
+	}
+}

@@ -1,0 +1,51 @@
+package disks
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// findNearby returns the folders with a store that the operator may have meant in place of the blank folders of s: the
+// folders up to two levels above and below them, and Options.DefaultFolders. Folders beside them usually belong to
+// somebody else. As in checkNoneAdded, what is found is never used, and a path that hangs is skipped.
+func (s *Set) findNearby(ctx context.Context) (found []string) {
+	var places []*Disk
+	for _, path := range slices.Concat(s.o.Paths, s.o.DefaultFolders) {
+		places = append(places, Folder(path))
+	}
+	for _, o := range each(ctx, s.o.patience, false, places, s.storesAround) {
+		found = append(found, o.value...)
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+// storesAround is an operation that searches one place for findNearby.
+func (s *Set) storesAround(place *Disk) ([]string, error) {
+	dirs := []string{place.Path}
+	if slices.Contains(s.o.Paths, place.Path) {
+		parent := filepath.Dir(place.Path)
+		dirs = append(foldersBelow(place.Path, 2), parent, filepath.Dir(parent))
+	}
+	return slices.DeleteFunc(dirs, func(dir string) bool { return !hasStore(dir) }), nil
+}
+
+// foldersBelow returns the entries of dir, which need not exist, down to a depth. It does not look into a store.
+func foldersBelow(dir string, depth int) (all []string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		if all = append(all, path); depth > 1 && !hasStore(path) {
+			all = append(all, foldersBelow(path, depth-1)...)
+		}
+	}
+	return all
+}
+
+func hasStore(dir string) bool {
+	d := Folder(dir)
+	_ = d.read() // a store that this user cannot read could not grow here either
+	return !d.blank()
+}

@@ -1,0 +1,148 @@
+package machines
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// Decision says how a machine goes on.
+type Decision struct {
+	Role *Role             // nil: the machine founds the cluster
+	Keys map[string][]byte // of a running member; nil if none has answered
+
+	waitsFor string // if it is not "", nothing is decided yet
+}
+
+// decide is the rule for the start of a machine. It does no I/O.
+//
+// Invariant: a machine founds a cluster only after every machine of the line has said that it has the same line, and
+// that its own disks are empty. An empty store also needs their word that the line has missed no store. So there is one
+// founder, and no new store beside existing data.
+func decide(own Greeting, answers []answer) (Decision, error) {
+	p := count(own, answers)
+	switch {
+	case own.Role != nil:
+		return resume(own, p)
+	case len(p.objections) > len(p.members)+len(p.newcomers)+1:
+		return Decision{}, refusal(p.objections[0])
+	case len(p.members) > 0:
+		return join(own, p.members)
+	case len(p.objections) > 0:
+		return Decision{waitsFor: strings.Join(p.objections, "; ")}, nil
+	case len(p.silent) > 0:
+		return Decision{waitsFor: "no answer from " + strings.Join(p.silent, ", ") +
+			"; a cluster begins when all its machines run, because a silent one may have data"}, nil
+	}
+	return chooseFounder(own, p.newcomers)
+}
+
+func refusal(why string) error {
+	return ozerr.New(ozerr.InvalidRequest, "%s. Nothing was changed", why)
+}
+
+// poll sorts the other machines by their answers.
+type poll struct {
+	members, newcomers []Greeting // agree with this machine
+	objections         []string
+	silent             []string
+}
+
+func count(own Greeting, answers []answer) (p poll) {
+	for _, a := range answers {
+		switch why := contradiction(own, a); {
+		case why != "":
+			if own.Role == nil || own.Role.OMOn(a.from.Host) != "" { // a mistake on new machines stops no member
+				p.objections = append(p.objections, why)
+			}
+		case errors.As(a.err, new(*net.DNSError)):
+			p.silent = append(p.silent, a.from.Host+" (unknown name)")
+		case a.err != nil:
+			p.silent = append(p.silent, a.from.Address(GreetingPort))
+		case a.Role != nil:
+			p.members = append(p.members, a.Greeting)
+		default:
+			p.newcomers = append(p.newcomers, a.Greeting)
+		}
+	}
+	return p
+}
+
+// resume decides for a member. It needs no answer, because its oms decide whether the cluster can work.
+func resume(own Greeting, p poll) (Decision, error) {
+	if was := own.Role.Host; was != own.Host && own.Line.Find(was) != nil {
+		return Decision{}, refusal(fmt.Sprintf("%s is a disk of %s, but this machine is %s: mount the right disks, "+
+			"or empty ones", own.Data, was, own.Host))
+	}
+	if len(p.members) == 0 && len(p.objections) >= OMs-1 {
+		return Decision{}, refusal(p.objections[0])
+	}
+	role, err := own.Role.forMachine(own, append([]Greeting{own}, p.members...))
+	if err != nil {
+		return Decision{waitsFor: err.Error()}, nil
+	}
+	return Decision{Role: role, Keys: keysOf(p.members)}, nil
+}
+
+// join decides for a machine that has found members.
+func join(own Greeting, members []Greeting) (Decision, error) {
+	first := members[0]
+	for _, other := range members {
+		if other.Cluster != first.Cluster {
+			return Decision{waitsFor: differentStores(first, other)}, nil
+		}
+	}
+	if keysOf(members) == nil {
+		return Decision{waitsFor: first.Host + " is starting"}, nil
+	}
+	role, err := first.Role.forMachine(own, members)
+	if err != nil {
+		return Decision{}, refusal(err.Error())
+	}
+	return Decision{Role: role, Keys: keysOf(members)}, nil
+}
+
+func keysOf(members []Greeting) map[string][]byte {
+	if i := slices.IndexFunc(members, func(g Greeting) bool { return g.Keys != nil }); i >= 0 {
+		return members[i].Keys
+	}
+	return nil
+}
+
+// chooseFounder decides when all machines agree with this one, and none is a member.
+func chooseFounder(own Greeting, others []Greeting) (Decision, error) {
+	withData := slices.DeleteFunc(slices.Concat(others, []Greeting{own}), func(g Greeting) bool { return g.Data == "" })
+	founder := own.Line[0].Host
+	switch missed := slices.IndexFunc(others, missesStore); {
+	case len(withData) > 1:
+		return Decision{waitsFor: differentStores(withData[0], withData[1])}, nil
+	case len(withData) == 1:
+		founder = withData[0].Host
+	case missesStore(own):
+		return Decision{}, refusal(missedStore(own))
+	case missed >= 0:
+		return Decision{waitsFor: missedStore(others[missed])}, nil
+	}
+	if founder == own.Host {
+		return Decision{}, nil
+	}
+	return Decision{waitsFor: founder + " is preparing the metadata"}, nil
+}
+
+func missesStore(g Greeting) bool { return len(g.Nearby) > 0 && !g.MarkedNew }
+
+func missedStore(g Greeting) string {
+	return fmt.Sprintf("%s has a store in %s, but the line names only empty folders. To keep its objects, put exactly "+
+		"its folders into the line on every machine. To begin an empty store beside it, %s",
+		g.Host, strings.Join(g.Nearby, " "), howToMarkNew(g))
+}
+
+// howToMarkNew says how an operator sets Greeting.MarkedNew.
+func howToMarkNew(g Greeting) string {
+	return fmt.Sprintf(`create an empty file "new" in %s on %s, and start that machine again`,
+		g.Line.Find(g.Host).Folders[0], g.Host)
+}

@@ -1,0 +1,145 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// Greeting is what a machine tells every holder of the admin key. It is sent as JSON, like the label that has its Role.
+type Greeting struct {
+	Host        string
+	Line        Line
+	Credentials string // a keyed hash of the root credentials; "" for the default ones
+
+	// MasterKeys has the fingerprints of the keys of server-side encryption, of which the first encrypts. It is empty
+	// if the machine takes the keys from another one.
+	MasterKeys []string
+
+	Data    string // a folder that a store has used; "" if all are empty
+	Cluster string // the id of that store, if it is known
+	Role    *Role  // nil unless the machine is a member of a cluster
+
+	Nearby    []string // if Data is "", the folders with a store that the line may have missed
+	MarkedNew bool     // the operator has confirmed with a file that the machine is meant to begin empty
+
+	// Keys has the key files by name. It is nil until the machine's Role is on stable storage.
+	Keys map[string][]byte
+
+	Serving   bool // the machine has passed CheckMasterKeys
+	Finishing bool // the machine is stopping, and still needs the cluster
+}
+
+const (
+	greetingMethod  = "machine.Greet"
+	greetingTimeout = 3 * time.Second
+	greetingPause   = 300 * time.Millisecond
+	// A reason to wait is repeated after this time, so that the end of the log has it.
+	noticeInterval = time.Minute
+)
+
+// Greeter exchanges greetings with the other machines. Call Publish first.
+type Greeter struct {
+	Network rpc.ClientOptions
+	own     atomic.Pointer[Greeting]
+}
+
+// Publish sets the greeting of this machine.
+func (g *Greeter) Publish(own Greeting) { g.own.Store(&own) }
+
+// Register makes a server answer with the greeting. The server must demand the admin key.
+func (g *Greeter) Register(server *rpc.Server) {
+	rpc.Unary(server, greetingMethod, func(context.Context, *emptypb.Empty) (*wrapperspb.BytesValue, error) {
+		text, err := json.Marshal(g.own.Load())
+		return wrapperspb.Bytes(text), err
+	})
+}
+
+// Meet greets the other machines until this one can go on, is refused, or ctx ends. notice gets the reasons to wait.
+func (g *Greeter) Meet(ctx context.Context, notice func(why string)) (Decision, error) {
+	var said string
+	var saidAt time.Time
+	for own := *g.own.Load(); ; {
+		decision, err := decide(own, g.askAll(ctx, own))
+		if ctx.Err() != nil || err != nil || decision.waitsFor == "" {
+			return decision, cmp.Or(ctx.Err(), err)
+		}
+		if decision.waitsFor != said || time.Since(saidAt) > noticeInterval {
+			said, saidAt = decision.waitsFor, time.Now()
+			notice(said)
+		}
+		ticks.Sleep(ctx, greetingPause)
+	}
+}
+
+// CheckMasterKeys returns an error while this member must not serve S3 because of its master keys. Meet cannot decide
+// that, because a member passes it without any answer, and a new machine gets its keys afterwards. The greeting
+// tells the other machines the result.
+func (g *Greeter) CheckMasterKeys(ctx context.Context) error {
+	own := *g.own.Load()
+	err := cmp.Or(checkMasterKeys(own, g.askAll(ctx, own)), ctx.Err())
+	own.Serving = err == nil
+	g.Publish(own)
+	return err
+}
+
+// SetFinishing changes that field of this machine's greeting.
+func (g *Greeter) SetFinishing(finishing bool) {
+	own := *g.own.Load()
+	own.Finishing = finishing
+	g.Publish(own)
+}
+
+// AwaitFinished returns when no other machine says that it is finishing, or when ctx ends.
+func (g *Greeter) AwaitFinished(ctx context.Context) {
+	isFinishing := func(a answer) bool { return a.Finishing }
+	for slices.ContainsFunc(g.askAll(ctx, *g.own.Load()), isFinishing) {
+		if !ticks.Sleep(ctx, greetingPause) {
+			return
+		}
+	}
+}
+
+// answer is the greeting of another machine, or the reason why there is none.
+type answer struct {
+	from Machine
+	Greeting
+	err error
+}
+
+func (g *Greeter) askAll(ctx context.Context, own Greeting) (answers []answer) {
+	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
+	defer cancel()
+	for _, m := range own.Line {
+		if m.Host != own.Host {
+			answers = append(answers, answer{from: m})
+		}
+	}
+	var asking sync.WaitGroup
+	for i := range answers {
+		asking.Go(func() { answers[i].Greeting, answers[i].err = g.ask(ctx, answers[i].from) })
+	}
+	asking.Wait()
+	return answers
+}
+
+func (g *Greeter) ask(ctx context.Context, m Machine) (greeting Greeting, _ error) {
+	client := rpc.NewClient(m.Address(GreetingPort), g.Network)
+	defer client.Close()
+	var text wrapperspb.BytesValue
+	if err := client.Call(ctx, greetingMethod, &emptypb.Empty{}, &text); err != nil {
+		return greeting, err
+	}
+	err := json.Unmarshal(text.Value, &greeting)
+	return greeting, err
+}

@@ -1,0 +1,64 @@
+package standalone
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// finishWait is how long a stopping machine goes on serving other stopping machines.
+	finishWait = 15 * time.Second
+	// stopCheckInterval is how long an answer of mayStop is reused. Anybody may ask, and om tests all disks to answer.
+	stopCheckInterval = time.Second
+	stopCheckTimeout  = 15 * time.Second
+)
+
+// stopCheck is om's answer whether this machine may stop.
+type stopCheck struct {
+	mu sync.Mutex
+	at time.Time
+	ok bool
+}
+
+// mayStop reports whether om confirms that the cluster can do without this machine.
+func (m *member) mayStop() bool {
+	last := &m.lastStopCheck
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	if time.Since(last.at) > stopCheckInterval {
+		ctx, cancel := context.WithTimeout(context.Background(), stopCheckTimeout)
+		defer cancel()
+		resp, err := m.c.om.Submit(ctx, ompb.New(&ompb.CheckStop{Names: []string{m.Self.Host}}))
+		last.at, last.ok = time.Now(), err == nil && resp.GetStopAnswer().GetOk()
+	}
+	return last.ok
+}
+
+// beginFinishing is the first step of a stop. It asks other stopping machines to wait for this machine's gateway.
+func (m *member) beginFinishing() error {
+	m.greeter.SetFinishing(true)
+	return nil
+}
+
+// letOthersFinish runs after the gateway has closed. If all machines are stopped at once, the other gateways need this
+// machine's om and datanodes for their last requests and for the final restore point.
+func (m *member) letOthersFinish() error {
+	m.greeter.SetFinishing(false)
+	ctx, cancel := context.WithTimeout(context.Background(), finishWait)
+	defer cancel()
+	m.greeter.AwaitFinished(ctx)
+	return nil
+}
+
+// drainDatanodes lets the uploads of other machines move away.
+func (m *member) drainDatanodes() error {
+	var draining sync.WaitGroup
+	for _, d := range m.c.nodes.all() {
+		draining.Go(d.Drain)
+	}
+	draining.Wait()
+	return nil
+}

@@ -1,0 +1,62 @@
+// With a datanode for each disk, a machine can hold several copies of a block. These rules keep new blocks from
+// depending on one machine.
+
+package blocks
+
+import (
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// leastAcks returns how many of the nodes must acknowledge a block, so that the block survives the loss of any machine.
+// The result is 0 if that is not required, and exceeds the number of nodes if it is impossible.
+func (a *allocator) leastAcks(r allocRequest, nodes []*commonpb.Node) int {
+	if !a.cfg.AcrossMachines || r.factor == 1 {
+		return 0
+	}
+	most, copies := 0, map[fleet.FailureDomain]int{}
+	for _, machine := range domainsOf(nodes) {
+		copies[machine]++
+		most = max(most, copies[machine])
+	}
+	return most + max(r.layout.Data, 1)
+}
+
+// explainOneMachine returns the error for a request whose blocks would depend on one machine.
+func (a *allocator) explainOneMachine(r allocRequest) error {
+	failed := r.excludedNodes
+	if r.excludesFull {
+		failed = nil
+	}
+	if fleet.ReplicaTolerance(fleet.Domains(a.view.Candidates(failed, 0))).Machines > 0 {
+		return ozerr.New(ozerr.DiskFull, "a block must be on two machines or more, and only one has free space")
+	}
+	return ozerr.New(ozerr.Unavailable, "a block must be on two machines or more, and only one has working datanodes")
+}
+
+// concentration returns a function that reports whether a new container would survive the loss of more machines than
+// an open container. Such a container has to close, because only closed containers are moved.
+func (a *allocator) concentration() func(*ompb.ContainerInfo) bool {
+	candidates := a.view.Candidates(nil, a.cfg.MinFree)
+	ofReplicas := fleet.ReplicaTolerance(fleet.Domains(candidates)).Machines
+	return func(c *ompb.ContainerInfo) bool {
+		parity := len(c.Nodes) - max(c.Stripes().Data, 1)
+		survives := fleet.ToleranceOf(domainsOf(a.nodes.Find(c.Nodes)), parity).Machines
+		if survives >= min(ofReplicas, parity) {
+			return false
+		}
+		r := allocRequest{replication: c.Replication, scheme: c.Scheme, small: c.Stripes().Data <= 1}
+		r.wanted = a.wantedScheme(r)
+		r.layout, _ = a.layout(r) // replicas, if the datanodes are full
+		return survives < r.toleranceOn(candidates).Machines
+	}
+}
+
+func domainsOf(nodes []*commonpb.Node) (domains []fleet.FailureDomain) {
+	for _, n := range nodes {
+		domains = append(domains, fleet.DomainOf(n))
+	}
+	return domains
+}

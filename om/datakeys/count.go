@@ -1,0 +1,70 @@
+package datakeys
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// count returns what needs each encryption key. It also lists the keys that no object needs, if they were recorded
+// earlier or a gateway keeps them for decrypting. Keys in use come first, and then those that were in use last.
+func count(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
+	now time.Time) ([]*ompb.KeyUse, error) {
+	uses := knownKeys(tx, gateways, now)
+	for from := new(ompb.DataKeyPosition); from != nil && ctx.Err() == nil; {
+		page := Page(tx, from)
+		for _, key := range page.Keys {
+			if uses[key.WrappedBy()].GetObjects() == nil {
+				uses[key.WrappedBy()] = &ompb.KeyUse{KeyId: key.KeyId, KeyChecksum: key.KeyChecksum,
+					VaultVersion: key.VaultVersion(), Objects: map[string]uint64{}}
+			}
+			uses[key.WrappedBy()].Objects[key.Kind]++
+		}
+		from = page.Next
+	}
+	lastUse := func(use *ompb.KeyUse) int64 { return cmp.Or(use.UnusedSinceNs, math.MaxInt64) }
+	return slices.SortedFunc(maps.Values(uses), func(a, b *ompb.KeyUse) int {
+		return cmp.Or(cmp.Compare(lastUse(b), lastUse(a)), cmp.Compare(a.Fingerprint(), b.Fingerprint()))
+	}), cmp.Or(ctx.Err(), tx.Err())
+}
+
+// knownKeys returns the result of count for a store without objects, by fingerprint.
+func knownKeys(tx *table.Txn, gateways []*ompb.AnnounceGateway, now time.Time) map[string]*ompb.KeyUse {
+	uses := map[string]*ompb.KeyUse{}
+	for _, gateway := range gateways {
+		for _, fingerprint := range gateway.EncryptionKeys {
+			id, checksum, _ := strings.Cut(fingerprint, ":")
+			uses[fingerprint] = &ompb.KeyUse{KeyId: id, KeyChecksum: checksum, UnusedSinceNs: now.UnixNano()}
+		}
+	}
+	for _, recorded := range table.Backup.Get(tx, nil).GetKeys() {
+		use := proto.CloneOf(recorded)
+		use.UnusedSinceNs = cmp.Or(use.UnusedSinceNs, now.UnixNano())
+		uses[use.Fingerprint()] = use
+	}
+	maps.DeleteFunc(uses, func(_ string, use *ompb.KeyUse) bool { return encrypts(gateways, use) })
+	return uses
+}
+
+// encrypts reports whether a key is the first one of some gateway.
+func encrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
+	return slices.ContainsFunc(gateways, func(gateway *ompb.AnnounceGateway) bool {
+		return slices.Index(gateway.EncryptionKeys, key.Fingerprint()) == 0
+	})
+}
+
+// decrypts reports whether some gateway has a key.
+func decrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
+	return slices.ContainsFunc(gateways, func(gateway *ompb.AnnounceGateway) bool {
+		return slices.Contains(gateway.EncryptionKeys, key.Fingerprint())
+	})
+}

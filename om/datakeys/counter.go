@@ -1,0 +1,154 @@
+package datakeys
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/state"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// countRest is the pause after a count, as a multiple of its duration, in addition to shortestRest.
+	countRest    = 200
+	shortestRest = 2 * time.Second
+	// questionsKept is how long the question of a caller that no longer polls is remembered.
+	questionsKept = time.Minute
+)
+
+// Count says what needed each encryption key at one time.
+type Count struct {
+	Keys []*ompb.KeyUse
+	At   time.Time
+
+	basis string // see basisOf
+}
+
+// Counter keeps a leader's Count. A count reads the rows of all objects, so it runs only on request, and while the
+// gateways can have more than one key. The zero value is ready.
+type Counter struct {
+	mu        sync.Mutex
+	last      Count
+	next      time.Time // of the next regular count
+	questions map[string]question
+
+	begun, finished, wanted int // numbers of counts
+}
+
+type question struct {
+	count  int // the number of the first count that answers it
+	polled time.Time
+}
+
+// Poll returns a count that has begun after the first call with the id. ok is false until there is one.
+func (c *Counter) Poll(id string) (_ Count, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.questions == nil {
+		c.questions = map[string]question{}
+	}
+	maps.DeleteFunc(c.questions, func(_ string, q question) bool { return time.Since(q.polled) > questionsKept })
+	q := question{cmp.Or(c.questions[id].count, c.begun+1), time.Now()}
+	c.questions[id], c.wanted = q, max(c.wanted, q.count)
+	return c.last, c.finished >= q.count
+}
+
+// Last returns the last count. While there are no regular counts, it has only the keys that are recorded as unused.
+func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Count) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if severalKeys(gateways) {
+		return c.last
+	}
+	for _, key := range table.Backup.Get(tx, nil).GetKeys() {
+		if key.UnusedSinceNs != 0 && !encrypts(gateways, key) {
+			last.Keys = append(last.Keys, key)
+		}
+	}
+	return last
+}
+
+func severalKeys(gateways []*ompb.AnnounceGateway) bool {
+	return slices.ContainsFunc(gateways, func(gateway *ompb.AnnounceGateway) bool {
+		return gateway.HasVault || len(gateway.EncryptionKeys) > 1
+	})
+}
+
+// CountIfDue makes a count if one is due, and records which keys are in use. Calls must not overlap.
+func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways []*ompb.AnnounceGateway) error {
+	if !c.begin(gateways) {
+		return nil
+	}
+	if err := node.ReadIndex(ctx); err != nil {
+		return err
+	}
+	result := c.last // only this function writes it
+	var record *ompb.RecordKeyUses
+	err := node.View(func(tx *table.Txn) (err error) {
+		result.At = time.Now()
+		if basis := basisOf(tx, gateways); basis != result.basis {
+			result.Keys, err = count(ctx, tx, gateways, result.At)
+			result.basis, record = basis, newRecord(tx, result.Keys)
+		}
+		return err
+	})
+	rest := shortestRest + countRest*time.Since(result.At)
+	if err == nil && record != nil {
+		_, err = node.Change(ctx, ompb.New(record))
+	}
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last, c.finished, c.next = result, c.begun, time.Now().Add(rest)
+	return nil
+}
+
+// basisOf returns a text with all that a count depends on, so that an idle store reads nothing.
+func basisOf(tx *table.Txn, gateways []*ompb.AnnounceGateway) string {
+	basis := []any{tx.Index()}
+	for _, gateway := range gateways {
+		basis = append(basis, gateway.EncryptionKeys)
+	}
+	return fmt.Sprint(basis)
+}
+
+// begin reports whether a count is due, and then gives it a number.
+func (c *Counter) begin(gateways []*ompb.AnnounceGateway) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	due := c.wanted > c.finished || (severalKeys(gateways) && !time.Now().Before(c.next))
+	if due {
+		c.begun++
+	}
+	return due
+}
+
+// newRecord returns the request that records as many of the keys as fit. It is nil if nothing has changed, and until
+// the upgrade to a release that knows the request is finalized.
+func newRecord(tx *table.Txn, keys []*ompb.KeyUse) *ompb.RecordKeyUses {
+	const level, framingBytes = 2, 4
+	record, size := &ompb.RecordKeyUses{}, 0
+	for _, key := range keys {
+		key = proto.CloneOf(key)
+		key.Objects = nil
+		if size += proto.Size(key) + framingBytes; size <= state.MaxKeyUsesBytes {
+			record.Keys = append(record.Keys, key)
+		}
+	}
+	stored := &ompb.RecordKeyUses{Keys: table.Backup.Get(tx, nil).GetKeys()}
+	if state.FeatureLevel(tx) < level || proto.Equal(record, stored) {
+		return nil
+	}
+	return record
+}

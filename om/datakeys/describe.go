@@ -1,0 +1,64 @@
+package datakeys
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// shownWithoutBackup is how long an unused key in Vault is described if no continuous backup says how long it matters.
+const shownWithoutBackup = 30 * 24 * time.Hour
+
+// Describe returns a line for each key that objects, gateways or restore points have. keep is for how long the
+// continuous backup keeps restore points, or 0.
+func (c Count) Describe(gateways []*ompb.AnnounceGateway, keep time.Duration) (lines []string) {
+	for _, key := range c.Keys {
+		unusedFor, inVault := time.Since(time.Unix(0, key.UnusedSinceNs)), key.VaultVersion != ""
+		switch {
+		case key.Total() > 0:
+			lines = append(lines, c.describeUsed(key, gateways))
+		case unusedFor < keep, decrypts(gateways, key), inVault && keep == 0 && unusedFor < shownWithoutBackup:
+			lines = append(lines, title(key)+" is needed by no object. "+describeRestorePoints(key, keep))
+		}
+	}
+	return lines
+}
+
+func title(key *ompb.KeyUse) string {
+	if key.VaultVersion != "" {
+		return fmt.Sprintf("Key %s (%s in Vault)", key.KeyId, key.VaultVersion)
+	}
+	return fmt.Sprintf("Key %s (checksum %s)", key.KeyId, key.KeyChecksum)
+}
+
+func (c Count) describeUsed(key *ompb.KeyUse, gateways []*ompb.AnnounceGateway) string {
+	line := fmt.Sprintf("%s is needed by %s, counting versions, history and uploads",
+		title(key), english.Plural(int(key.Total()), "object", ""))
+	if time.Since(c.At) > time.Minute {
+		line += ", as of " + humanize.Time(c.At)
+	}
+	switch {
+	case encrypts(gateways, key):
+		return line + ". It encrypts new objects."
+	case key.VaultVersion == "" && key.Objects["SSE-KMS"] > 0:
+		return line + ". For objects with aws:kms, only a key with the same id can replace it."
+	}
+	return line + "."
+}
+
+func describeRestorePoints(key *ompb.KeyUse, keep time.Duration) string {
+	const layout = "2006-01-02 15:04 UTC"
+	since := time.Unix(0, key.UnusedSinceNs).UTC().Add(time.Minute) // the layout rounds down
+	text := "Restore points from before " + since.Format(layout) + " may need it"
+	if key.VaultVersion == "" {
+		text += ", and have their own copy"
+	}
+	if keep > 0 {
+		text += "; they are kept until " + since.Add(keep).Format(layout)
+	}
+	return text + "."
+}

@@ -1,0 +1,50 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// seriesPause is the longest pause between two removals of a series.
+const seriesPause = time.Minute
+
+// series counts the removals of each user until that user pauses, however many accidents they form. Only objects that
+// existed at the start of a series count, so that temporary objects do not add up.
+type series struct {
+	latest map[string]*ompb.Accident // by user
+	large  []*ompb.Accident          // that may be a mass change or a routine, the oldest first
+}
+
+// add counts a removal that was made at a raft index.
+func (s *series) add(r *ompb.Removal, index uint64) {
+	a := s.latest[r.User]
+	if a == nil || r.TimeNs-a.LastNs > int64(seriesPause) {
+		a = &ompb.Accident{User: r.User, FirstIndex: index, FirstNs: r.TimeNs}
+		s.latest[r.User] = a
+	} else if r.AddedIndex >= a.FirstIndex {
+		return
+	}
+	a.LastIndex = index
+	if countRemoval(a, r); a.Objects() == leastMassChange/2 {
+		s.large = append(s.large, a)
+	}
+}
+
+// forget drops the series that ended before a time. The latest one of each user can still go on.
+func (s *series) forget(before int64) {
+	s.large = slices.DeleteFunc(s.large, func(a *ompb.Accident) bool {
+		return a.LastNs < before && a != s.latest[a.User]
+	})
+}
+
+// besides returns the large series of which none of the accidents makes up more than half.
+func (s *series) besides(accidents []*ompb.Accident) []*ompb.Accident {
+	return slices.DeleteFunc(slices.Clone(s.large), func(whole *ompb.Accident) bool {
+		return slices.ContainsFunc(accidents, func(a *ompb.Accident) bool {
+			overlaps := a.FirstIndex <= whole.LastIndex && whole.FirstIndex <= a.LastIndex
+			return a.User == whole.User && overlaps && a.Objects() > whole.Objects()/2
+		})
+	})
+}

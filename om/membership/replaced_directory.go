@@ -1,0 +1,118 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// An om whose disk is missing rejoins with another directory. If the first directory returns, it lacks all that the om
+// has acknowledged since, and the datanodes that could tell may be on the missing disks. So the other oms remember
+// which directory each om has used last.
+//
+// Invariant: any two voters have recorded each other's directories (checkRecorded), and a starting om votes only after
+// it has compared its directory with such a record (wasReplaced).
+
+// joinedFile has the content of GroupInfo.Joined for the other oms, as JSON.
+const joinedFile = "peers-joined"
+
+// peersJoined returns the content of the joinedFile. The map is empty if the file is missing or damaged.
+func (m *Member) peersJoined() (joined map[string]int64) {
+	text, err := os.ReadFile(filepath.Join(m.cfg.Dir, joinedFile))
+	if err != nil || json.Unmarshal(text, &joined) != nil || joined == nil {
+		return map[string]int64{}
+	}
+	return joined
+}
+
+// joined returns GroupInfo.Joined. The result is nil for separate servers, which never change their directories.
+func (m *Member) joined() map[string]int64 {
+	if !m.cfg.JoinOnly {
+		return nil
+	}
+	joined := m.peersJoined()
+	joined[m.cfg.ID] = raftnode.JoinedAt(m.cfg.Dir).Unix()
+	return joined
+}
+
+// noteDirectories records the directory of each om that joins or has caught up. The times only identify directories,
+// and are not ordered, because a clock may have been wrong.
+func (m *Member) noteDirectories(responses map[string]peerResponse) {
+	if !m.cfg.JoinOnly {
+		return
+	}
+	m.noting.Lock()
+	defer m.noting.Unlock()
+	noted := m.peersJoined()
+	joined, learns := maps.Clone(noted), map[string]bool{}
+	for _, r := range m.node.Roles() {
+		learns[r.ID] = !r.Voter && hasLeader(m.node)
+	}
+	for id, a := range responses {
+		at := a.info.GetJoined()[id]
+		if a.err == nil && at > 0 && (noted[id] == 0 || learns[id] || a.info.CaughtUp || a.info.Leader == id) {
+			joined[id] = at
+		}
+	}
+	if maps.Equal(joined, noted) {
+		return
+	}
+	text, err := json.Marshal(joined)
+	if err == nil {
+		err = atomicfile.ReplaceFile(filepath.Join(m.cfg.Dir, joinedFile), text, atomicfile.Sync)
+	}
+	if err != nil {
+		m.log.Warn().Err(err).Msg("could not record the directories of the other metadata servers, will retry")
+	}
+}
+
+// wasReplaced reports whether a peer has last seen the om with this id with another directory. own is that om's
+// GroupInfo.Joined, and peers has the latest answers with a record of that om.
+//
+// The records of a learner or of a replaced directory may be outdated, so the third om can overrule them.
+func wasReplaced(id string, own map[string]int64, peers map[string]*ompb.GroupInfo) bool {
+	isOverruled := func(peer *ompb.GroupInfo) bool {
+		votes := slices.ContainsFunc(peer.Members, func(r *ompb.Role) bool {
+			return r.Id == peer.Id && r.Role != "LEARNER"
+		})
+		present := peer.Joined[peer.Id]
+		for _, third := range peers {
+			isReplaced := own[peer.Id] != present && third.Joined[peer.Id] != present
+			if third.Joined[id] == own[id] && (isReplaced || !votes) {
+				return true
+			}
+		}
+		return false
+	}
+	for _, peer := range peers {
+		if own[id] > 0 && peer.Joined[id] != own[id] && !isOverruled(peer) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkRecorded returns an error unless this learner and every voter have recorded each other's directories.
+func (m *Member) checkRecorded(ctx context.Context) error {
+	if !m.cfg.JoinOnly {
+		return nil
+	}
+	responses := m.askPeers(ctx)
+	m.noteDirectories(responses)
+	own := m.joined()
+	for _, r := range m.node.Roles() {
+		theirs := responses[r.ID].info.GetJoined()
+		if r.Voter && r.ID != m.cfg.ID && (theirs[m.cfg.ID] != own[m.cfg.ID] || own[r.ID] == 0) {
+			return fmt.Errorf("%s has not recorded the directory of this metadata server yet", r.ID)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,46 @@
+package repair
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+)
+
+// Sought remembers the missing blocks that were looked for in the backup. The zero value has none.
+type Sought struct {
+	blocks     map[uint64]*missingBlocks // by container
+	version    uint64                    // of the missingIndex
+	containers uint64                    // without any replica, or with too few shards
+}
+
+// add adds the missing blocks of a container, and reports whether any is new.
+func (s *Sought) add(container uint64, missing *missingBlocks) bool {
+	old := cmp.Or(s.blocks[container], &missingBlocks{})
+	locals := slices.Concat(old.locals, missing.locals)
+	slices.Sort(locals)
+	both := &missingBlocks{all: old.all || missing.all, locals: slices.Compact(locals)}
+	s.blocks[container] = both
+	return both.all != old.all || len(both.locals) > len(old.locals)
+}
+
+// FetchMissing schedules one repair of each container with missing blocks that are not in sought, using a backup as an
+// additional source, and adds the blocks to sought. The call is cheap while nothing changes.
+func (m *Manager) FetchMissing(backup *commonpb.Node, sought *Sought) error {
+	version, containers := m.missing.version(), m.Status().ByHealth[string(evaluation.Missing)]
+	if sought.blocks == nil {
+		sought.blocks = map[uint64]*missingBlocks{}
+	} else if version == sought.version && containers == sought.containers {
+		return nil
+	}
+	missing, err := m.findMissing()
+	for id, blocks := range missing {
+		if sought.add(id, blocks) {
+			m.damage.begin([]uint64{id}, true, backup)
+		}
+	}
+	sought.version, sought.containers = version, containers
+	m.RunSoon()
+	return err
+}

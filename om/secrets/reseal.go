@@ -1,0 +1,54 @@
+package secrets
+
+import (
+	"context"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/state"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// shownUnreadable is how many of the secrets that cannot be decrypted Reseal names.
+const shownUnreadable = 10
+
+// Reseal answers ResealSecrets. It returns once it has seen a state in which no secret needs a further key.
+func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
+	result := &ompb.ResealedSecrets{}
+	for more := len(s.Sealer.further) > 0; more; {
+		if err := s.Node.ReadIndex(ctx); err != nil {
+			return nil, err
+		}
+		all, err := raftnode.Read(s.Node, state.SealedSecrets)
+		if err != nil {
+			return nil, err
+		}
+		replacements, unreadable := s.Sealer.reseal(all)
+		for batch := range slices.Chunk(replacements, state.MaxReplacements) {
+			if _, err := s.Node.Change(ctx, ompb.New(&ompb.ReplaceSecrets{Replacements: batch})); err != nil {
+				return nil, err
+			}
+		}
+		result.Count += uint64(len(replacements))
+		result.Unreadable = unreadable[:min(len(unreadable), shownUnreadable)]
+		more = len(replacements) > 0
+	}
+	return &ompb.Response{Result: &ompb.Response_ResealedSecrets{ResealedSecrets: result}}, nil
+}
+
+// reseal encrypts with the first key what other keys have encrypted. It also names the secrets that it cannot decrypt.
+func (s Sealer) reseal(all []state.SealedSecret) (done []*ompb.ReplaceSecrets_Replacement, unreadable []string) {
+	for _, secret := range all {
+		if s.hasSealed(secret.Sealed) {
+			continue
+		}
+		if plain, err := s.Open(secret.Name, secret.Sealed); err == nil {
+			done = append(done, &ompb.ReplaceSecrets_Replacement{
+				Table: secret.Table, Row: secret.Row, OldSealed: secret.Sealed, Sealed: s.Seal(secret.Name, plain),
+			})
+		} else if secret.Table != ompb.ReplaceSecrets_TOKEN_KEYS { // om replaces those by itself
+			unreadable = append(unreadable, secret.Name)
+		}
+	}
+	return done, unreadable
+}

@@ -1,0 +1,67 @@
+// A rewrap changes nothing that a client sees. So it is no edit: locks do not prevent it, and it leaves no history, no
+// event and nothing to replicate. It also reaches past versions, whose buckets may be gone.
+
+package state
+
+import (
+	"bytes"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// MaxReplacements is the largest number of data keys or secrets that one request replaces.
+const MaxReplacements = 256
+
+func (c *call) replaceDataKeys(r *ompb.ReplaceDataKeys) (*ompb.Response, error) {
+	if err := checkReplacements(r.Replacements); err != nil {
+		return nil, err
+	}
+	versions := []table.KeyTable{ompb.InKeys: table.Keys, ompb.InVersions: table.Versions, ompb.InPast: table.Past}
+	for _, key := range r.Replacements {
+		row := key.Position.Row
+		if key.Position.Table == ompb.InUploads {
+			if u := table.Uploads.Get(c.tx, row); replaceDataKey(u.GetEncryption(), key) {
+				table.Uploads.Put(c.tx, row, u)
+			}
+			continue
+		}
+		rows := versions[key.Position.Table]
+		if v := rows.Brief(c.tx, row); replaceDataKey(v.GetEncryption(), key) {
+			rows.Change(c.tx, row, v)
+		}
+	}
+	return nil, nil
+}
+
+func checkReplacements(keys []*ompb.ReplaceDataKeys_Replacement) error {
+	const maxRowKey = 8 << 10
+	if len(keys) > MaxReplacements {
+		return ozerr.New(ozerr.InvalidRequest, "too many data keys: %d", len(keys))
+	}
+	for _, key := range keys {
+		if at := key.GetPosition(); len(at.GetRow()) == 0 || len(at.Row) > maxRowKey || at.Table > ompb.InPast {
+			return ozerr.New(ozerr.InvalidRequest, "a data key has no valid position")
+		}
+		if len(key.Wrapped) == 0 || len(key.Wrapped) > maxWrappedKey {
+			return ozerr.New(ozerr.InvalidRequest, "a wrapped data key has %d bytes", len(key.Wrapped))
+		}
+		if err := checkShort(key.KeyId, key.KeyChecksum); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceDataKey changes e if it still has the old data key, and reports whether it does. e may be nil.
+func replaceDataKey(e *ompb.Encryption, key *ompb.ReplaceDataKeys_Replacement) bool {
+	if e == nil || !bytes.Equal(e.WrappedKey, key.OldWrapped) {
+		return false
+	}
+	e.WrappedKey, e.KeyChecksum = key.Wrapped, key.KeyChecksum
+	if e.Kind == "SSE-S3" {
+		e.KeyId = key.KeyId
+	}
+	return true
+}

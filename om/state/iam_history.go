@@ -1,0 +1,72 @@
+// The history of IAM says who has changed which document, and who has chosen which secret. Its rows are part of the
+// history of settings, and expire with that history.
+
+package state
+
+import (
+	"bytes"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// iamHistoryRows returns the prefix of the rows in table.SettingChanges. No bucket has the id 0.
+func iamHistoryRows() []byte { return table.VersionsKey(0, "IAM") }
+
+// noteDocuments records that the request is about to store or delete documents. A change without a signer, such as the
+// last use of a key, matters only if it removes keys: the history must still say whose keys those were. The changes
+// of a revocation are recorded too, because they may restore the values of a thief who was not yet suspected.
+func (c *call) noteDocuments(documents ...*ompb.IAMDocument) {
+	for _, d := range documents {
+		old := table.IAM.Get(c.tx, []byte(d.Name))
+		if !c.req.HasSigner() && !c.req.UndoesSetting && len(d.Content) > 0 && len(d.Keys) == len(old.GetKeys()) {
+			continue
+		}
+		change := &ompb.IAMChange{Before: documentForHistory(d.Name, old), After: documentForHistory(d.Name, d)}
+		change.ByRevocation = c.req.UndoesSetting
+		for _, k := range d.Keys {
+			if len(k.SealedSecret) > 0 {
+				change.NewSecrets = append(change.NewSecrets, k.Id)
+			}
+		}
+		c.noteIAMChange(change)
+	}
+}
+
+// documentForHistory returns a copy of d without secrets. d may be nil.
+func documentForHistory(name string, d *ompb.IAMDocument) *ompb.IAMDocument {
+	kept := &ompb.IAMDocument{Name: name, Content: d.GetContent()}
+	for _, k := range d.GetKeys() {
+		kept.Keys = append(kept.Keys, &ompb.AccessKey{Id: k.Id, Inactive: k.Inactive})
+	}
+	return kept
+}
+
+func (c *call) noteIAMChange(change *ompb.IAMChange) {
+	if c.recordsAuthors() {
+		by := c.newAuthor()
+		table.SettingChanges.Put(c.tx, append(iamHistoryRows(), by.Position...),
+			&ompb.SettingChange{By: by, Iam: change})
+	}
+}
+
+func (c *call) listIAMChanges(r *ompb.ListIAMChanges) (*ompb.Response, error) {
+	if !c.recordsAuthors() {
+		return nil, ozerr.New(ozerr.NotSupported,
+			`the store records what a key opens only after "ozone admin om finalize"`)
+	}
+	page, size := &ompb.IAMHistory{KnownFromNs: c.clusterHistory().OldestNs}, 0
+	for row, change := range table.SettingChanges.Scan(c.tx, iamHistoryRows(), r.From) {
+		if size > iamPage {
+			page.Next = bytes.Clone(row)
+			break
+		}
+		if size += proto.Size(change); change.By.DateNs >= r.SinceNs {
+			page.Changes = append(page.Changes, change)
+		}
+	}
+	return &ompb.Response{Result: &ompb.Response_IamHistory{IamHistory: page}}, nil
+}

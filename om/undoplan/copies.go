@@ -1,0 +1,108 @@
+package undoplan
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// The writer of a copy from another store chooses its date and its id, so the copy can pose as any version
+// of its key. An exact undo therefore moves the copies that arrived after its point in time to the history.
+
+// storedVersions summarizes the versions that a key has now. It is empty unless the undo is exact.
+type storedVersions struct {
+	copies     []Order       // of the versions that the undo removes, the oldest first
+	survivor   *ompb.KeyInfo // the head of the newest version that is not in copies, or nil
+	relabelled bool          // see isRelabelled
+}
+
+func (p *planner) summarizeVersions() (s storedVersions) {
+	if p.Purpose != MakeExact {
+		return s
+	}
+	for v := range p.Stored {
+		if p.isUndone(v) && p.IsCopy(orderOf(v)) {
+			s.copies = append(s.copies, orderOf(v))
+		} else {
+			s.survivor, s.relabelled = cmp.Or(s.survivor, v), s.relabelled || p.isRelabelled(v)
+		}
+	}
+	slices.Reverse(s.copies)
+	return s
+}
+
+// isUndone reports whether the arrival of a version in a bucket with versioning is among the changes to undo.
+func (p *planner) isUndone(v *ompb.KeyInfo) bool {
+	selected := v.Author() == p.By || (p.By == "" && !p.Incomplete)
+	return p.Versioned && selected && v.Generation > p.At && v.Generation <= min(p.Until, p.Began)
+}
+
+// isImpersonated reports whether one of the copies has taken v's id. That copy must be removed before v is restored.
+func (p *planner) isImpersonated(v *ompb.KeyInfo) bool {
+	if len(p.stored.copies) == 0 {
+		return false
+	}
+	holder := p.WithID(v.VersionId)
+	return !holder.SameVersion(v) && slices.Contains(p.stored.copies, orderOf(holder))
+}
+
+// regainsID reports whether an earlier undo restored a past version under a new id, and the original id is free once
+// the copies are removed.
+func (p *planner) regainsID(past *ompb.KeyInfo) bool {
+	id := past.VersionId
+	return p.Purpose == MakeExact && id != "" && p.WithOrder(orderOf(past)).GetFormerId() == id &&
+		(p.WithID(id) == nil || p.isImpersonated(past))
+}
+
+// removalReplaces reports whether removing the copies makes the step for the current version unnecessary. This matters
+// if the newest copy is dated in the future: a version placed above that copy would hide copies that arrive later.
+func (p *planner) removalReplaces(step *ompb.UndoStep) bool {
+	if len(p.stored.copies) == 0 || p.TargetKeepsVersions() {
+		return false
+	}
+	switch newest, next := p.Newest(), p.stored.survivor; {
+	case !slices.Contains(p.stored.copies, orderOf(newest)) || newest.OrderNs <= newest.WrittenNs:
+		return false
+	case next != nil && next.Generation >= p.firstChange:
+		return !p.selects(next.Author())
+	case step.Restore.Delete:
+		return next == nil || next.DeleteMarker
+	default:
+		return next.SameObject(step.Version)
+	}
+}
+
+// removeCopies yields the steps that remove the copies. current is the step for the current version, or nil. A copy
+// that should end up as the newest version is kept if it is an object, and is replaced if it is a delete marker.
+func (p *planner) removeCopies(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
+	return func(yield func(Cursor, *ompb.UndoStep) bool) {
+		var newest *ompb.KeyInfo
+		switch {
+		case len(p.stored.copies) == 0 || from.Erased != (Position{}):
+			return
+		case current == nil:
+			newest = p.Newest()
+		case !current.Restore.Delete:
+			newest = current.Version
+		}
+		for _, o := range p.stored.copies {
+			isNewest := o == orderOf(newest)
+			if (isNewest && !newest.DeleteMarker) || o.older(from.Copy) {
+				continue
+			}
+			v := p.WithOrder(o)
+			if v == nil {
+				return
+			}
+			step := &ompb.UndoStep{
+				Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true, Noncurrent: !isNewest},
+				Version: v, RemovedNs: v.WrittenNs, RemovedBy: v.Author(),
+			}
+			if !yield(Cursor{Copy: o}, step) {
+				return
+			}
+		}
+	}
+}

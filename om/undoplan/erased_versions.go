@@ -1,0 +1,109 @@
+package undoplan
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// putBackErased yields the steps that put versions back, or that send their removal to the targets of replication.
+// current is the step for the current version, or nil.
+func (p *planner) putBackErased(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
+	return func(yield func(Cursor, *ompb.UndoStep) bool) {
+		planned := map[uint64]bool{} // by serial
+		if current != nil {
+			planned[current.Version.Serial] = p.putsBack(current)
+		}
+		for _, end := range p.removedFrom(from.Erased) {
+			period := p.Period(end)
+			returns := p.returns(period)
+			if planned[period.Version.Serial] || (!returns && !p.isUnsent(period)) {
+				continue
+			}
+			planned[period.Version.Serial] = returns
+			step := p.restoreStep(period, present)
+			step.Restore.Noncurrent, step.Restore.Delete, step.Restore.Resend = true, !returns, !returns
+			if !yield(Cursor{Erased: end}, p.withLongestCopy(step)) {
+				return
+			}
+		}
+	}
+}
+
+// putsBack reports whether the step for the current version also returns that version to its place, with its id.
+func (p *planner) putsBack(current *ompb.UndoStep) bool {
+	return !p.isImpersonated(current.Version) && !p.removalReplaces(current) && !p.regainsID(current.Version)
+}
+
+// fallback returns what puts an erased version back if a client's write makes the step for the current version fail,
+// or nil.
+func (p *planner) fallback(current *ompb.UndoStep) *ompb.KeyToRestore {
+	for _, end := range slices.Backward(p.Removed) {
+		period := p.Period(end)
+		if period.Version.SameVersion(current.Version) && p.returns(period) && p.putsBack(current) {
+			restore := p.restoreStep(period, present).Restore
+			restore.Noncurrent = true
+			return restore
+		}
+	}
+	return nil
+}
+
+// withLongestCopy makes a step name the longest copy of its version. The history can have several copies of a null
+// version, which differ in their appends, and only one of the copies can be restored.
+func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
+	r, v := step.Restore, step.Version
+	if !p.PastVersioned || v.VersionId != "" || v.DeleteMarker || r.RemovedIndex == 0 || r.Resend {
+		return step
+	}
+	size := v.Size
+	for _, end := range p.Removed {
+		if other := p.Period(end).Version; other.SameVersion(v) && other.Size > size {
+			r.RemovedIndex, r.RemovedOrdinal, size = end.Index, end.Ordinal, other.Size
+			r.AtIndex = cmp.Or(r.AtIndex, v.Generation)
+		}
+	}
+	return step
+}
+
+// returns reports whether the undo must restore a past version to its key, or give the version its lost id back.
+func (p *planner) returns(period Period) bool {
+	v, r := period.Version, period.Removal
+	selected := r.GetErased() && period.End.Index <= p.Until && p.selects(r.User)
+	return selected && p.isOwed(v) && !p.wouldHide(v) && (p.WithOrder(orderOf(v)) == nil || p.regainsID(v))
+}
+
+// isOwed reports whether a version belongs to the state to which the key returns.
+func (p *planner) isOwed(v *ompb.KeyInfo) bool {
+	ofOthers := !p.selects(v.Author()) && v.AddedIndex < cmp.Or(p.firstChange, present)
+	return v.AddedIndex <= p.Existed || ofOthers || (p.Purpose == RefillLast && !v.DeleteMarker)
+}
+
+// wouldHide reports whether v is a delete marker that would hide the object which must stay visible.
+func (p *planner) wouldHide(v *ompb.KeyInfo) bool {
+	return v.DeleteMarker && p.visible != nil && orderOf(p.visible).older(orderOf(v))
+}
+
+// findVisible returns the object that no returning delete marker may hide, or nil: the one that the key had when the
+// undo began, or else the last upload that the undo brings back. Only an exact undo to a complete state hides objects.
+func (p *planner) findVisible() *ompb.KeyInfo {
+	switch {
+	case p.Purpose == MakeExact && !p.Incomplete:
+	case p.Current != nil && p.Current.CurrentSince <= p.Began:
+		return p.Current
+	case p.Purpose == BringBack && p.hasChanged() && p.periodAt(p.to).Version == nil:
+		return p.lastUpload(p.Began).Version
+	}
+	return nil
+}
+
+// isUnsent reports whether an exact undo must send a version's removal to a replication target that has missed it.
+// Targets miss a removal if the rules were off at the time, or if the request claimed to come from another store.
+func (p *planner) isUnsent(period Period) bool {
+	v, r := period.Version, period.Removal
+	gone := r.GetErased() || (!p.Versioned && !r.GetOverwritten() && !r.GetRetagged())
+	ofOtherStore := v.Replicated && !p.selects(r.GetUser())
+	return p.Purpose == MakeExact && gone && !ofOtherStore && r.GetSentTo() < p.TargetsOfRemoval(v)
+}

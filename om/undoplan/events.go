@@ -1,0 +1,121 @@
+package undoplan
+
+import (
+	"cmp"
+	"slices"
+)
+
+type eventKind int
+
+const (
+	written  eventKind = iota // a version became current
+	appended                  // the first selected append to a version
+	removed                   // the current version was deleted or overwritten
+)
+
+// event is a change of what a key shows. New tags are no events.
+type event struct {
+	kind   eventKind
+	index  uint64
+	actor  string
+	byUndo bool
+	period Period // of the version
+}
+
+// events yields the events after the undo's point in time, the latest first.
+func (p *planner) events(yield func(event) bool) {
+	next, erased := Period{Version: p.Current}, Period{}
+	for _, end := range slices.Backward(p.Removed) {
+		period := p.Period(end)
+		if period.isEmpty() {
+			erased = period
+			continue
+		}
+		if period.Removal.GetRetagged() && period.Version.SameVersion(erased.Version) && end.Index == erased.End.Index {
+			period.Removal = erased.Removal // the entry that gave the version new tags has also removed it
+		}
+		r := period.Removal
+		events := p.eventsOf(next, r.GetRetagged() && period.Version.SameVersion(next.Version))
+		if !r.GetRetagged() {
+			events = append(events, event{removed, end.Index, r.GetUser(), r.GetByUndo(), period})
+		}
+		for _, e := range events {
+			if !yield(e) {
+				return
+			}
+		}
+		next = period
+	}
+	slices.Values(p.eventsOf(next, false))(yield)
+}
+
+// eventsOf returns the events before the end of a period, the latest first. retagged says that new tags began it.
+func (p *planner) eventsOf(period Period, retagged bool) (events []event) {
+	v := period.Version
+	if v == nil {
+		return nil
+	}
+	if index, user := p.firstAppend(period); index != 0 {
+		events = append(events, event{appended, index, user, false, period})
+	}
+	newCopy := v.Imported && v.Generation > p.At
+	if newCopy && v.ByUndo && v.AddedIndex > v.Generation { // it may never have been current before an undo put it back
+		events = append(events, event{written, v.CurrentSince, v.Author(), true, period})
+	}
+	if !retagged && v.CurrentSince > p.At {
+		// If an undo uncovers a copy that another user has imported, the copy counts as a change of its own.
+		uncovered := newCopy && v.AddedIndex < v.CurrentSince && v.Author() != p.By
+		events = append(events, event{written, v.CurrentSince, v.MadeCurrentBy(), v.ByUndo && !uncovered, period})
+	}
+	return events
+}
+
+// firstAppend returns the raft index and the user of the first append to undo in a period, or 0.
+func (p *planner) firstAppend(period Period) (uint64, string) {
+	return p.appendAfter(period, max(p.At, period.Version.AddedIndex), p.By)
+}
+
+// findTarget sets firstChange and to.
+func (p *planner) findTarget() {
+	p.to = p.Existed
+	if p.By != "" {
+		p.findFirstChangeOfUser()
+		p.to = max(p.firstChange, p.Existed+1) - 1
+		return
+	}
+	switch first := p.periodAfter(p.At); {
+	case first.Version == nil:
+	case first.Version.CurrentSince > p.Existed:
+		p.firstChange = first.Version.CurrentSince
+	case first.End.Index != 0:
+		p.firstChange = first.End.Index
+	default:
+		p.firstChange, _ = p.firstAppend(first)
+	}
+}
+
+// hasChanged reports whether the current version has a change to undo.
+func (p *planner) hasChanged() bool { return p.firstChange != 0 && p.firstChange <= p.Until }
+
+// findFirstChangeOfUser walks backwards through the changes of Undo.By, and stops at a change by another user. Undos
+// and other users' appends do not stop the walk, because they would shield an attacker's writes.
+func (p *planner) findFirstChangeOfUser() {
+	for e := range p.events {
+		switch {
+		case e.actor == p.By:
+			p.firstChange = min(cmp.Or(p.firstChange, present), e.index)
+		case e.byUndo:
+		case p.wroteEvictedVersion(e): // the key returns to the last surviving version
+			p.firstChange, p.Incomplete = e.index, true
+			return
+		default:
+			return
+		}
+	}
+}
+
+// wroteEvictedVersion reports whether e is an overwrite, and the version that firstChange has found was evicted.
+func (p *planner) wroteEvictedVersion(e event) bool {
+	return e.kind == removed && e.period.Removal.GetOverwritten() &&
+		p.firstChange != 0 && p.firstChange <= p.Thinned && p.periodAt(p.firstChange-1).Version == nil
+}

@@ -1,0 +1,100 @@
+package undoplan
+
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func (p *planner) warn(kind undowarning.Kind) { p.warnings = append(p.warnings, kind) }
+
+// addWarnings names the changes that stay and the later writes that do not, whatever the purpose.
+// current is the step for the current version, or nil.
+func (p *planner) addWarnings(current *ompb.UndoStep) {
+	switch {
+	case p.By == "":
+	case p.DeletedID == 0 && p.wasChangedSince():
+		p.warn(undowarning.ChangedSince)
+	case p.isShared():
+		p.warn(undowarning.Shared)
+	}
+	if current != nil && p.Current.GetCurrentSince() > p.Until && !p.Current.ByUndo {
+		p.warn(undowarning.ReplacesLater)
+	}
+	if !p.selects(ompb.LifecycleActor) && p.DeletedID == 0 && p.hasExpired() {
+		p.warn(undowarning.Expired)
+	}
+	if p.stored.relabelled || p.isRelabelled(current.GetVersion()) {
+		p.warn(undowarning.Relabelled)
+	}
+}
+
+// wasChangedSince reports whether the first object that Undo.By has removed stays away, because another user has
+// changed the key afterwards. That change may come after Undo.Until. If the key's latest undo has brought the object
+// back, or the one from Undo.At, then later changes are ordinary work.
+func (p *planner) wasChangedSince() bool {
+	var first event
+	var restored *ompb.KeyInfo // by the latest undo
+	var restoredAt uint64
+	for e := range p.events {
+		if p.isSelectedRemoval(e) {
+			first = e
+		} else if e.kind == written && e.byUndo && restored == nil {
+			restored, restoredAt = e.period.Version, e.index
+		}
+	}
+	if first.index == 0 || (p.hasChanged() && p.firstChange <= first.index) {
+		return false
+	}
+	isWanted := restored.SameObject(first.period.Version) || restored.SameObject(p.periodAt(p.At).Version)
+	return !isWanted || restoredAt < first.index
+}
+
+// isSelectedRemoval reports whether an event is a deletion or overwrite that the undo for Undo.By is meant to revert.
+func (p *planner) isSelectedRemoval(e event) bool {
+	if e.kind != removed || e.byUndo || e.actor != p.By || e.index > p.Until {
+		return false
+	}
+	r, v := e.period.Removal, e.period.Version
+	releasesLock := IsLockFile(p.Name, v.GetSize()) && ReleasesLock(r, v)
+	return !releasesLock && (!p.OnlyDeleted || !r.GetOverwritten())
+}
+
+// isShared reports whether both Undo.By and another user have changed the key, which then keeps the other user's
+// change. An attacker can cause that with a second identity. The creation of a new key does not count.
+func (p *planner) isShared() bool {
+	ofUser, ofOther := p.firstChange != 0, false
+	for e := range p.events {
+		if e.byUndo || e.index > p.Until || (e.kind == written && e.period.Version.ByUndo) || e.kind == appended {
+			continue
+		}
+		ofUser, ofOther = ofUser || e.actor == p.By, ofOther || e.actor != p.By
+		if ofUser && ofOther && e.kind == removed {
+			return true
+		}
+	}
+	return false
+}
+
+// hasExpired reports whether an undo for all users would restore an object that lifecycle rules have deleted. The
+// history cannot tell whether Undo.By caused the deletion with a rule, a tag or a new version.
+func (p *planner) hasExpired() bool {
+	byRules := func(end Position) bool { return p.Period(end).Removal.GetUser() == ompb.LifecycleActor }
+	if !slices.ContainsFunc(p.Removed, byRules) {
+		return false
+	}
+	ofAll := p.Undo
+	ofAll.By, ofAll.Purpose = "", BringBack
+	for _, step := range Plan(ofAll, p.Key, Cursor{}).Steps {
+		if step.RemovedBy == ompb.LifecycleActor && !step.Version.DeleteMarker {
+			return true
+		}
+	}
+	return false
+}
+
+// isRelabelled reports whether v, which may be nil, existed at Undo.At and has had its tags or ACL changed since.
+func (p *planner) isRelabelled(v *ompb.KeyInfo) bool {
+	return v.GetRelabelledIndex() > p.At && v.WrittenIndex <= p.At
+}

@@ -1,0 +1,33 @@
+package ompb
+
+import (
+	"slices"
+	"strings"
+)
+
+// AnyWebIdentity is the Suspect.User that stands for all users of identity providers.
+const AnyWebIdentity = "*"
+
+// Suspects are the credentials that an attacker has had.
+type Suspects []*Suspect
+
+// Include reports whether a suspect is the author of a change.
+func (all Suspects) Include(by *Author) bool {
+	return slices.ContainsFunc(all, func(s *Suspect) bool {
+		return s.FromNs <= by.DateNs && (s.UntilNs == 0 || by.DateNs < s.UntilNs) && s.names(by)
+	})
+}
+
+// names prefers the access key, because the sessions of one key act under many names.
+func (s *Suspect) names(by *Author) bool {
+	switch {
+	case s.AccessKey != "" || by.AccessKey != "":
+		return s.AccessKey == by.AccessKey
+	case s.User == AnyWebIdentity:
+		return strings.Contains(by.User, " ") // between the provider and the subject
+	}
+	return s.User == by.User
+}
+
+// HasSigner reports whether a gateway sends the request for a caller whose signature it has verified.
+func (r *Request) HasSigner() bool { return r.AccessKey != "" || r.Actor != "" }

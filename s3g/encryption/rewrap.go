@@ -1,0 +1,78 @@
+package encryption
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+)
+
+// Rewrapper returns the function for one step of a rewrap. With SSE-S3, a data key gets the first cluster key. With
+// aws:kms, clients see the id of the key, so the data key gets the newest key that has the same id.
+func (m MasterKeys) Rewrapper() client.Rewrapper {
+	var newestInVault sync.Map // checksums by the names of keys
+	return func(ctx context.Context, old client.DataKey) (client.DataKey, error) {
+		if !old.InVault {
+			return m.rewrapWithClusterKey(old)
+		}
+		if m.KMS == nil {
+			return old, unusable(old, errNoVault)
+		}
+		if checksum, _ := newestInVault.Load(old.KeyID); checksum == old.KeyChecksum {
+			return old, nil
+		}
+		key, err := m.rewrapInVault(ctx, old)
+		if errors.Is(err, sse.ErrKMSKey) || errors.Is(err, sse.ErrKMSDenied) {
+			return old, unusable(old, err)
+		} else if err != nil {
+			return old, errors.New(Reason(err))
+		}
+		newestInVault.Store(key.KeyID, key.KeyChecksum)
+		return key, nil
+	}
+}
+
+func unusable(key client.DataKey, err error) error {
+	return fmt.Errorf(`%w %q (%s); "ozone admin check" names the objects`,
+		client.ErrUnusableKey, key.KeyID, Reason(err))
+}
+
+func (m MasterKeys) rewrapWithClusterKey(old client.DataKey) (client.DataKey, error) {
+	plain, err := m.ClusterKeys.Open(old.Kind, old.KeyID, old.Context, old.Wrapped)
+	if err != nil {
+		return old, unusable(old, err)
+	}
+	key := old
+	if old.Kind == sse.KindS3 {
+		key.Wrapped, key.KeyID = m.ClusterKeys.Wrap(plain)
+	} else if key.Wrapped, _, err = m.ClusterKeys.WrapKMS(old.KeyID, old.Context, plain); err != nil {
+		return old, err
+	}
+	key.KeyChecksum = m.ClusterKeys.Checksum(key.KeyID)
+	if key.KeyID == old.KeyID && key.KeyChecksum == old.KeyChecksum {
+		return old, nil
+	}
+	return key, nil
+}
+
+// rewrapInVault has Vault decrypt the result again, because the result replaces the only copy of the data key.
+func (m MasterKeys) rewrapInVault(ctx context.Context, old client.DataKey) (client.DataKey, error) {
+	plain, err := m.KMS.Unwrap(ctx, old.KeyID, old.Context, old.Wrapped)
+	if err != nil {
+		return old, err
+	}
+	wrapped, err := m.KMS.Wrap(ctx, old.KeyID, old.Context, plain)
+	if err != nil || wrapped.KeyChecksum == old.KeyChecksum {
+		return old, err
+	}
+	if again, err := m.KMS.Unwrap(ctx, old.KeyID, old.Context, wrapped.Ciphertext); err != nil || again != plain {
+		return old, cmp.Or(err, errors.New("a data key has come back changed from Vault"))
+	}
+	key := old
+	key.Wrapped, key.KeyChecksum = wrapped.Ciphertext, wrapped.KeyChecksum
+	return key, nil
+}

@@ -1,0 +1,24 @@
+package history
+
+import (
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
+)
+
+// warning is a warning of a page of an undo. The console adds up the counts of all pages.
+type warning struct {
+	undowarning.Warning
+	Text string
+}
+
+// wordWarnings returns the warnings that the caller may see. by is the user whose changes are undone.
+func (s *Service) wordWarnings(r *request.Request, on *request.Resource, list undowarning.List, by string) []warning {
+	worded := []warning{}
+	for _, w := range list {
+		if w.Kind != undowarning.Uploads ||
+			s.Access.Allow(r.Unrecorded(), on, "s3:ListBucketMultipartUploads", r.KeyRef()) == nil {
+			worded = append(worded, warning{w, w.Kind.Text(by)})
+		}
+	}
+	return worded
+}

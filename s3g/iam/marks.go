@@ -1,0 +1,99 @@
+package iam
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"time"
+)
+
+// Mark is a document that says when something has happened to the credentials of the whole store.
+type Mark struct {
+	Time  time.Time
+	Proof []byte `json:",omitempty"` // of the client secret
+	// FirstUses says when each root password was new, by its proof. The time of the first password is zero.
+	FirstUses map[string]time.Time `json:",omitempty"`
+}
+
+// The names of the marks.
+const (
+	ExportMark       = markKind + "export"        // a caller has read the secrets of all users
+	RoleSessionsMark = markKind + "role-sessions" // the sessions of roles that had begun until then have ended
+	signOnMark       = markKind + "client-secret" // single sign-on refuses older identity tokens
+	rootMark         = markKind + "root-password" // the store has recorded its first root password
+)
+
+// MarkExport records in the history of IAM that the caller learns the secrets of all users.
+func (d *Directory) MarkExport(ctx context.Context) error {
+	return d.Update(ctx, func(tx *Tx) error {
+		tx.put(ExportMark, Mark{Time: tx.Now}, nil)
+		return nil
+	})
+}
+
+// clientSecretMark returns since when single sign-on has had its client secret. The time is zero for the first secret.
+// A new secret applies from the start of the gateway, even before RecordSecrets has succeeded.
+func (s *Service) clientSecretMark(state *State) Mark {
+	stored, proof := state.marks[signOnMark], s.sealer.proof(s.cfg.SingleSignOn.ClientSecret)
+	switch {
+	case stored.Proof == nil:
+		return Mark{Proof: proof}
+	case bytes.Equal(stored.Proof, proof), s.started.Before(stored.Time):
+		return stored
+	}
+	return Mark{Time: s.started, Proof: proof}
+}
+
+// RecordSecrets stores proofs of the root password and the client secret, so that the next start notices a change.
+// It returns the access keys of root that are inactive because the password has changed.
+func (s *Service) RecordSecrets(ctx context.Context) (ended []string, err error) {
+	err = s.dir.Update(ctx, func(tx *Tx) error {
+		mark := s.clientSecretMark(tx.State)
+		if s.cfg.SingleSignOn.ConfigURL != "" && !bytes.Equal(mark.Proof, tx.marks[signOnMark].Proof) {
+			tx.put(signOnMark, mark, nil)
+		}
+		s.recordRootPassword(tx)
+		ended = nil
+		switch u := tx.Identity(User, s.cfg.RootAccessKey); {
+		case u == nil || !u.OfRoot:
+		case u.RootProof == "": // of the release candidate
+			tx.PutIdentity(u.edit())
+		case u.RootProof != tx.root.proofFor(u): // not stored, so a start with a mistyped password does no lasting harm
+			for _, k := range u.AccessKeys {
+				ended = append(ended, k.ID)
+			}
+		}
+		return nil
+	})
+	return ended, err
+}
+
+// recordRootPassword notes the first use of a password, so a return to an earlier password does not count as a change.
+func (s *Service) recordRootPassword(tx *Tx) {
+	if s.cfg.RootAccessKey == "" {
+		return
+	}
+	stored, exists := tx.marks[rootMark]
+	mark, firstUse := Mark{Time: s.now(), FirstUses: map[string]time.Time{}}, time.Time{}
+	if exists {
+		mark.Time, firstUse = stored.Time, s.now()
+		maps.Copy(mark.FirstUses, stored.FirstUses)
+	}
+	proof := tx.root.proofIn(mark)
+	if _, known := mark.FirstUses[proof]; !known {
+		mark.FirstUses[proof] = firstUse
+		tx.put(rootMark, mark, nil)
+	}
+}
+
+// RootPasswordChange returns the name of root, and when this gateway's root password was new to the store. The time is
+// zero for the first password, and until the gateway has read IAM.
+func (s *Service) RootPasswordChange() (name string, changed time.Time) {
+	state := s.dir.state.Load()
+	if mark, ok := state.marks[rootMark]; ok {
+		if changed, ok = mark.FirstUses[state.root.proofIn(mark)]; !ok { // RecordSecrets has yet to succeed
+			changed = s.started
+		}
+	}
+	return s.cfg.RootAccessKey, changed
+}

@@ -1,0 +1,120 @@
+// People who cannot sign in learn little about the cause. The operator gets the provider's own reason.
+
+package iam
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/oauth2"
+)
+
+const (
+	checkProviderEvery = 5 * time.Minute  // while nothing fails
+	refusalShownFor    = 15 * time.Minute // unless a sign-in succeeds
+)
+
+// unreadableError is an error for callers, who must not learn about the gateway's network, with the reason behind it.
+type unreadableError struct {
+	error
+	reason error
+}
+
+func (e *unreadableError) Unwrap() error { return e.error }
+
+// providerTrouble holds the last failures of the provider of single sign-on. It is safe for concurrent use.
+type providerTrouble struct {
+	suspected atomic.Bool // something has failed since the last check began
+
+	mu                  sync.Mutex
+	unreadable, refusal error
+	checked, refused    time.Time
+}
+
+// noteExchange records the outcome of the exchange of a code. Anyone can send codes, so a wrong code is no trouble.
+func (t *providerTrouble) noteExchange(err error, now time.Time) {
+	if r, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		status := r.Response.StatusCode
+		ofClient := status == http.StatusUnauthorized || strings.HasSuffix(r.ErrorCode, "_client")
+		if !ofClient && status < http.StatusInternalServerError {
+			return
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.refusal, t.refused = err, now
+}
+
+func (t *providerTrouble) checkIsDue(now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.suspected.Swap(false) || t.unreadable != nil || now.Sub(t.checked) >= checkProviderEvery
+}
+
+// CheckSignOn reads the configuration and the keys of the provider, unless they were fine a short while ago.
+func (s *Service) CheckSignOn(ctx context.Context) {
+	t := &s.oidc.trouble
+	if !t.checkIsDue(s.now()) {
+		return
+	}
+	err := s.readSignOnProvider(ctx)
+	if known, ok := errors.AsType[*unreadableError](err); ok {
+		err = known.reason
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unreadable, t.checked = err, s.now()
+}
+
+func (s *Service) readSignOnProvider(ctx context.Context) error {
+	p, err := s.signOnProvider(ctx)
+	if p == nil {
+		return err
+	}
+	discovered, err := s.oidc.discover(ctx, p)
+	if err != nil {
+		return err
+	}
+	var document struct {
+		Keys string `json:"jwks_uri"`
+	}
+	_ = discovered.Claims(&document) // discover has parsed the same field
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, document.Keys, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := s.oidc.client.Do(r)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("the keys at %s: %s", document.Keys, resp.Status)
+	}
+	return errors.Join(err, resp.Body.Close())
+}
+
+// SignOnTrouble returns why single sign-on fails, in one short line. It returns "" if no failure is known.
+func (s *Service) SignOnTrouble() string {
+	t := &s.oidc.trouble
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	err := t.unreadable
+	if err == nil && s.now().Sub(t.refused) < refusalShownFor {
+		err = t.refusal
+	}
+	if err == nil {
+		return ""
+	}
+	reason := strings.ToValidUTF8(err.Error(), "?")
+	if secret := s.cfg.SingleSignOn.ClientSecret; secret != "" { // the provider may quote the request
+		reason = strings.ReplaceAll(reason, secret, "REDACTED")
+	}
+	words := strings.FieldsFunc(reason, func(r rune) bool { return r <= ' ' })
+	return fmt.Sprintf("%.300s", strings.Join(words, " "))
+}

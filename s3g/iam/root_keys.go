@@ -1,0 +1,73 @@
+// The root credentials come from the settings. Their additional access keys belong to a user with the same name, and
+// end when root gets another name or password.
+
+package iam
+
+import (
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"sync"
+	"time"
+)
+
+// The proof is stored, so it is slow to compute, and too short to confirm the guess of a good password.
+const (
+	rootProofRounds = 100_000
+	rootProofBytes  = 4
+)
+
+// rootCredentials are safe for concurrent use. The methods of nil change nothing.
+type rootCredentials struct {
+	name, password string
+
+	proofs sync.Map // by salt
+}
+
+func (r *rootCredentials) proofFor(u *Identity) string { return r.proof(u.ID) }
+func (r *rootCredentials) proofIn(m Mark) string {
+	return r.proof(m.Time.UTC().Format(time.RFC3339Nano))
+}
+
+func (r *rootCredentials) proof(salt string) string {
+	cached, _ := r.proofs.Load(salt)
+	proof, ok := cached.(string)
+	if !ok {
+		key, _ := pbkdf2.Key(sha256.New, r.password, []byte(salt), rootProofRounds, sha256.Size) // the length is valid
+		proof = hex.EncodeToString(key[:rootProofBytes])
+		r.proofs.Store(salt, proof)
+	}
+	return proof
+}
+
+// differFrom reports whether an identity was stored under another root password.
+func (r *rootCredentials) differFrom(i *Identity) bool {
+	return r != nil && i.RootProof != "" && i.RootProof != r.proofFor(i)
+}
+
+// endFormerKeys disables the user of a former root, and deactivates the access keys of a former password.
+func (r *rootCredentials) endFormerKeys(i *Identity) {
+	switch {
+	case r == nil || !i.OfRoot:
+	case i.Name != r.name:
+		i.Disabled = true
+	case r.differFrom(i):
+		i.AccessKeys = slices.Clone(i.AccessKeys)
+		for n := range i.AccessKeys {
+			i.AccessKeys[n].Inactive = true
+		}
+	}
+}
+
+// stamp records in an identity that is being stored whether it belongs to the present root credentials.
+func (r *rootCredentials) stamp(i *Identity) {
+	switch {
+	case r == nil:
+	case i.Kind == User && i.Name == r.name:
+		i.OfRoot, i.RootProof = true, r.proofFor(i)
+	case i.OfRoot && !i.Disabled: // the user is enabled again, as an ordinary user
+		i.OfRoot, i.RootProof = false, ""
+		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return arn == AdministratorAccess })
+	}
+}

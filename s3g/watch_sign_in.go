@@ -1,0 +1,55 @@
+package s3g
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+)
+
+// watchSignIn records the secrets with which the gateway has started, and watches the provider of single sign-on. It
+// has its own goroutine, because a provider can take long to respond.
+func (s *Server) watchSignIn(ctx context.Context) {
+	service, probe := s.gateway.access.IAM, time.Tick(probeEvery)
+	recorded, failing := !s.cfg.Secure, false
+	for !recorded || s.cfg.SingleSignOn.ConfigURL != "" {
+		recorded = recorded || (s.ready() == nil && s.recordSecrets(ctx))
+		service.CheckSignOn(ctx)
+		reason := service.SignOnTrouble()
+		if reason != "" && !failing && ctx.Err() == nil {
+			s.log.Warn().Str("provider", s.cfg.SingleSignOn.ConfigURL).Str("reason", reason).Msg("single sign-on fails")
+		}
+		failing = reason != ""
+		select {
+		case <-ctx.Done():
+			return
+		case <-probe:
+		}
+	}
+}
+
+// recordSecrets reports whether it has succeeded.
+func (s *Server) recordSecrets(ctx context.Context) bool {
+	ended, err := s.gateway.access.IAM.RecordSecrets(ctx)
+	if err == nil && len(ended) > 0 {
+		s.log.Warn().Strs("access_keys", ended).Msg("the root password has changed, so the additional access keys " +
+			`of root are inactive: enable those that you know with "mc admin user svcacct enable"`)
+	}
+	return err == nil
+}
+
+func (s *Server) signOnProblems() []client.Problem {
+	reason := s.gateway.access.IAM.SignOnTrouble()
+	if reason == "" {
+		return nil
+	}
+	return []client.Problem{{
+		Kind:    "sign-on-failing",
+		Title:   "The identity provider cannot be read, or refuses this store",
+		Meaning: "People and programs cannot use single sign-on. Existing sessions and access keys still work.",
+		Action: "Repair the provider. Or correct the config URL, the client id and the client secret " +
+			"(MINIO_IDENTITY_OPENID_* or mini.s3g.openid.*), and restart the gateways.",
+		Items: []string{fmt.Sprintf("%s on %s: %s", s.cfg.SingleSignOn.ConfigURL, s.name(), reason)},
+	}}
+}
