@@ -26,10 +26,17 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
-// helm renders the chart with values of the form of --set-json, separated by spaces.
+// helm renders a store with the name "store" and the secret "store-keys", without access to a cluster. The values have
+// the form of --set-json, and are separated by spaces.
 func helm(t *testing.T, values string) (string, error) {
 	t.Helper()
-	args := []string{"helm", "template", "store", "helm", "--namespace", "storage"}
+	return template(t, `fullnameOverride="store" keys.secret="store-keys" `+values, "store", "helm")
+}
+
+// template runs "helm template" with these arguments. After a failure, it returns Helm's message.
+func template(t *testing.T, values string, args ...string) (string, error) {
+	t.Helper()
+	args = append([]string{"helm", "template", "--namespace", "storage"}, args...)
 	for value := range strings.FieldsSeq(values) {
 		args = append(args, "--set-json", value)
 	}
@@ -52,6 +59,7 @@ type chart struct {
 	ingress  *networkingv1.Ingress
 	policies []networkingv1.NetworkPolicy
 	script   corev1.ConfigMap
+	identity corev1.ConfigMap
 	others   []string
 }
 
@@ -66,13 +74,19 @@ type pods struct {
 }
 
 // render renders the chart and decodes its objects strictly: an unknown field is an error.
-func render(t *testing.T, values string) (c chart) {
+func render(t *testing.T, values string) chart {
 	t.Helper()
 	text, err := helm(t, values)
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", values, err, text)
 	}
-	c.secrets = map[string][]string{"cert": nil, "given": {"admin.key", "secret.key", "access-key", "secret-key"}}
+	return parse(t, text)
+}
+
+func parse(t *testing.T, text string) (c chart) {
+	t.Helper()
+	keys := []string{"admin.key", "secret.key", "access-key", "secret-key"}
+	c.secrets = map[string][]string{"cert": nil, "given": keys, "store-keys": keys}
 	for _, text := range regexp.MustCompile(`(?m)^---$`).Split(text, -1) {
 		var kind metav1.TypeMeta
 		if err := yaml.Unmarshal([]byte(text), &kind); err != nil {
@@ -122,10 +136,18 @@ func (c *chart) add(t *testing.T, kind metav1.TypeMeta, text []byte) {
 		decode(&d)
 		c.pods = append(c.pods, pods{d.Name, *d.Spec.Replicas, "", d.Spec.Selector, d.Spec.Template, nil})
 	case "v1 ConfigMap":
-		decode(&c.script)
+		var m corev1.ConfigMap
+		if decode(&m); strings.HasSuffix(m.Name, "-identity") {
+			c.identity = m
+		} else {
+			c.script = m
+		}
+	case "v1 ServiceAccount":
+		decode(new(corev1.ServiceAccount))
 	case "batch/v1 Job":
 		var j batchv1.Job
 		decode(&j)
+		j.Name = regexp.MustCompile(`[0-9a-f]{8}$`).ReplaceAllString(j.Name, "HASH")
 		template := j.Spec.Template
 		c.pods = append(c.pods, pods{j.Name, 1, "", &metav1.LabelSelector{MatchLabels: template.Labels}, template, nil})
 	case "batch/v1 CronJob":
@@ -137,6 +159,20 @@ func (c *chart) add(t *testing.T, kind metav1.TypeMeta, text []byte) {
 		c.others = append(c.others, kind.Kind)
 	}
 }
+
+// named returns the pods of the workload with this name.
+func (c *chart) named(t *testing.T, name string) pods {
+	t.Helper()
+	i := slices.IndexFunc(c.pods, func(p pods) bool { return p.name == name })
+	if i < 0 {
+		t.Fatalf("the chart has no %s", name)
+	}
+	return c.pods[i]
+}
+
+const usualValues = `commonLabels={"a":"b"} podLabels={"c":"d"} podAnnotations={"e":"f"} serviceAccount.create=true
+	extraEnv=[{"name":"G","value":"h"}] extraVolumes=[{"name":"i","emptyDir":{}}] om.storage="1.5Ti"
+	extraVolumeMounts=[{"name":"i","mountPath":"/i"}] serviceAccount.name="j"`
 
 // grow appends a zero value and returns its address.
 func grow[T any](list *[]T) *T {
@@ -157,9 +193,11 @@ func TestChart(t *testing.T) {
 			`tls.secret="cert" keys.secret="given" datanode.disks=["1Ti","2Ti"] datanode.replicas=5 service.type="LoadBalancer"`,
 			"store-datanode 5, store-gateway 2, store-om 3", ""},
 		{"backup", `backup.schedule="@daily" settings={"mini.s3g.region":"eu-central-1","ozone.scm.block.size":"64MB"}`,
-			"store-backup 1, store-datanode 3, store-gateway 2, store-om 3", ""},
+			"store-backup 1, store-backup-HASH 1, store-datanode 3, store-gateway 2, store-om 3", ""},
 		{"setup", setupValues, "store-datanode 3, store-gateway 2, store-om 3, store-setup 1", ""},
 		{"setup of a server", `server.enabled=true tls.secret="cert" ` + setupValues, "store-server 1, store-setup 1", ""},
+		{"restore", `restore.enabled=true tls.authorities="cert"`, "store-datanode 3, store-gateway 2, store-om 3", ""},
+		{"usual values", usualValues, "store-datanode 3, store-gateway 2, store-om 3", ""},
 		{"repair", `om.repair=true ` + setupValues, "store-datanode 3, store-gateway 2, store-om 0, store-repair 1", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -186,7 +224,7 @@ func TestBudgetWaitsForTheRebuild(t *testing.T) {
 	testenv.Slow(t)
 	const name = "store-datanode"
 	c := render(t, "")
-	p := c.pods[slices.IndexFunc(c.pods, func(p pods) bool { return p.name == name })]
+	p := c.named(t, name)
 	if path := p.template.Spec.Containers[0].ReadinessProbe.HTTPGet.Path; path != "/readyz/rebuilt" {
 		t.Errorf("the readiness probe asks for %s", path)
 	}
@@ -430,21 +468,22 @@ func TestValues(t *testing.T) {
 			datanode.resources.limits.memory="9Gi" datanode.pod={"priorityClassName":"x"} gateway.replicas=3
 			gateway.resources.limits.memory="9Gi" gateway.pod={"priorityClassName":"x"} server.enabled=true
 			backup.schedule="@daily" metrics="annotations" image.repository="x" image.tag="x" image.pullPolicy="Always"
-			image.pullSecrets=[{"name":"x"}] spread="DoNotSchedule" securityContext.runAsUser=1 networkPolicy=false`},
-		{``, setupValues},
+			image.pullSecrets=[{"name":"x"}] spread="ScheduleAnyway" securityContext.runAsUser=1 networkPolicy=false`},
+		{``, setupValues + " " + usualValues + ` restore.enabled=true tls.authorities="x" fullnameOverride="x"`},
+		{`restore.enabled=true serviceAccount.create=true fullnameOverride=""`,
+			`restore.options=["--incomplete"] serviceAccount.annotations={"a":"b"} nameOverride="x"`},
 		{`hosts=["x"]`, `tls.issuer={"name":"x"} ingress.enabled=true`},
 		{`hosts=["x"] ingress.enabled=true`, `ingress.className="x" ingress.annotations={"a":"b"}`},
 		{`server.enabled=true`, `server.storage="1Ti" server.storageClass="x" server.resources.limits.memory="9Gi"
 			server.pod={"priorityClassName":"x"}`},
 		{`backup.schedule="@daily"`, `backup.keep=1 backup.storage="1Ti" backup.storageClass="x"`},
 	} {
-		with := `keys.secret="given" ` + c.with // generated keys differ each time
-		before, err := helm(t, with)
+		before, err := helm(t, c.with)
 		if err != nil {
 			t.Fatal(before)
 		}
 		for change := range strings.FieldsSeq(c.changes) {
-			if after, err := helm(t, with+" "+change); err != nil || after == before {
+			if after, err := helm(t, c.with+" "+change); err != nil || after == before {
 				t.Errorf("%s changes nothing: %v %s", change, err, after[:min(len(after), 300)])
 			}
 			name, _, _ := strings.Cut(change, "=")

@@ -1,5 +1,5 @@
 // Package release has the files of a release besides the programs. Its tests need neither a Kubernetes
-// cluster nor systemd.
+// cluster nor systemd. The script .ci/kubernetes tests the chart in a cluster.
 package release
 
 import (

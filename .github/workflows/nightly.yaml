@@ -28,9 +28,10 @@ jobs:
     timeout-minutes: 240
     strategy:
       fail-fast: false
-      matrix: {target: [fuzz-short FUZZTIME=2m, sim-bugs, vulncheck]}
+      matrix: {target: [fuzz-short FUZZTIME=2m, sim-bugs, vulncheck, upgrade STRIDE=3]}
     steps:
       - uses: actions/checkout@v6
+        with: {fetch-depth: 0} # for the previous release
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true}
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.target }}
@@ -45,3 +46,13 @@ jobs:
         with: {go-version: "1.26", check-latest: true, cache: false}
       - run: .ci/peers
       - run: sudo --preserve-env env "PATH=$PWD/bin/peers:$PATH" .ci/run beside-minio rivals
+
+  kubernetes:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+        with: {persist-credentials: false} # this job runs the programs of others
+      - uses: actions/setup-go@v6
+        with: {go-version: "1.26", check-latest: true, cache: false}
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/kubernetes

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: ozone
-description: Mini Ozone, an S3 object store. This chart is untested in a real Kubernetes cluster.
+description: Mini Ozone, an S3 object store.
 type: application
 # Both are the version of the programs. `make dist` sets them.
 version: 0.0.0

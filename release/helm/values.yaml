@@ -1,13 +1,17 @@
-# This chart is untested in a real Kubernetes cluster.
+# docs/kubernetes.md says which parts of this chart have run in a real Kubernetes cluster.
 
 # Any setting of docs/configuration.md, such as mini.s3g.region: eu-central-1. Put true, false and numbers in quotes.
 settings: {}
 
 # An existing secret with admin.key, secret.key, access-key, secret-key and sse-keys: docs/kubernetes.md. Without
-# a name, the chart creates one, and keeps it when you uninstall. Argo CD and `helm template` need an existing
-# one: they would create new keys each time.
+# a name, the chart creates one, and keeps it when you uninstall. Argo CD and `helm template` need an existing one.
 keys:
   secret: ""
+
+# Installs the store from the backup that the secret names: docs/kubernetes.md.
+restore:
+  enabled: false
+  options: [] # of "ozone backup restore", such as [--at, "2026-12-24 18:00"]; times are in UTC
 
 # Buckets that each installation and upgrade creates, such as {name: photos, versioning: true}. What you remove
 # from buckets, policies or users stays in the store.
@@ -29,6 +33,8 @@ hosts: []
 tls:
   secret: ""
   issuer: {}
+  # An existing secret with the certificates of private authorities, which all pods trust besides the public ones.
+  authorities: ""
 
 # How S3 can be reached. LoadBalancer and NodePort open it to others.
 service:
@@ -70,7 +76,7 @@ gateway:
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
   pod: {}
 
-# One pod with the complete store instead of a cluster, for tests and small installations.
+# One pod with the complete store instead of a cluster, for tests and small installations. This cannot be changed later.
 server:
   enabled: false
   storage: 100Gi
@@ -101,9 +107,9 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Servers of a kind are spread over zones and machines as far as possible. DoNotSchedule never starts two of
-# them on one machine.
-spread: ScheduleAnyway
+# DoNotSchedule never starts two metadata servers or two datanodes on one node. ScheduleAnyway is for tests with
+# too few nodes: one node may then hold all copies.
+spread: DoNotSchedule
 
 # Who the servers run as. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 securityContext:
@@ -113,3 +119,27 @@ securityContext:
   fsGroup: 1000
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+
+# Names begin with RELEASE-ozone, or only with RELEASE if that contains "ozone". This value replaces "ozone".
+nameOverride: ""
+# Replaces the whole prefix. The names cannot be changed later, because those of the volumes contain them.
+fullnameOverride: ""
+
+# The service account of all pods. They need no access to Kubernetes, and get no token.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+
+# Further labels of all objects.
+commonLabels: {}
+# Further labels of all pods.
+podLabels: {}
+# Further annotations of all pods.
+podAnnotations: {}
+# Further variables of all containers, such as {name: HTTPS_PROXY, value: "http://proxy:3128"}.
+extraEnv: []
+# Further volumes of all pods.
+extraVolumes: []
+# Where all containers mount these volumes.
+extraVolumeMounts: []

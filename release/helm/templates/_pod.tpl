@@ -1,30 +1,41 @@
 {{/* Pods of a kind of servers. .kind is its name, .server its entry in _servers.tpl. */}}
 
-{{- define "ozone.selector" -}}
-app.kubernetes.io/name: ozone
-app.kubernetes.io/instance: {{ .Release.Name }}
-app.kubernetes.io/component: {{ .kind }}
+{{/* The affinity from the values, and the rule that servers of a kind run on different nodes. */}}
+{{- define "ozone.affinity" -}}
+{{- $affinity := deepCopy ((index .Values (.server.like | default .kind)).pod.affinity | default dict) }}
+{{- $rule := "requiredDuringSchedulingIgnoredDuringExecution" }}
+{{- $selector := dict "matchLabels" (include "ozone.selector" . | fromYaml) }}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
+{{- if or (not .server.volumes) (eq .Values.spread "ScheduleAnyway") }}
+{{- $rule = "preferredDuringSchedulingIgnoredDuringExecution" }}
+{{- $term = dict "weight" 100 "podAffinityTerm" $term }}
 {{- end }}
-
-{{- define "ozone.labels" -}}
-{{ include "ozone.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- $rules := $affinity.podAntiAffinity | default dict }}
+{{- $_ := set $rules $rule (append (get $rules $rule | default list) $term) }}
+{{- toYaml (set $affinity "podAntiAffinity" $rules) }}
 {{- end }}
 
 {{- define "ozone.pod" -}}
 {{- $values := index .Values (.server.like | default .kind) }}
-{{- $keys := .Values.keys.secret | default (printf "%s-keys" .Release.Name) -}}
+{{- $keys := include "ozone.keys" . -}}
 metadata:
   labels: {{- include "ozone.labels" . | nindent 4 }}
-  {{- if and .server.health (eq .Values.metrics "annotations") }}
+    {{- with .Values.podLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   annotations:
+    checksum/secrets: {{ include "ozone.checksum" . | quote }}
+    {{- with .Values.podAnnotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+    {{- if and .server.health (eq .Values.metrics "annotations") }}
     prometheus.io/scrape: "true"
     prometheus.io/scheme: {{ .server.health.scheme | lower }}
     prometheus.io/port: {{ index .server.ports .server.health.port | quote }}
     prometheus.io/path: {{ .server.health.metrics }}
-  {{- end }}
+    {{- end }}
 spec:
+  serviceAccountName: {{ include "ozone.serviceAccountName" . }}
   automountServiceAccountToken: false
   enableServiceLinks: false
   terminationGracePeriodSeconds: 90
@@ -32,17 +43,16 @@ spec:
   {{- with .Values.image.pullSecrets }}
   imagePullSecrets: {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with $values.pod }}
+  {{- with omit $values.pod "affinity" }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+  affinity: {{- include "ozone.affinity" . | nindent 4 }}
   topologySpreadConstraints:
-  {{- range $key := list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
-    - topologyKey: {{ $key }}
+    - topologyKey: topology.kubernetes.io/zone
       maxSkew: 1
-      whenUnsatisfiable: {{ ternary $.Values.spread "ScheduleAnyway" (eq $key "kubernetes.io/hostname") }}
+      whenUnsatisfiable: ScheduleAnyway
       labelSelector:
-        matchLabels: {{- include "ozone.selector" $ | nindent 10 }}
-  {{- end }}
+        matchLabels: {{- include "ozone.selector" . | nindent 10 }}
   containers:
     - name: {{ .kind }}
       {{- $tag := .Values.image.tag | default (printf "%s-nonroot" .Chart.AppVersion) }}
@@ -60,16 +70,19 @@ spec:
         {{- range $variable, $reference := .server.secrets }}
         - {name: {{ $variable }}, valueFrom: {secretKeyRef: {{ toJson $reference }}}}
         {{- end }}
-        {{- if (.server.ports | default dict).s3 }}
-        - name: OZONE_OPENID_CLIENT_SECRET
-          valueFrom: {secretKeyRef: {name: {{ $keys }}, key: openid-client-secret, optional: true}}
-        {{- range $name := list "to" "from" "password" }}
-        - name: OZONE_BACKUP_{{ upper $name }}
-          valueFrom: {secretKeyRef: {name: {{ $keys }}, key: backup-{{ $name }}, optional: true}}
+        {{- range $variable, $key := .server.optional }}
+        - {name: {{ $variable }}, valueFrom: {secretKeyRef: {name: {{ $keys }}, key: {{ $key }}, optional: true}}}
         {{- end }}
+        - name: STORE_IDENTITY
+          valueFrom: {configMapKeyRef: {name: {{ include "ozone.identity" . }}, key: {{ include "ozone.store" . }}}}
+        {{- if .Values.tls.authorities }}
+        - {name: SSL_CERT_DIR, value: /authorities}
         {{- end }}
         {{- range $key, $value := include "ozone.settings" . | fromYaml }}
         - {name: OZONE-SITE.XML_{{ $key }}, value: {{ $value | toString | quote }}}
+        {{- end }}
+        {{- with .Values.extraEnv }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- with .server.ports }}
       ports:
@@ -113,10 +126,16 @@ spec:
         {{- if .server.tls }}
         - {name: tls, mountPath: /tls, readOnly: true}
         {{- end }}
+        {{- if .Values.tls.authorities }}
+        - {name: authorities, mountPath: /authorities, readOnly: true}
+        {{- end }}
+        {{- with .Values.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   {{- with .server.first }}
   initContainers:
-    - name: wait
-      command: {{ toJson . }}
+    - name: {{ .name }}
+      command: {{ toJson .command }}
       image: *image
       imagePullPolicy: *pull
       env: *env
@@ -144,5 +163,11 @@ spec:
     {{- end }}
     {{- with .server.tls }}
     - {name: tls, secret: {secretName: {{ . }}, defaultMode: 0440}}
+    {{- end }}
+    {{- with .Values.tls.authorities }}
+    - {name: authorities, secret: {secretName: {{ . }}}}
+    {{- end }}
+    {{- with .Values.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
     {{- end }}
 {{- end }}

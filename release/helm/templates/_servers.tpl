@@ -1,10 +1,15 @@
-{{/* What distinguishes the pods of each kind of servers. _pod.tpl and servers.yaml make objects of it. `env` and
-     `keys` come from the secret. */}}
+{{/* What distinguishes the pods of each kind of servers. _pod.tpl and servers.yaml make objects of it. `env`,
+     `optional` and `keys` come from the secret. `first` is an init container. */}}
 {{- define "ozone.servers" -}}
-{{- $name := .Release.Name }}
+{{- $name := include "ozone.fullname" . }}
 {{- $certificate := and (not .Values.ingress.enabled) (include "ozone.certificate" .) }}
+{{- $backup := "OZONE_BACKUP_TO: backup-to, OZONE_BACKUP_FROM: backup-from, OZONE_BACKUP_PASSWORD: backup-password" }}
+{{- $restore := concat (list "sh" "-c" (.Files.Get "scripts/restore.sh") "restore") .Values.restore.options }}
 {{- if .Values.server.enabled }}
 server:
+  {{- if .Values.restore.enabled }}
+  first: {name: restore, command: {{ toJson $restore }}}
+  {{- end }}
   command: [ozone, server, /data]
   replicas: 1
   ports: {s3: 9000}
@@ -17,8 +22,13 @@ server:
   volumes: {data: {{ .Values.server.storage }}}
   tls: {{ $certificate }}
   env: {MINIO_ROOT_USER: access-key, MINIO_ROOT_PASSWORD: secret-key, OZONE_SSE_KEYS: sse-keys}
+  optional: {OZONE_OPENID_CLIENT_SECRET: openid-client-secret, {{ $backup }}}
 {{- else }}
 om:
+  {{- if .Values.restore.enabled }}
+  first: {name: restore, command: {{ toJson $restore }}}
+  optional: {OZONE_SSE_KEYS: sse-keys, {{ $backup }}}
+  {{- end }}
   command: [om]
   replicas: {{ ternary 0 3 .Values.om.repair }}
   ports: {rpc: 9862, raft: 9872, web: 9874}
@@ -46,6 +56,7 @@ backups:
 {{- end }}
 {{- end }}
 datanode:
+  first: {name: new-volumes, command: [sh, -c, {{ .Files.Get "scripts/new-volumes.sh" | toJson }}]}
   command: [datanode]
   replicas: {{ .Values.datanode.replicas }}
   ports: {data: 9859, web: 9882}
@@ -62,7 +73,7 @@ datanode:
     mini.machine.name: $(NODE_NAME)
     mini.datanode.rack: $(ZONE)
 gateway:
-  first: [ozone, admin, om, status, --wait] # in an upgrade, the oms come first
+  first: {name: wait, command: [ozone, admin, om, status, --wait]} # in an upgrade, the oms come first
   command: [s3g]
   replicas: {{ .Values.gateway.replicas }}
   ports: {s3: {{ ternary 9879 9878 (not (empty $certificate)) }}, web: 19878}
@@ -70,12 +81,13 @@ gateway:
   tls: {{ $certificate }}
   keys: [admin.key]
   env: {OZONE_ROOT_ACCESS_KEY: access-key, OZONE_ROOT_SECRET_KEY: secret-key, OZONE_SSE_KEYS: sse-keys}
+  optional: {OZONE_OPENID_CLIENT_SECRET: openid-client-secret, {{ $backup }}}
 {{- end }}
 {{- end }}
 
 {{/* The secret with the certificate, or nothing. */}}
 {{- define "ozone.certificate" -}}
-{{- if .Values.tls.issuer }}{{ .Release.Name }}-tls{{ else }}{{ .Values.tls.secret }}{{ end }}
+{{- if .Values.tls.issuer }}{{ include "ozone.fullname" . }}-tls{{ else }}{{ .Values.tls.secret }}{{ end }}
 {{- end }}
 
 {{/* The settings of a pod: those in values.yaml, of its kind, and of all. */}}
@@ -85,7 +97,7 @@ gateway:
 {{- end }}
 
 {{- define "ozone.common" -}}
-{{- $name := .Release.Name }}
+{{- $name := include "ozone.fullname" . }}
 {{- if .Values.server.enabled }}
 mini.s3g.metrics.public: {{ ne .Values.metrics "none" }}
 {{- else }}

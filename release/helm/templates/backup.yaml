@@ -1,5 +1,5 @@
 {{- if and .Values.backup.schedule (not .Values.server.enabled) }}
-{{- $name := printf "%s-backup" .Release.Name }}
+{{- $name := printf "%s-backup" (include "ozone.fullname" .) }}
 {{- $command := printf `set -e
 ozone admin om backup /backups
 set -- /backups/*.ozbackup
@@ -11,6 +11,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "ozone.labels" $context | nindent 4 }}
 spec:
   schedule: {{ .Values.backup.schedule | quote }}
@@ -20,10 +21,25 @@ spec:
       template: {{- include "ozone.pod" $context | nindent 8 }}
           restartPolicy: OnFailure
 ---
+{{- $bind := dict "like" "om" "claims" $server.claims "command" (list "ls" "/backups") }}
+{{- $pod := include "ozone.pod" (merge (dict "kind" "backup" "server" $bind) .) }}
+# Most storage classes create a volume only for a pod, and `helm install --wait` waits for the volume before it runs
+# hooks. The pod of a job cannot be changed, so another pod gets another name.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-{{ sha256sum $pod | trunc 8 }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels: {{- include "ozone.labels" $context | nindent 4 }}
+spec:
+  template: {{- $pod | nindent 4 }}
+      restartPolicy: OnFailure
+---
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "ozone.labels" $context | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 spec:

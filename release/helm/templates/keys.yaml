@@ -1,20 +1,19 @@
-{{- if not .Values.keys.secret }}
-{{- $name := printf "%s-keys" .Release.Name }}
-{{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
+{{- $name := include "ozone.keys" . }}
+{{- if not (or .Values.keys.secret (lookup "v1" "Secret" .Release.Namespace $name)) }}
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}
-  labels: {app.kubernetes.io/name: ozone, app.kubernetes.io/instance: {{ .Release.Name }}}
-  annotations: {helm.sh/resource-policy: keep} # without them, the data in the volumes is lost
-{{- if $old }}
-data: {{- toYaml $old.data | nindent 2 }}
-{{- else }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "ozone.labels" . | nindent 4 }}
+  annotations:
+    # A hook is no part of the release, so no upgrade, rollback or uninstallation touches the keys.
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: hook-failed # the default would replace an existing secret
 stringData:
-  admin.key: {{ randAlphaNum 64 | sha256sum }}
-  secret.key: {{ randAlphaNum 64 | sha256sum }}
+  admin.key: {{ randAlphaNum 64 | sha256sum | quote }}
+  secret.key: {{ randAlphaNum 64 | sha256sum | quote }}
   access-key: admin
-  secret-key: {{ randAlphaNum 40 }}
+  secret-key: {{ randAlphaNum 40 | quote }}
   sse-keys: k1:{{ randBytes 32 }}
-{{- end }}
 {{- end }}

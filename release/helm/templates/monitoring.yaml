@@ -6,7 +6,8 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ $.Release.Name }}-{{ $kind }}
+  name: {{ include "ozone.fullname" $ }}-{{ $kind }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "ozone.labels" $context | nindent 4 }}
 spec:
   jobLabel: app.kubernetes.io/name # alerts.yaml expects the job "ozone"

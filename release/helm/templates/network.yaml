@@ -9,7 +9,8 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ $.Release.Name }}-{{ $kind }}
+  name: {{ include "ozone.fullname" $ }}-{{ $kind }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "ozone.labels" $context | nindent 4 }}
 spec:
   podSelector:
@@ -18,7 +19,7 @@ spec:
   ingress:
     - from:
         - podSelector:
-            matchLabels: {app.kubernetes.io/name: ozone, app.kubernetes.io/instance: {{ $.Release.Name | quote }}}
+            matchLabels: {app.kubernetes.io/name: ozone, app.kubernetes.io/instance: {{ include "ozone.fullname" $ | quote }}}
     {{- range uniq $public }}
     - ports: [{port: {{ . }}}]
     {{- end }}

@@ -4,7 +4,7 @@
 {{- if and .Values.server.enabled (ne .Values.metrics "none") (or .Values.ingress.enabled (ne .Values.service.type "ClusterIP")) }}
 {{- fail "metrics must be none: a single server has them at the port of S3, so everyone could read the names of buckets. Scrape with the token of `mc admin prometheus generate` instead" }}
 {{- end }}
-{{- $name := printf "%s-s3" .Release.Name }}
+{{- $name := printf "%s-s3" (include "ozone.fullname" .) }}
 {{- $kind := ternary "server" "gateway" .Values.server.enabled }}
 {{- $context := merge (dict "kind" $kind) . }}
 {{- $labels := include "ozone.labels" $context }}
@@ -14,6 +14,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
   {{- with .Values.service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -33,6 +34,7 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: {{ $certificate }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
 spec:
   secretName: {{ $certificate }}
@@ -45,6 +47,7 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
   {{- with .Values.ingress.annotations }}
   annotations: {{- toYaml . | nindent 4 }}

@@ -1,7 +1,7 @@
 {{- $servers := include "ozone.servers" . | fromYaml }}
 {{- range $kind, $server := $servers }}
 {{- $context := merge (dict "kind" $kind "server" $server) $ }}
-{{- $name := printf "%s-%s" $.Release.Name $kind }}
+{{- $name := printf "%s-%s" (include "ozone.fullname" $) $kind }}
 {{- $selector := include "ozone.selector" $context }}
 {{- $labels := include "ozone.labels" $context }}
 ---
@@ -13,6 +13,7 @@ kind: Deployment
 {{- end }}
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
 spec:
   replicas: {{ $server.replicas }}
@@ -40,6 +41,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
 spec:
   clusterIP: None
@@ -55,6 +57,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
 spec:
   maxUnavailable: 1

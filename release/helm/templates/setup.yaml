@@ -1,7 +1,7 @@
 {{- if and (or .Values.buckets .Values.users .Values.policies) (not .Values.om.repair) }}
-{{- $name := printf "%s-setup" .Release.Name }}
+{{- $name := printf "%s-setup" (include "ozone.fullname" .) }}
 {{- $https := and (include "ozone.certificate" .) (not .Values.ingress.enabled) }}
-{{- $endpoint := printf "%s://%s-s3" (ternary "https" "http" (not (empty $https))) .Release.Name }}
+{{- $endpoint := printf "%s://%s-s3" (ternary "https" "http" (not (empty $https))) (include "ozone.fullname" .) }}
 {{- $secrets := dict }}
 {{- range $i, $user := .Values.users }}
 {{- $_ := set $secrets (printf "SECRET_KEY_%d" $i) $user.secretKeyRef }}
@@ -14,6 +14,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "ozone.labels" $context | nindent 4 }}
 data:
   {{- range $policy, $document := .Values.policies }}
@@ -59,6 +60,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "ozone.labels" $context | nindent 4 }}
   annotations:
     helm.sh/hook: post-install,post-upgrade
