@@ -67,7 +67,7 @@ type Node struct {
 	changing   ticks.Mutex // held during a change of the membership
 	notify     chan bool
 	baseDue    chan struct{} // nil without a Journal
-	logBytes   atomic.Int64  // with a Journal: of the entries that stay in memory until the next checkpoint
+	logBytes   atomic.Int64  // with a Journal: of all entries since Open; each stays in memory until a checkpoint
 	leadership leadership
 	gate       readGate
 	proposer   *proposer

@@ -19,43 +19,69 @@ import (
 )
 
 const (
-	checkpointTick = time.Second
-	spoolKept      = 10 * time.Minute
+	checkpointTick         = time.Second
+	longestCheckpointRetry = 30 * time.Second
+	spoolKept              = 10 * time.Minute
 )
 
-// checkpointLoop limits the replay after a crash. After CheckpointEntries entries, CheckpointRequests
-// requests, or CheckpointPeriod with any activity, or when a log in memory has grown large, it makes the table durable
-// and shortens the log. Every second, it records how far the log has reached.
+// checkpointLoop limits the replay after a crash: whenever a checkpoint is due, it makes the table durable and shortens
+// the log. Every second, it records how far the log has reached.
 func (n *Node) checkpointLoop() {
-	lastIndex, lastRequests, lastTime := n.fsm.applied.get(), n.fsm.requests.Load(), time.Now()
+	last := activity{at: time.Now()}
 	spoolDue := time.Now().Add(spoolKept)
+	var retryAt time.Time
+	retries := ticks.Backoff{First: checkpointTick, Longest: longestCheckpointRetry}
 	for range ticks.Every(n.ctx, checkpointTick) {
-		now := time.Now()
-		if now.After(spoolDue) {
-			spoolDue = now.Add(spoolKept)
+		now := n.activity()
+		if now.at.After(spoolDue) {
+			spoolDue = now.at.Add(spoolKept)
 			if err := n.snaps.dropSpool(); err != nil {
 				n.log.Warn().Err(err).Msg("drop snapshot spool")
 			}
 		}
-		applied := n.fsm.applied.get()
-		if err := n.logs.recordReached(applied); err != nil {
+		if err := n.logs.recordReached(now.applied); err != nil {
 			n.log.Warn().Err(err).Msg("could not record the end of the raft log, will retry")
 		}
-		fresh := applied - min(lastIndex, applied)
-		requests := n.fsm.requests.Load()
-		many := fresh >= n.cfg.CheckpointEntries || n.logBytes.Load() >= n.cfg.Memory.Log() ||
-			(n.cfg.CheckpointRequests > 0 && requests-lastRequests >= n.cfg.CheckpointRequests)
-		if fresh == 0 || (!many && now.Sub(lastTime) < n.cfg.CheckpointPeriod) {
+		if now.at.Before(retryAt) || !n.isCheckpointDue(last, now) {
 			continue
 		}
-		lastIndex, lastRequests, lastTime = applied, requests, now
-		n.logBytes.Store(0)
-		if err := n.Checkpoint(); err != nil && n.cfg.Journal != nil && n.fsm.db.Failed() {
+		switch err := n.Checkpoint(); {
+		case err == nil:
+			last = now
+			retries.Reset()
+		case n.cfg.Journal != nil && n.fsm.db.Failed():
 			n.cfg.Fatal(err) // the table can be built again on another disk
-		} else if err != nil {
+			return
+		default:
 			n.log.Warn().Err(err).Msg("could not write a checkpoint, will retry")
+			retryAt = now.at.Add(retries.Next())
 		}
 	}
+}
+
+// activity is a reading of the counters that make a checkpoint due.
+type activity struct {
+	at       time.Time
+	applied  uint64 // a raft index
+	requests uint64 // since Open
+	logBytes int64  // since Open
+}
+
+func (n *Node) activity() activity {
+	return activity{time.Now(), n.fsm.applied.get(), n.fsm.requests.Load(), n.logBytes.Load()}
+}
+
+// isCheckpointDue reports whether entries lack a checkpoint, and have reached a limit of the configuration since the
+// last one. The entries are counted from the stored checkpoint, so it does not matter when they were applied.
+func (n *Node) isCheckpointDue(last, now activity) bool {
+	entries := now.applied - min(n.snaps.index(), now.applied)
+	if entries == 0 {
+		return false
+	}
+	return entries >= n.cfg.CheckpointEntries ||
+		(n.cfg.CheckpointRequests > 0 && now.requests-last.requests >= n.cfg.CheckpointRequests) ||
+		now.logBytes-last.logBytes >= n.cfg.Memory.Log() ||
+		now.at.Sub(last.at) >= n.cfg.CheckpointPeriod
 }
 
 // Checkpoint makes everything applied durable and shortens the log. raft calls this a snapshot.
