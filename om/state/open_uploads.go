@@ -1,4 +1,4 @@
-// An unfinished upload gives its ACL and tags to the object, whoever completes it.
+// An unfinished upload gives its ACL, tags and locks to the object, whoever completes it.
 
 package state
 
@@ -15,9 +15,10 @@ import (
 // an upload cannot escape by being completed during the search.
 const uploadsTable = 3
 
-// isOpenUpload reports whether a suspect has begun an upload with labels. u may be nil.
+// isOpenUpload reports whether a suspect has begun an upload with labels or locks. u may be nil.
 func isOpenUpload(u *ompb.UploadInfo, suspects ompb.Suspects) bool {
-	return u.GetCreatedBy() != nil && suspects.Include(u.CreatedBy) && (u.Acl != nil || len(u.Meta.GetTags()) > 0)
+	return u.GetCreatedBy() != nil && suspects.Include(u.CreatedBy) &&
+		(u.Acl != nil || len(u.Meta.GetTags()) > 0 || u.LegalHold || u.Retention != nil)
 }
 
 // openUploads is like openVersions, for the uploads.
@@ -36,13 +37,15 @@ func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []by
 	return page
 }
 
-// removeUploadLabels removes the labels that a suspect has given an upload. The object will have the same owner.
+// removeUploadLabels removes the labels and locks that a suspect has given an upload. The object will have the same
+// owner, and the default retention of its bucket. This releases no lock, because a lock protects only a version.
 func (c *call) removeUploadLabels(b *ompb.BucketInfo, open *ompb.OpenVersion, suspects ompb.Suspects) error {
 	u, err := c.findUpload(b, open.Key, open.UploadId)
 	if err != nil || !isOpenUpload(u.info, suspects) {
 		return err
 	}
 	u.info.Owner, u.info.Acl = cmp.Or(u.info.Acl.GetOwner(), u.info.Owner), nil
+	u.info.Retention, u.info.LegalHold = nil, false
 	if u.info.Meta != nil {
 		u.info.Meta.Tags = nil
 	}

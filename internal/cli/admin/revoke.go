@@ -204,8 +204,8 @@ func (r *revocation) closeBucket(ctx context.Context, b client.Bucket) error {
 		}
 		r.steps += len(page.Settings) + len(page.Versions)
 	})
-	r.showRelabelled(title, "version", versions)
-	r.showRelabelled(title, "unfinished upload", uploads)
+	r.showRelabelled(title, "ACLs and tags", "version", versions)
+	r.showRelabelled(title, "ACLs, tags and locks", "unfinished upload", uploads)
 	return err
 }
 
@@ -217,9 +217,9 @@ type relabelled struct {
 
 func (l *relabelled) add(key string) { l.count, l.example = l.count+1, cmp.Or(l.example, key) }
 
-func (r *revocation) showRelabelled(title, noun string, l relabelled) {
+func (r *revocation) showRelabelled(title, labels, noun string, l relabelled) {
 	if l.count > 0 {
-		r.show("%s: take back the ACLs and tags of %s, such as %s", title, english.Plural(l.count, noun, ""), l.example)
+		r.show("%s: take back the %s of %s, such as %s", title, labels, english.Plural(l.count, noun, ""), l.example)
 	}
 }
 

@@ -125,22 +125,66 @@ func TestRevokeClosesUnfinishedUploads(t *testing.T) {
 	w, since := a.operator(), sinceNow()
 	uploads := map[string]string{}
 	for key, s := range map[string]signer{"stolen": a.loot[0], "honest": a.root} {
-		begun := a.need(a.send(s, "POST /photos/"+key+"?uploads", "",
-			"X-Amz-Acl", "public-read", "X-Amz-Tagging", "public=yes"))
-		uploads[key] = "/photos/" + key + "?uploadId=" + elements(begun, "UploadId")[0]
-		a.need(a.send(s, "PUT "+uploads[key]+"&partNumber=1", "x"))
+		uploads[key] = a.beginUpload(s, key, "X-Amz-Acl", "public-read", "X-Amz-Tagging", "public=yes")
 	}
 	out := w.ozone("admin revoke app -y"+since, "", 0)
 	for key, upload := range uploads {
-		etag := elements(a.need(a.send(a.root, "GET "+upload, "")), "ETag")[0]
-		a.need(a.send(a.root, "POST "+upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
-			"</ETag></Part></CompleteMultipartUpload>"))
+		a.completeUpload(upload)
 		if _, public := a.send(signer{}, "GET /photos/"+key, ""); public != (key == "honest") {
 			t.Errorf("%s is public: %v", key, public)
 		}
 	}
 	a.need(out, strings.Contains(out, "1 unfinished upload, such as stolen"))
 	w.ozone("admin check", "", 0)
+}
+
+func TestRevokeRemovesTheLocksOfUnfinishedUploads(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	w := a.operator()
+	w.lockByDefault("alice", 30)
+	since := sinceNow()
+	upload := a.beginUpload(a.loot[0], "stolen", "X-Amz-Object-Lock-Legal-Hold", "ON",
+		"X-Amz-Object-Lock-Mode", "COMPLIANCE",
+		"X-Amz-Object-Lock-Retain-Until-Date", time.Now().UTC().AddDate(1, 0, 0).Format(time.RFC3339))
+	w.ozone("admin revoke app -y"+since, "", 0, "locks of 1 unfinished upload")
+	a.completeUpload(upload)
+	w.wantLocks("stolen", 30, false)
+	w.ozone("admin check", "", 0)
+}
+
+// beginUpload uploads the first part of a key in the bucket photos, and returns the path and query of the upload.
+func (a *attack) beginUpload(s signer, key string, headers ...string) string {
+	begun := a.need(a.send(s, "POST /photos/"+key+"?uploads", "", headers...))
+	upload := "/photos/" + key + "?uploadId=" + elements(begun, "UploadId")[0]
+	a.need(a.send(s, "PUT "+upload+"&partNumber=1", "x"))
+	return upload
+}
+
+// completeUpload lets the administrator complete the result of beginUpload.
+func (a *attack) completeUpload(upload string) {
+	etag := elements(a.need(a.send(a.root, "GET "+upload, "")), "ETag")[0]
+	a.need(a.send(a.root, "POST "+upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
+		"</ETag></Part></CompleteMultipartUpload>"))
+}
+
+func TestUndeleteAfterARevocationPublishesNothing(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	a.need(a.send(a.root, "PUT /letters", ""))
+	a.need(a.send(a.root, "PUT /letters/private", "x"))
+	thief, w, since := a.loot[0], a.operator(), sinceNow()
+	a.need(a.send(thief, "PUT /letters?policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
+		`"Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::letters/*"}]}`))
+	a.need(a.send(signer{}, "GET /letters/private", ""))
+	a.need(a.send(thief, "DELETE /letters/private", ""))
+	a.need(a.send(thief, "DELETE /letters", ""))
+	w.ozone("admin revoke app -y"+since, "", 0)
+	w.ozone("sh bucket undelete /s3v/letters", "", 0)
+	a.need(a.send(a.root, "GET /letters/private", ""))
+	if _, public := a.send(signer{}, "GET /letters/private", ""); public {
+		t.Error("the restored object is public")
+	}
 }
 
 // The value before the change of a second stolen key may be one that the first revocation has taken back.
