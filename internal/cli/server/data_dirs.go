@@ -37,6 +37,9 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 	}
 	var dirs []string
 	for _, arg := range args {
+		if strings.Count(arg, "://") > 1 {
+			return nil, cli.Usagef("%q has several URLs: give each one as an argument of its own", arg)
+		}
 		dirs = append(dirs, cli.ExpandFolders(arg)...)
 	}
 	switch {

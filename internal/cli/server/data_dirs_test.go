@@ -20,3 +20,12 @@ func TestDefaultFoldersHaveThatOfThePackage(t *testing.T) {
 		t.Errorf("a trial on one host would look in %v", dirs)
 	}
 }
+
+func TestSeveralURLsInOneArgumentAreRefused(t *testing.T) {
+	for _, arg := range []string{"http://a{1...3}/disk http://b/disk", "http://a{1...3}/disk,http://b/disk"} {
+		_, err := dataDirs(testEnvironment(t), []string{arg})
+		if err == nil || !strings.Contains(err.Error(), "an argument of its own") {
+			t.Errorf("%s: %v", arg, err)
+		}
+	}
+}
