@@ -14,6 +14,7 @@ const (
 	ChangedSince    Kind = "changed-since"
 	RestoredEarlier Kind = "restored-earlier"
 	ReplacesLater   Kind = "replaces-later"
+	KeepsLater      Kind = "keeps-later"
 	Expired         Kind = "expired"
 	Relabelled      Kind = "relabelled"
 	Taken           Kind = "taken"
@@ -41,6 +42,8 @@ func (k Kind) Text(by string) string {
 		return "Left as they are, because another undo has restored even earlier objects"
 	case ReplacesLater:
 		return "Check these keys, because the undo also replaces what was written to them after the chosen changes"
+	case KeepsLater:
+		return "Left as they are, because they were written again after the chosen changes"
 	case Expired:
 		return "Not restored, because lifecycle rules deleted them, which " + by + " may have caused"
 	case Relabelled:

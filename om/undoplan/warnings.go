@@ -19,8 +19,12 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 	case p.isShared():
 		p.warn(undowarning.Shared)
 	}
-	if current != nil && p.Current.GetCurrentSince() > p.Until && !p.Current.ByUndo {
+	switch {
+	case p.Current.GetCurrentSince() <= p.Until || p.Current.ByUndo:
+	case current != nil:
 		p.warn(undowarning.ReplacesLater)
+	case p.Purpose == MakeExact && len(p.warnings) == 0 && p.hasSelectedEvent():
+		p.warn(undowarning.KeepsLater)
 	}
 	if !p.selects(ompb.LifecycleActor) && p.DeletedID == 0 && p.hasExpired() {
 		p.warn(undowarning.Expired)
@@ -28,6 +32,16 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 	if p.stored.relabelled || p.isRelabelled(current.GetVersion()) {
 		p.warn(undowarning.Relabelled)
 	}
+}
+
+// hasSelectedEvent reports whether the key has a change in the period and by the user of the undo.
+func (p *planner) hasSelectedEvent() bool {
+	for e := range p.events {
+		if e.index <= p.Until && p.selects(e.actor) {
+			return true
+		}
+	}
+	return false
 }
 
 // wasChangedSince reports whether the first object that Undo.By has removed stays away, because another user has

@@ -26,6 +26,31 @@ func TestUndoFailsForAKeyThatAnotherUserHasWrittenSince(t *testing.T) {
 	w.ozone("undo photos -y --by thief", "1\n", 0)
 }
 
+func TestUndoByUserFailsForAKeyThatAnotherUserHasWrittenSince(t *testing.T) {
+	w := newTheft(t)
+	w.putAll("app", "manifest", "segment")
+	w.ozone("sh snapshot create /s3v/photos intact", "", 0)
+	w.deleteAll("thief", "manifest", "segment")
+	w.put("app", "manifest")
+	const undo = "sh bucket undo /s3v/photos --at intact"
+	w.ozone(undo+" --by thief", "", 255, "Restored 1 key", "since: manifest.")
+	w.ozone(undo+" --prefix manifest", "", 0, "Restored 1 key")
+	w.ozone(undo+" --by thief", "", 0)
+}
+
+func TestReversalNamesTheKeysThatWereWrittenAfterTheUndo(t *testing.T) {
+	w := newTheft(t)
+	w.putAll("app", "manifest", "segment")
+	w.deleteAll("thief", "manifest", "segment")
+	out := w.ozone("undo photos -y", "1\n", 0, "Restored 2 keys")
+	reversal := regexp.MustCompile(`To take this undo back: ozone (.*)`).FindStringSubmatch(out)
+	if reversal == nil {
+		t.Fatal(out)
+	}
+	w.put("app", "manifest")
+	w.ozone(strings.ReplaceAll(reversal[1], "'", "")+" -y", "", 0, "Deleted 1 key", "chosen changes: manifest.")
+}
+
 func TestUndoFailsForAKeyThatIsWrittenMeanwhile(t *testing.T) {
 	store := ozonetest.Start(t)
 	c, replies := connect(t, store)

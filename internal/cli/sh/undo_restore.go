@@ -182,8 +182,8 @@ func (u *undo) verdict(o *outcome) error {
 	case o.raced > 0 && !o.preview && u.options.DeletedID == 0:
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
-	case o.warnings.Has(undowarning.ChangedSince) && !u.options.Scope.Began.IsZero(): // --by asks for no more
-		return ozerr.New(ozerr.InvalidBucketState, "not all objects of this line are back: see the advice above")
+	case o.warnings.Has(undowarning.ChangedSince):
+		return ozerr.New(ozerr.InvalidBucketState, "not all objects are back: see the advice above")
 	}
 	return nil
 }
