@@ -154,10 +154,14 @@ func (s *survey) addShards(c *evaluation.Container) {
 	}
 }
 
-// datanode returns the datanode with an id. An unregistered datanode counts as dead.
+// datanode returns the datanode with an id. An unregistered datanode counts as dead. Containers are read after the
+// snapshot of the datanodes, so a member may have registered since; the survey knows nothing about its replicas.
 func (s *survey) datanode(id string) evaluation.Node {
 	if n, registered := s.datanodes[id]; registered {
 		return n
+	}
+	if n := s.nodes.Get(id); n != nil {
+		return evaluation.Node{ID: id, Domain: fleet.DomainOf(n.Node), Health: fleet.Stale, State: n.State()}
 	}
 	return evaluation.Node{ID: id, Health: fleet.Dead}
 }

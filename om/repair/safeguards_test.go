@@ -47,3 +47,17 @@ func TestMaintenanceNeedsAnotherReplicaInService(t *testing.T) {
 		}
 	}
 }
+
+func TestDatanodeThatRegistersDuringARoundIsNotDead(t *testing.T) {
+	c := newCluster(t, "", 1)
+	s := c.repl.survey(c.now, nil)
+	c.addDisk("a")
+	c.log[c.write("ONE")].State = dnpb.ContainerState_OPEN
+	a, err := s.assess(false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range a.work {
+		t.Errorf("the new container is %v, and gets the actions %v", f.verdict.Health, f.verdict.Actions)
+	}
+}
