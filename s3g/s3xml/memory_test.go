@@ -1,6 +1,8 @@
 package s3xml_test
 
 import (
+	"os"
+	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -38,7 +40,27 @@ func peakMemory(f func() any) int {
 	return max(peak, live()) - before
 }
 
+// withExactCollections runs the test in a process whose garbage collector stops the world, and reports whether this is
+// that process. A concurrent collection counts all that is allocated meanwhile as live, the more the longer it takes.
+func withExactCollections(t *testing.T) bool {
+	const setting = "gcstoptheworld=1"
+	if os.Getenv("GODEBUG") == setting {
+		return true
+	}
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	child.Env = append(os.Environ(), "GODEBUG="+setting)
+	out, err := child.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Error(err)
+	}
+	return false
+}
+
 func TestMemoryIsInProportionToTheDocument(t *testing.T) {
+	if !withExactCollections(t) {
+		return
+	}
 	const size = 1 << 20
 	fill := func(begin, repeated, end string) string {
 		return begin + strings.Repeat(repeated, size/len(repeated)) + end
