@@ -130,8 +130,9 @@ function previewList({ changes, more, warnings }, enable) {
   update();
   return {
     elements: [
-      possible.length ? [h('p', {}, sum), list] : !denied && h('p', { class: 'dim' }, 'Nothing comes back with these choices.'),
+      possible.length ? h('p', {}, sum) : !denied && h('p', { class: 'dim' }, 'Nothing comes back with these choices.'),
       denied && h('p', { class: 'warn' }, denied), sentences(warnings).map(text => h('p', { class: 'warn' }, text)),
+      possible.length > 0 && list,
     ].flat().filter(Boolean),
     selection: () => ({ [every.checked ? 'Skip' : 'Only']: [...boxes].filter(([, box]) => box.checked !== every.checked).map(([key]) => key) }),
   };
