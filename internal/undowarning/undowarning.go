@@ -15,6 +15,7 @@ const (
 	RestoredEarlier Kind = "restored-earlier"
 	ReplacesLater   Kind = "replaces-later"
 	KeepsLater      Kind = "keeps-later"
+	Uncovered       Kind = "uncovered"
 	Expired         Kind = "expired"
 	Relabelled      Kind = "relabelled"
 	Taken           Kind = "taken"
@@ -39,11 +40,13 @@ func (k Kind) Text(by string) string {
 	case ChangedSince:
 		return "Not restored, because users other than " + by + " have changed these keys since"
 	case RestoredEarlier:
-		return "Left as they are, because another undo has restored even earlier objects"
+		return "These keys keep their content, because another undo has restored even earlier objects"
 	case ReplacesLater:
 		return "Check these keys, because the undo also replaces what was written to them after the chosen changes"
 	case KeepsLater:
 		return "Left as they are, because they were written again after the chosen changes"
+	case Uncovered:
+		return "Visible although they had been deleted, because their delete markers were erased"
 	case Expired:
 		return "Not restored, because lifecycle rules deleted them, which " + by + " may have caused"
 	case Relabelled:

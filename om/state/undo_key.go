@@ -51,6 +51,19 @@ func (k *undoKey) Truncated(end undoplan.Position, index uint64) *ompb.KeyInfo {
 	return withoutBody(withoutAppends(cmp.Or(k.complete(end), &ompb.KeyInfo{}), index))
 }
 
+func (k *undoKey) LostMarkerAt(index uint64) bool {
+	it := table.Past.Iter(k.c.tx, table.VersionsKey(k.source.Id, k.name))
+	defer it.Close()
+	first := table.PastKey(k.source.Id, k.name, index, 0)
+	for ok := it.Seek(first); ok && lastPosition(it.Key()).index == index; ok = it.Next() {
+		past := pastVersion{k.source.Id, k.name, lastPosition(it.Key())}
+		if r := table.Removals.Get(k.c.tx, past.removalRow()); r != nil && (removal{past, r}).erasesMarker(k.c.tx) {
+			return true
+		}
+	}
+	return false
+}
+
 func (k *undoKey) Newest() *ompb.KeyInfo { return k.c.newest(k.bucket, k.name) }
 
 func (k *undoKey) WithOrder(o undoplan.Order) *ompb.KeyInfo {

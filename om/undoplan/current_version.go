@@ -38,6 +38,7 @@ func (p *planner) bringBack() *ompb.UndoStep {
 	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.to): // appends stay
 	case p.hasReturnedFurther(want.Version):
 		p.warn(undowarning.RestoredEarlier)
+		return p.keepOnTop()
 	case want.Version != nil:
 		return p.returnTo(want, p.to)
 	case p.Current == nil:
@@ -53,6 +54,20 @@ func (p *planner) bringBack() *ompb.UndoStep {
 func (p *planner) hasReturnedFurther(want *ompb.KeyInfo) bool {
 	cur := p.Current
 	return p.By != "" && cur.GetByUndo() && cur.CurrentSince > p.Until && cur.Origin < want.GetOrigin()
+}
+
+// keepOnTop returns a step that copies the current object above the erased versions that return, or nil if none of
+// those versions would hide the object.
+func (p *planner) keepOnTop() *ompb.UndoStep {
+	for _, end := range p.Removed {
+		period := p.Period(end)
+		if p.Versioned && p.DeletedID == 0 && orderOf(p.Current).older(orderOf(period.Version)) && p.returns(period) {
+			step := p.restoreStep(Period{Version: p.Current, Removal: period.Removal}, present)
+			step.Restore.OnlyContent = true
+			return step
+		}
+	}
+	return nil
 }
 
 // makeExact restores the content that the key had, or deletes the key if it is known to be new.

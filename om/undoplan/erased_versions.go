@@ -70,9 +70,31 @@ func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
 
 // returns reports whether the undo must restore a past version to its key, or give the version its lost id back.
 func (p *planner) returns(period Period) bool {
-	v, r := period.Version, period.Removal
-	selected := r.GetErased() && period.End.Index <= p.Until && p.selects(r.User)
+	v, selected := period.Version, p.isSelectedErasure(period) || p.isLeftoverMarker(period)
 	return selected && p.isOwed(v) && !p.wouldHide(v) && (p.WithOrder(orderOf(v)) == nil || p.regainsID(v))
+}
+
+// isSelectedErasure reports whether a version was deleted by its id, in the period and by the user of the undo.
+func (p *planner) isSelectedErasure(period Period) bool {
+	return period.Removal.GetErased() && period.End.Index <= p.Until && p.selects(period.Removal.User)
+}
+
+// findFirstErased returns the raft index at which the selected changes first erased an object that is owed, or present.
+func (p *planner) findFirstErased() uint64 {
+	for _, end := range p.Removed {
+		period := p.Period(end)
+		if p.isSelectedErasure(period) && !period.Version.DeleteMarker && p.isOwed(period.Version) {
+			return end.Index
+		}
+	}
+	return present
+}
+
+// isLeftoverMarker reports whether a delete marker was erased without uncovering anything, after the selected changes
+// had erased objects of its key. Those objects must not return without the marker, whoever has erased it, and whenever.
+func (p *planner) isLeftoverMarker(period Period) bool {
+	return period.Version.DeleteMarker && period.Removal.GetErased() && !period.Removal.ByUndo &&
+		period.End.Index >= p.firstErased() && p.periodAt(period.End.Index).Version == nil
 }
 
 // isOwed reports whether a version belongs to the state to which the key returns.

@@ -26,6 +26,8 @@ type Details interface {
 	Parts(end Position) []*ompb.Part
 	// Truncated returns a period's version without what was appended after a raft index.
 	Truncated(end Position, index uint64) *ompb.KeyInfo
+	// LostMarkerAt reports whether a client erased a delete marker at a raft index, which may be before Undo.At.
+	LostMarkerAt(index uint64) bool
 
 	// Newest, WithOrder and WithID return a version or delete marker that the key has now, or nil.
 	Newest() *ompb.KeyInfo

@@ -9,6 +9,7 @@ package undoplan
 import (
 	"iter"
 	"math"
+	"sync"
 
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -71,6 +72,7 @@ type planner struct {
 	firstChange uint64        // the raft index of the first change to undo; 0: there is none
 	to          uint64        // the raft index of the state to which the key returns
 	visible     *ompb.KeyInfo // see findVisible
+	firstErased func() uint64 // findFirstErased, which reads the whole past, only once and on demand
 	warnings    []undowarning.Kind
 }
 
@@ -79,7 +81,7 @@ func Plan(u Undo, key Key, from Cursor) Decision {
 	p := &planner{Undo: u, Key: key}
 	p.stored = p.summarizeVersions()
 	p.findTarget()
-	p.visible = p.findVisible()
+	p.visible, p.firstErased = p.findVisible(), sync.OnceValue(p.findFirstErased)
 	current := p.stepForCurrent()
 	steps := p.steps(current, from)
 	if p.restoresLock(current) {
@@ -119,7 +121,7 @@ func (p *planner) steps(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *
 func (p *planner) withConditions(step *ompb.UndoStep) *ompb.UndoStep {
 	step.Replaces = p.Current != nil
 	step.Restore.IfGeneration = min(p.Current.GetGeneration(), p.Began)
-	step.Restore.OnlyContent = p.isImpersonated(step.Version)
+	step.Restore.OnlyContent = step.Restore.OnlyContent || p.isImpersonated(step.Version)
 	return step
 }
 

@@ -26,12 +26,36 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 	case p.Purpose == MakeExact && len(p.warnings) == 0 && p.hasSelectedEvent():
 		p.warn(undowarning.KeepsLater)
 	}
+	if p.Versioned && (p.restoresUncovered(current) || (current == nil && p.staysUncovered())) {
+		p.warn(undowarning.Uncovered)
+	}
 	if !p.selects(ompb.LifecycleActor) && p.DeletedID == 0 && p.hasExpired() {
 		p.warn(undowarning.Expired)
 	}
 	if p.stored.relabelled || p.isRelabelled(current.GetVersion()) {
 		p.warn(undowarning.Relabelled)
 	}
+}
+
+// restoresUncovered reports whether a step, which may be nil, restores an erased version that was current only because
+// Undo.By had erased its delete marker. A wipe that begins with the markers leaves such versions.
+func (p *planner) restoresUncovered(step *ompb.UndoStep) bool {
+	if step == nil || step.Restore.RemovedIndex == 0 || p.By == "" {
+		return false
+	}
+	period := p.Period(Position{step.Restore.RemovedIndex, step.Restore.RemovedOrdinal})
+	v := period.Version
+	return p.isSelectedErasure(period) && v.AddedIndex < v.CurrentSince && v.MadeCurrentBy() == p.By &&
+		p.LostMarkerAt(v.CurrentSince)
+}
+
+// staysUncovered reports whether a delete marker that a client has erased stays away, because it would hide an object.
+func (p *planner) staysUncovered() bool {
+	return slices.ContainsFunc(p.Removed, func(end Position) bool {
+		period := p.Period(end)
+		return p.isSelectedErasure(period) && !period.Removal.ByUndo && p.isOwed(period.Version) &&
+			p.wouldHide(period.Version)
+	})
 }
 
 // hasSelectedEvent reports whether the key has a change in the period and by the user of the undo.

@@ -184,6 +184,8 @@ func (u *undo) verdict(o *outcome) error {
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
 	case o.warnings.Has(undowarning.ChangedSince):
 		return ozerr.New(ozerr.InvalidBucketState, "not all objects are back: see the advice above")
+	case o.warnings.Has(undowarning.Uncovered) && u.options.By != "":
+		return ozerr.New(ozerr.InvalidBucketState, "objects that had been deleted are visible: see the advice above")
 	}
 	return nil
 }

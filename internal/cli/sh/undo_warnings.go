@@ -38,6 +38,8 @@ func (u *undo) advice(w undowarning.Warning) string {
 	case undowarning.ReplacesLater:
 		return "\nIf an application needs those later writes, take the undo back for its keys: " +
 			"add --prefix KEY to the command that the finished undo prints."
+	case undowarning.Uncovered:
+		return "\nTo delete them again, use --exact and --at with a time before the markers were erased."
 	case undowarning.Newer:
 		return fmt.Sprintf(` If they are damaged, choose their line in "ozone undo %s".`, bucketPath(u.bucket))
 	case undowarning.Expired:
@@ -59,7 +61,7 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	ofAll := client.UndoOptions{At: u.options.At, Until: u.options.Until, Prefix: u.options.Prefix}
 	caution := "\nRead its preview: it reverts the changes of all users in that period, unless --prefix selects a key."
 	if w.Count == 1 && cli.OneLine(w.First) == w.First {
-		ofAll.Prefix, caution = w.First, ""
+		ofAll.Prefix, caution = w.First, "\nRead its preview: the prefix also selects longer keys that begin with it."
 	}
 	return "\nIf you need the earlier objects, stop those clients and run: " + u.commandForObjects(ofAll) + caution
 }

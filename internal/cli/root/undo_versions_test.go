@@ -1,0 +1,26 @@
+package root
+
+import (
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+)
+
+func TestUndoFailsIfAnErasedMarkerLeavesADeletedObjectVisible(t *testing.T) {
+	w := newTheft(t)
+	w.set("alice", client.BucketChange{Versioning: "Enabled"})
+	w.put("app", "withdrawn")
+	deleted, err := w.c.DeleteObjects(w.as("app"), w.ref, []client.DeleteKey{{Key: "withdrawn"}}, "")
+	w.must(nil, err)
+	w.ozone("sh snapshot create /s3v/photos intact", "", 0)
+	marker := client.DeleteKey{Key: "withdrawn", VersionID: deleted[0].VersionID}
+	w.must(w.c.DeleteObjects(w.as("thief"), w.ref, []client.DeleteKey{marker}, ""))
+	w.ozone("sh snapshot create /s3v/photos halfway", "", 0)
+	w.erase("withdrawn")
+
+	const undo = "sh bucket undo /s3v/photos --by thief --at "
+	w.ozone(undo+"halfway", "", 255, "markers were erased: withdrawn.", "--exact")
+	w.ozone(undo+"intact", "", 255, "markers were erased: withdrawn.", "--exact")
+	w.ozone(undo+"intact --exact", "", 0, "Deleted 1 key")
+	w.ozone(undo+"intact", "", 0)
+}
