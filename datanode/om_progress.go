@@ -90,9 +90,9 @@ func (l *latestOM) load(fsys vfs.FS, dirs []string) {
 	}
 }
 
-// keepOMState writes the latest state to a file from time to time, and when ctx ends.
-func (s *Server) keepOMState(ctx context.Context) {
-	written := s.latest.get()
+// keepOMState writes the latest state to a file from time to time, and when ctx ends. written is the state that was
+// loaded at the start.
+func (s *Server) keepOMState(ctx context.Context, written omState) {
 	for more := true; more; {
 		more = ticks.Sleep(ctx, omStateInterval)
 		now := s.latest.get()
