@@ -16,6 +16,7 @@ const (
 	ReplacesLater   Kind = "replaces-later"
 	KeepsLater      Kind = "keeps-later"
 	Uncovered       Kind = "uncovered"
+	Superseded      Kind = "superseded"
 	Expired         Kind = "expired"
 	Relabelled      Kind = "relabelled"
 	Taken           Kind = "taken"
@@ -40,13 +41,16 @@ func (k Kind) Text(by string) string {
 	case ChangedSince:
 		return "Not restored, because users other than " + by + " have changed these keys since"
 	case RestoredEarlier:
-		return "These keys keep their content, because another undo has restored even earlier objects"
+		return "These keys keep their content, because another undo has restored an even earlier state"
 	case ReplacesLater:
 		return "Check these keys, because the undo also replaces what was written to them after the chosen changes"
 	case KeepsLater:
 		return "Left as they are, because they were written again after the chosen changes"
 	case Uncovered:
 		return "Visible although they had been deleted, because their delete markers were erased"
+	case Superseded:
+		return "Old versions stay away until the later deletion of their successors is undone, " +
+			"because they would become current"
 	case Expired:
 		return "Not restored, because lifecycle rules deleted them, which " + by + " may have caused"
 	case Relabelled:

@@ -21,7 +21,7 @@ import (
 //	versioning STATUS, snapshot NAME, wait DURATION
 //	at, until                     set these points in time of the undo to the present
 //	evict                         drops the whole history, as for lack of space
-//	undo [exact] [all] [only-deleted] [merge] [from-deleted] [from-start] [by=USER]
+//	undo [exact] [all] [only-deleted] [merge] [from-deleted] [from-start] [from-until] [by=USER]
 //
 // An undo prints all versions afterwards, with noncurrent ones in brackets, and then its warnings.
 func TestUndoScenarios(t *testing.T) {
@@ -107,6 +107,8 @@ func (s *undoScenario) undoRequest(options []string) *ompb.PlanUndo {
 			r.LockFiles = true
 		case "from-start":
 			r.At = s.start
+		case "from-until":
+			r.At, r.Until = s.until, nil
 		case "by":
 			r.By = value
 		case "merge":

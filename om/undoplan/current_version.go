@@ -49,11 +49,26 @@ func (p *planner) bringBack() *ompb.UndoStep {
 	return nil
 }
 
-// hasReturnedFurther reports whether another undo has given the key an older object than want, after the selected
-// changes of Undo.By. That object stays, so that a user's accidents can be undone in any order with the same result.
+// hasReturnedFurther reports whether another undo has given the key an earlier state than want, after the selected
+// changes of Undo.By. That state stays, so that the undo of a later accident does not bring back earlier damage.
 func (p *planner) hasReturnedFurther(want *ompb.KeyInfo) bool {
+	return want != nil && !want.SameObject(p.Current) && p.hasRestoredOldObject() && !p.wasShownLater()
+}
+
+// hasRestoredOldObject reports whether an undo after the changes of Undo.By has restored an object from before them.
+func (p *planner) hasRestoredOldObject() bool {
 	cur := p.Current
-	return p.By != "" && cur.GetByUndo() && cur.CurrentSince > p.Until && cur.Origin < want.GetOrigin()
+	return p.By != "" && cur.GetByUndo() && cur.CurrentSince > p.Until && cur.WrittenIndex <= p.to
+}
+
+// wasShownLater reports whether the key has shown its current object after Undo.Until without the help of an undo. The
+// age of the object does not tell, because the erasure of a version uncovers an older one.
+func (p *planner) wasShownLater() bool {
+	return slices.ContainsFunc(p.removedFrom(Position{Index: p.Until + 1}), func(end Position) bool {
+		period := p.Period(end)
+		v := period.Version
+		return !period.isEmpty() && v.SameObject(p.Current) && (!v.ByUndo || v.CurrentSince <= p.Until)
+	})
 }
 
 // keepOnTop returns a step that copies the current object above the erased versions that return, or nil if none of

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -71,7 +72,8 @@ func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
 // returns reports whether the undo must restore a past version to its key, or give the version its lost id back.
 func (p *planner) returns(period Period) bool {
 	v, selected := period.Version, p.isSelectedErasure(period) || p.isLeftoverMarker(period)
-	return selected && p.isOwed(v) && !p.wouldHide(v) && (p.WithOrder(orderOf(v)) == nil || p.regainsID(v))
+	return selected && p.isOwed(v) && !p.wouldHide(v) && !p.wouldSurface(v) &&
+		(p.WithOrder(orderOf(v)) == nil || p.regainsID(v))
 }
 
 // isSelectedErasure reports whether a version was deleted by its id, in the period and by the user of the undo.
@@ -106,6 +108,38 @@ func (p *planner) isOwed(v *ompb.KeyInfo) bool {
 // wouldHide reports whether v is a delete marker that would hide the object which must stay visible.
 func (p *planner) wouldHide(v *ompb.KeyInfo) bool {
 	return v.DeleteMarker && p.visible != nil && orderOf(p.visible).older(orderOf(v))
+}
+
+// wouldSurface reports whether v would become current although the undo does not change what the key shows.
+func (p *planner) wouldSurface(v *ompb.KeyInfo) bool {
+	return p.ceiling != nil && p.ceiling.older(orderOf(v))
+}
+
+// holdBackSuperseded sets the ceiling of a key without a step for its current version, if an old version would
+// otherwise take the place of a newer one whose erasure is not undone.
+func (p *planner) holdBackSuperseded() {
+	if !p.Versioned || (p.Purpose != BringBack && p.Purpose != MakeExact) || len(p.Removed) == 0 {
+		return
+	}
+	ceiling := orderOf(p.Newest())
+	highest := ceiling
+	for _, end := range p.Removed {
+		period := p.Period(end)
+		v := period.Version
+		if !ceiling.older(orderOf(v)) || !p.returns(period) {
+			continue
+		}
+		// A later write stays on top even if v is dated in the future.
+		if v.DeleteMarker || v.SameObject(p.Current) || v.Serial < p.Newest().GetSerial() {
+			ceiling = orderOf(v)
+		} else if highest.older(orderOf(v)) {
+			highest = orderOf(v)
+		}
+	}
+	if ceiling.older(highest) {
+		p.ceiling = &ceiling
+		p.warn(undowarning.Superseded)
+	}
 }
 
 // findVisible returns the object that no returning delete marker may hide, or nil: the one that the key had when the

@@ -73,6 +73,7 @@ type planner struct {
 	to          uint64        // the raft index of the state to which the key returns
 	visible     *ompb.KeyInfo // see findVisible
 	firstErased func() uint64 // findFirstErased, which reads the whole past, only once and on demand
+	ceiling     *Order        // above which no erased version returns; nil: there is no limit
 	warnings    []undowarning.Kind
 }
 
@@ -83,6 +84,9 @@ func Plan(u Undo, key Key, from Cursor) Decision {
 	p.findTarget()
 	p.visible, p.firstErased = p.findVisible(), sync.OnceValue(p.findFirstErased)
 	current := p.stepForCurrent()
+	if current == nil {
+		p.holdBackSuperseded()
+	}
 	steps := p.steps(current, from)
 	if p.restoresLock(current) {
 		p.warn(undowarning.LockFile)

@@ -20,6 +20,8 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 		p.warn(undowarning.Shared)
 	}
 	switch {
+	case current != nil && p.hasRestoredOldObject() && p.Purpose == BringBack && !current.Version.SameObject(p.Current):
+		p.warn(undowarning.ReplacesLater) // the history does not say whether that undo meant an earlier state
 	case p.Current.GetCurrentSince() <= p.Until || p.Current.ByUndo:
 	case current != nil:
 		p.warn(undowarning.ReplacesLater)

@@ -32,7 +32,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			deleted, err := deletedBuckets(ctx, c, a, id)
 			if u.store = c; err != nil {
-				return err
+				return explainMissing(ctx, c, a, err)
 			}
 			b := firstDeletedAfter(deleted, u.options.At)
 			if !merge {
@@ -53,6 +53,16 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 	f.Uint64Var(&id, "id", 0, "the `id` of the bucket, if several had the name (default: the last one)")
 	cmd.MarkFlagsMutuallyExclusive("as", "merge")
 	return cmd
+}
+
+// explainMissing adds advice to the error of deletedBuckets if the bucket exists, as after an interrupted undelete.
+func explainMissing(ctx context.Context, c cli.Cluster, a cli.URI, err error) error {
+	b, getErr := c.GetBucket(ctx, a.BucketRef(), "")
+	if getErr != nil || !errors.Is(err, ozerr.BucketNotFound) {
+		return err
+	}
+	return ozerr.Wrap(ozerr.BucketNotFound, err,
+		`the bucket exists, and "ozone undo %s" finishes an interrupted undelete`, bucketPath(b))
 }
 
 // warnOfOlderVersions says that a merge into another bucket brings back only one version of each key.

@@ -182,7 +182,7 @@ func (u *undo) verdict(o *outcome) error {
 	case o.raced > 0 && !o.preview && u.options.DeletedID == 0:
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
-	case o.warnings.Has(undowarning.ChangedSince):
+	case o.warnings.Has(undowarning.ChangedSince), o.warnings.Has(undowarning.Superseded):
 		return ozerr.New(ozerr.InvalidBucketState, "not all objects are back: see the advice above")
 	case o.warnings.Has(undowarning.Uncovered) && u.options.By != "":
 		return ozerr.New(ozerr.InvalidBucketState, "objects that had been deleted are visible: see the advice above")

@@ -40,6 +40,8 @@ func (u *undo) advice(w undowarning.Warning) string {
 			"add --prefix KEY to the command that the finished undo prints."
 	case undowarning.Uncovered:
 		return "\nTo delete them again, use --exact and --at with a time before the markers were erased."
+	case undowarning.Superseded:
+		return " If you need them, undo that deletion, and then repeat this undo."
 	case undowarning.Newer:
 		return fmt.Sprintf(` If they are damaged, choose their line in "ozone undo %s".`, bucketPath(u.bucket))
 	case undowarning.Expired:
