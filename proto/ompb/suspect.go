@@ -1,12 +1,16 @@
 package ompb
 
 import (
+	"path"
 	"slices"
 	"strings"
 )
 
 // AnyWebIdentity is the Suspect.User that stands for all users of identity providers.
 const AnyWebIdentity = "*"
+
+// RolePrefix begins the Suspect.User and the Author.User that stand for the sessions of a role.
+const RolePrefix = "role/"
 
 // Suspects are the credentials that an attacker has had.
 type Suspects []*Suspect
@@ -21,6 +25,8 @@ func (all Suspects) Include(by *Author) bool {
 // names prefers the access key, because the sessions of one key act under many names.
 func (s *Suspect) names(by *Author) bool {
 	switch {
+	case strings.HasPrefix(s.User, RolePrefix): // the author's name includes the path of the role
+		return strings.HasPrefix(by.User, RolePrefix) && path.Base(s.User) == path.Base(by.User)
 	case s.AccessKey != "" || by.AccessKey != "":
 		return s.AccessKey == by.AccessKey
 	case s.User == AnyWebIdentity:

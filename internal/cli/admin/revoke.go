@@ -61,7 +61,7 @@ the credentials that it has gained, and by anonymous callers, count too. No obje
 	f := cmd.Flags()
 	f.StringVar(&since, "since", "", "a `time` before the theft (required)")
 	f.BoolVar(&dryRun, "dry-run", false, "only list the steps")
-	f.BoolVar(&lockedOut, "locked-out", false, "confirm that you have locked out this web identity")
+	f.BoolVar(&lockedOut, "locked-out", false, "confirm that the thief is locked out of this web identity or role")
 	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
 }
@@ -85,6 +85,7 @@ type revocation struct {
 	// lockedOut is the operator's word for a name that the store can neither disable nor check.
 	lockedOut bool
 
+	began      time.Time       // the start of the last run
 	unfinished bool            // the last run has left something to the operator
 	plan       *theft.Plan     // the latest one
 	steps      int             // that all passes have found
@@ -105,7 +106,7 @@ func (r *revocation) leave(format string, args ...any) {
 }
 
 func (r *revocation) run(ctx context.Context) error {
-	r.unfinished = false
+	r.unfinished, r.began = false, time.Now()
 	if err := r.untilClosed(func() error { return r.closeIAM(ctx) }); err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (r *revocation) run(ctx context.Context) error {
 	buckets, err := presentAndDeletedBuckets(ctx, r.c)
 	for _, b := range buckets {
 		if failed := r.untilClosed(func() error { return r.closeBucket(ctx, b) }); failed != nil {
-			r.show("bucket %s: may still be open: %v", b.Name, failed)
+			r.show("bucket %s: may still be open, so repeat the command: %v", b.Name, failed)
 			err = cmp.Or(err, failed)
 		}
 		err = cmp.Or(err, r.nameLocks(ctx, b))
@@ -139,11 +140,17 @@ func (r *revocation) checkLockedOut(ctx context.Context) error {
 			r.leave("gateway %s: the root password is not new; change it, and restart the gateway", gateway.Title())
 		}
 	}
-	switch {
-	case err != nil, isRoot, r.plan.LocksOut, r.lockedOut:
-	case !r.plan.Found && len(r.shown) == 0:
-		return ozerr.New(ozerr.UserNotFound, "IAM has no user or access key %q, and nothing is open under that name",
-			r.name)
+	switch unknown := !r.plan.Found && len(r.shown) == 0; {
+	case err != nil, isRoot, r.plan.LocksOut:
+	case unknown && (!r.lockedOut || !r.plan.MayExist()):
+		return ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
+			`use the name that "ozone undo" shows, such as role/NAME for the session of a role`, r.name)
+	case unknown:
+		r.show("%s: nothing is open under exactly this name", r.name)
+	case r.lockedOut:
+	case r.plan.IsRole:
+		r.leave("%s: the thief may also have a key that can assume this role, or may have assumed other roles; "+
+			"revoke those or rule that out, and add --locked-out", r.name)
 	default:
 		r.leave("%s: this is no user, access key or root of a running gateway; lock it out, and add --locked-out",
 			r.name)
@@ -164,7 +171,7 @@ func (r *revocation) untilClosed(pass func() error) error {
 }
 
 func (r *revocation) closeIAM(ctx context.Context) (err error) {
-	if r.plan, err = theft.NewPlan(ctx, r.c.Client, r.name, r.since); err != nil {
+	if r.plan, err = theft.NewPlan(ctx, r.c.Client, r.name, r.since, r.began); err != nil {
 		return err
 	}
 	if r.plan.Exported {

@@ -40,7 +40,7 @@ func TestRevokeKeepsTheWorkOfOthers(t *testing.T) {
 	for i, s := range []signer{thief, a.root} {
 		a.need(a.query(s, "iam", "AttachUserPolicy", "UserName", "bob", "PolicyArn", "arn:aws:iam::aws:policy/"+[]string{"readwrite", "readonly"}[i]))
 	}
-	w.ozone("admin revoke ap --dry-run"+since, "", 255, "no user or access key")
+	w.ozone("admin revoke ap --dry-run"+since, "", 255, "no user, role or permanent access key")
 	w.ozone("admin revoke app"+since, "no\n", 255, "user app: disable", "user bob", "3 versions")
 	a.need(a.send(signer{}, "GET /photos/a", ""))
 	w.ozone("admin revoke "+thief.AccessKey+since, "yes\n", 0, "deactivate the access key")

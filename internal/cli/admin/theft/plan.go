@@ -28,6 +28,7 @@ type Plan struct {
 	Steps     []string  // for people; none: nothing remains
 	Found     bool      // IAM knows the name, or has changes under that name
 	LocksOut  bool      // the name is that of a stored user or key, and not of root or a web identity
+	IsRole    bool      // the name is that of a role
 	Exported  bool      // the thief has read all secrets
 	KnownFrom time.Time // the history has no earlier changes
 
@@ -39,8 +40,9 @@ type Plan struct {
 	revoked   []string // the users whose own secret the thief knows
 }
 
-// NewPlan reads what was done since a time under a name, which is that of a user, an access key or a web identity.
-func NewPlan(ctx context.Context, c *client.Client, name string, since time.Time) (*Plan, error) {
+// NewPlan reads what was done since a time under a name, which is that of a user, an access key, a role or a web
+// identity. began is the start of the revocation: if the name is a role's, the plan ends all earlier sessions.
+func NewPlan(ctx context.Context, c *client.Client, name string, since, began time.Time) (*Plan, error) {
 	state, err := c.IAM(ctx, 0)
 	if err != nil {
 		return nil, err
@@ -61,12 +63,20 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since time.Time
 	for _, name := range slices.Compact(names) {
 		p.addDocument(name)
 	}
-	p.endRoleSessions()
+	p.IsRole = t.isRole
+	p.endRoleSessions(began)
 	p.Found = p.present[userPrefix+name].Name != "" || t.owners[name] != "" || len(t.replays) > 0 || t.exported
 	user := parse(p.present[userPrefix+name])
 	p.LocksOut = t.owners[name] != "" || (user != nil && user[ofRootField] == nil)
 	p.suspects, p.Exported = t.suspectsInBuckets(), t.exported
 	return p, nil
+}
+
+// MayExist reports whether a name that IAM does not know is plausible: a web identity, or one that was revoked before.
+func (p *Plan) MayExist() bool {
+	name := p.trace.name
+	return isWebIdentity(name) ||
+		slices.ContainsFunc(p.trace.earlier, func(s *ompb.Suspect) bool { return s.AccessKey == name })
 }
 
 // HasUsed reports whether the thief may have acted as a user with an access key, which may be "", at any time.
@@ -187,16 +197,19 @@ func (p *Plan) lockOut(name string, good document) {
 }
 
 // endRoleSessions is needed because a session outlasts the trust that began it, and can begin sessions of other roles.
-func (p *Plan) endRoleSessions() {
+func (p *Plan) endRoleSessions(began time.Time) {
 	var ended iam.Mark
 	_ = json.Unmarshal(p.present[iam.RoleSessionsMark].Content, &ended) // the mark may not exist
-	changed := p.trace.trustChanged
+	changed, reason := p.trace.trustChanged, "has changed a role or an identity provider"
+	if p.IsRole && changed.Before(began) {
+		changed, reason = began, "may have used one to begin others"
+	}
 	revertsTrust := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })
 	if !revertsTrust && (changed.IsZero() || !changed.After(ended.Time.Add(-GatewayLag))) {
 		return
 	}
 	ended.Time = slices.MaxFunc([]time.Time{changed, time.Now()}, time.Time.Compare).Add(GatewayLag)
-	p.step("all roles", "end the sessions, because the thief has changed a role or an identity provider")
+	p.step("all roles", "end the sessions, because the thief %s", reason)
 	p.documents = append(p.documents, client.IAMDocument{Name: iam.RoleSessionsMark, Content: encode(ended)})
 }
 

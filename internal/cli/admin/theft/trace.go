@@ -31,23 +31,28 @@ type trace struct {
 	exported bool                     // the thief has read all secrets
 	// trustChanged is the time of the thief's last change of a role or an identity provider.
 	trustChanged time.Time
+
+	isRole, admitsWebIdentities bool // see addRole
 }
 
 // follow reads the history twice, because a key may have been used before the first change that names its user.
 func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
 	t.owners, t.known, t.replays = map[string]string{}, map[string]*ompb.Suspect{}, map[string]*replay{}
 	t.suspect(t.name, t.since.UnixNano())
-	if strings.Contains(t.name, " ") { // only the name of a web identity has a space
+	if isWebIdentity(t.name) {
 		t.suspects[0].AccessKey, t.suspects[0].User = "", t.name
 	}
 	_, err := c.VisitIAMHistory(ctx, t.since, func(_ *ompb.Author, change *ompb.IAMChange) {
-		t.addKeys(client.IAMDocumentFrom(change.Before))
+		before := client.IAMDocumentFrom(change.Before)
+		t.addKeys(before)
+		t.addRole(before)
 	})
 	if err != nil {
 		return time.Time{}, err
 	}
 	for _, d := range present {
 		t.addKeys(d)
+		t.addRole(d)
 	}
 	if t.earlier, err = earlierSuspects(ctx, c, t.since); err != nil {
 		return time.Time{}, err
@@ -56,6 +61,9 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	maps.DeleteFunc(t.replays, func(_ string, r *replay) bool { return !r.changedByThief })
 	return knownFrom, err
 }
+
+// isWebIdentity relies on the space between provider and subject, which no other kind of name has.
+func isWebIdentity(name string) bool { return strings.Contains(name, " ") }
 
 func (t *trace) suspect(accessKey string, fromNs int64) *ompb.Suspect {
 	s := &ompb.Suspect{AccessKey: accessKey, FromNs: fromNs}
