@@ -11,6 +11,7 @@ const (
 	LockFile        Kind = "lock-file"
 	Newer           Kind = "newer"
 	Shared          Kind = "shared"
+	OfOthers        Kind = "of-others"
 	ChangedSince    Kind = "changed-since"
 	RestoredEarlier Kind = "restored-earlier"
 	ReplacesLater   Kind = "replaces-later"
@@ -38,6 +39,8 @@ func (k Kind) Text(by string) string {
 	case Shared:
 		return "Changed by " + by + " and by another user, so only an undo for all users goes back " +
 			"to that point in time"
+	case OfOthers:
+		return "Left alone, because they were changed under other names than " + by
 	case ChangedSince:
 		return "Not restored, because users other than " + by + " have changed these keys since"
 	case RestoredEarlier:

@@ -18,6 +18,8 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 		p.warn(undowarning.ChangedSince)
 	case p.isShared():
 		p.warn(undowarning.Shared)
+	case p.Purpose == MakeExact && p.Until == present && p.wasLastChangedByOther():
+		p.warn(undowarning.OfOthers)
 	}
 	switch {
 	case current != nil && p.hasRestoredOldObject() && p.Purpose == BringBack && !current.Version.SameObject(p.Current):
@@ -58,6 +60,15 @@ func (p *planner) staysUncovered() bool {
 		return p.isSelectedErasure(period) && !period.Removal.ByUndo && p.isOwed(period.Version) &&
 			p.wouldHide(period.Version)
 	})
+}
+
+// wasLastChangedByOther reports whether the key's latest change is neither an undo nor by Undo.By. A thief may have
+// made that change with a role, with a new user, or anonymously.
+func (p *planner) wasLastChangedByOther() bool {
+	for e := range p.events {
+		return !e.byUndo && e.actor != p.By && e.actor != ompb.LifecycleActor
+	}
+	return false
 }
 
 // hasSelectedEvent reports whether the key has a change in the period and by the user of the undo.

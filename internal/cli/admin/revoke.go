@@ -144,7 +144,8 @@ func (r *revocation) checkLockedOut(ctx context.Context) error {
 	case err != nil, isRoot, r.plan.LocksOut:
 	case unknown && (!r.lockedOut || !r.plan.MayExist()):
 		return ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
-			`use the name that "ozone undo" shows, such as role/NAME for the session of a role`, r.name)
+			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
+			`or the value of MINIO_ROOT_USER for root`, r.name)
 	case unknown:
 		r.show("%s: nothing is open under exactly this name", r.name)
 	case r.lockedOut:
@@ -240,7 +241,7 @@ func (r *revocation) nameLocks(ctx context.Context, b client.Bucket) error {
 			continue
 		}
 		who := cli.ShellQuote(n.AccessKey)
-		if n.AccessKey == "" {
+		if n.AccessKey == "" || !r.plan.HasUsed("", n.AccessKey) { // an honest key may have begun a stolen session
 			who = "--user " + cli.ShellQuote(n.User)
 		}
 		r.leave("bucket %s: the thief's changes of locks remain, and are final after a day; "+

@@ -247,3 +247,15 @@ func TestEarlierTimeTakesBackWhatARevocationHasRestored(t *testing.T) {
 	}
 	w.ozone("admin revoke app"+tooLate, "", 0, "Nothing was changed")
 }
+
+func TestNewPasswordAfterARevocationRevivesNoKey(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	stolen := credentialsIn(a.need(a.query(a.root, "iam", "CreateAccessKey", "UserName", "app")))
+	a.need(a.send(stolen, "GET /photos", ""))
+	a.operator().ozone("admin revoke app -y"+sinceNow(), "", 0)
+	a.need(a.mc(a.root, "admin user add store app another-password"))
+	if _, works := a.send(stolen, "GET /photos", ""); works {
+		t.Error("the stolen key works again")
+	}
+}

@@ -33,6 +33,41 @@ func TestRevokeOfAStolenRoleSession(t *testing.T) {
 	}
 }
 
+// assume returns a session of a role.
+func (a *attack) assume(s signer, role string) signer {
+	return credentialsIn(a.need(a.query(s, "sts", "AssumeRole", "RoleArn", role, "RoleSessionName", "build")))
+}
+
+func TestRevokeOfARoleSparesTheLocksOfTheKeyThatBeganItsSession(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	app, w := a.loot[0], a.operator()
+	w.enableLocks("alice")
+	session, since := a.assume(app, accountARN+"role/job"), sinceNow()
+	for key, s := range map[string]signer{"stolen": session, "honest": app} {
+		a.need(a.send(s, "PUT /photos/"+key, "x", "X-Amz-Object-Lock-Legal-Hold", "ON"))
+	}
+	w.runSuggestions(w.ozone("admin revoke role/job -y --locked-out"+since, "", 255))
+	w.wantLocks("stolen", 0, false)
+	w.wantLocks("honest", 0, true)
+}
+
+func TestRevokeOfARoleFollowsTheRolesThatItHasCreated(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	everything := allow(`"Action":"*","Resource":"*"`)
+	a.need(a.query(a.root, "iam", "PutRolePolicy", "RoleName", "job", "PolicyName", "p", "PolicyDocument", everything))
+	session, since := a.assume(a.loot[0], accountARN+"role/job"), sinceNow()
+	a.need(a.query(session, "iam", "CreateRole", "RoleName", "door",
+		"AssumeRolePolicyDocument", allow(`"Principal":{"AWS":"*"},"Action":"sts:AssumeRole"`)))
+	a.need(a.query(session, "iam", "PutRolePolicy", "RoleName", "door", "PolicyName", "p", "PolicyDocument", everything))
+	a.need(a.query(a.assume(session, accountARN+"role/door"), "iam", "CreateUser", "UserName", "mole"))
+	a.operator().ozone("admin revoke role/job -y --locked-out"+since, "", 0)
+	if _, exists := a.query(a.root, "iam", "GetUser", "UserName", "mole"); exists {
+		t.Error("the thief's user remains")
+	}
+}
+
 // createRoleForAll creates a role with all rights in S3 for all users and web identities, and returns its ARN.
 func (a *attack) createRoleForAll(name, path string) string {
 	a.need(a.query(a.root, "iam", "CreateOpenIDConnectProvider", "Url", a.provider.URL, "ClientIDList.member.1", "store"))

@@ -30,6 +30,8 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return u.adviceForLockFiles()
 	case undowarning.Shared:
 		return " Use --at without --by for that."
+	case undowarning.OfOthers:
+		return " If a thief may have used those names, preview the undo with --at and without --by."
 	case undowarning.ChangedSince:
 		return u.adviceForChangedKeys(w)
 	case undowarning.RestoredEarlier:

@@ -140,16 +140,17 @@ func (p *Plan) addDocument(name string) {
 	}
 }
 
-// remainingKeys returns the access keys that a document keeps.
+// remainingKeys returns the access keys that a document keeps. Those of the stolen user become inactive, because a new
+// password enables the user again.
 func (p *Plan) remainingKeys(name string, good document) (keys []client.AccessKey) {
-	ofStolenRoot := name == userPrefix+p.trace.name && good[ofRootField] != nil
+	ofStolenUser := name == userPrefix+p.trace.name
 	for _, k := range p.present[name].Keys {
 		active, exists := as[document](good[keysField])[k.ID].(bool)
 		if !exists || p.trace.known[k.ID] != nil {
 			p.step(name, "delete the access key %s", k.ID)
 			continue
 		}
-		if !k.Inactive && (!active || ofStolenRoot || k.ID == p.trace.name) {
+		if !k.Inactive && (!active || ofStolenUser || k.ID == p.trace.name) {
 			p.step(name, "deactivate the access key %s", k.ID)
 			k.Inactive = true
 		}

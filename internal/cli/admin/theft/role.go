@@ -24,3 +24,12 @@ func (t *trace) addRole(d client.IAMDocument) {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: t.since.UnixNano()})
 	}
 }
+
+// addOpenedRole suspects the sessions of a role from the moment at which a stolen role has changed its document. A
+// stolen key needs no such rule, because all its sessions are recorded with that key.
+func (t *trace) addOpenedRole(document string, by *ompb.Author) {
+	ofRole := &ompb.Author{User: document, DateNs: by.DateNs}
+	if t.isRole && strings.HasPrefix(document, ompb.RolePrefix) && !t.suspects.Include(ofRole) {
+		t.suspects = append(t.suspects, &ompb.Suspect{User: document, FromNs: by.DateNs})
+	}
+}

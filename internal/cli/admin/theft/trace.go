@@ -113,6 +113,7 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 			t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: by.DateNs})
 		}
 		t.trustChanged = time.Unix(0, by.DateNs)
+		t.addOpenedRole(name, by)
 	}
 }
 
