@@ -49,7 +49,7 @@ func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heart
 		return s.answerForeign(hb, own)
 	}
 	if hb.ClusterId == "" { // a new datanode must not choose metadata that the others do not follow
-		if err := s.checkFollowed(); err != nil {
+		if err := s.checkFollowed(); err != nil && !s.hasJoinedRestoredStore(hb.Node.Id) {
 			return nil, err
 		}
 	}

@@ -38,6 +38,14 @@ func (s *Server) restoredStore() restoredStore {
 	return r
 }
 
+// hasJoinedRestoredStore reports whether this metadata has registered a datanode since it was restored. That datanode
+// follows the metadata even if it stopped before it could record so, and it may be the only one.
+func (s *Server) hasJoinedRestoredStore(node string) bool {
+	r := s.restoredStore()
+	registered, err := s.isRegistered(node)
+	return err == nil && registered && r.RestoreInfo != nil && r.Recovery == r.latest
+}
+
 // isOriginal reports whether a datanode of this cluster follows the original of the restored store.
 func (r restoredStore) isOriginal(hb *dnpb.Heartbeat) bool {
 	return r.RestoreInfo != nil && (hb.Recovery < r.Recovery || hb.Recovery > r.latest)

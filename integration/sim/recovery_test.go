@@ -20,6 +20,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -307,6 +309,32 @@ func TestEmptyOMBesideARestoredStore(t *testing.T) {
 		c.start("om1")
 		c.await("the cluster works", time.Minute, c.healthy)
 		c.want("early", "after the backup")
+	})
+}
+
+// om registers its first datanode, and both stop before the datanode has recorded the response. A server that becomes
+// a cluster runs alone for just that long.
+func TestRestoredStoreAcceptsADatanodeThatMissedItsRegistration(t *testing.T) {
+	testenv.Slow(t)
+	scenario(t, func(c *cluster) {
+		c.restoreWholeStore()
+		c.stop("om2", "om3")
+		c.stop(datanodes...)
+		firstHeartbeat := func(id string) error {
+			node := &commonpb.Node{Id: id, Address: id + ":9859"}
+			_, err := c.running["om1"].om.Heartbeat(c.ctx(), &dnpb.Heartbeat{Node: node, FeatureLevel: ompb.FeatureLevel})
+			return err
+		}
+		c.start("om1")
+		time.Sleep(time.Minute)
+		c.must(firstHeartbeat("first"))
+
+		c.stop("om1")
+		c.start("om1")
+		time.Sleep(time.Minute)
+		c.refused(firstHeartbeat("second"), "no datanode follows it")
+		c.must(firstHeartbeat("first"))
+		c.must(firstHeartbeat("second"))
 	})
 }
 
