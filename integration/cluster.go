@@ -397,6 +397,8 @@ type Process struct {
 	log  string
 	cmd  *exec.Cmd
 	done chan error // gets the result when the process has ended
+
+	earlierLog int64 // the size of the log at the last start
 }
 
 // RunThrough makes Start run another command, which gets the program and its arguments as further arguments.
@@ -414,6 +416,7 @@ func (p *Process) Start() error {
 		return err
 	}
 	defer log.Close()
+	p.earlierLog = p.logSize()
 	cmd := exec.Command(p.path, p.args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), p.Env...)
@@ -424,6 +427,25 @@ func (p *Process) Start() error {
 	p.cmd, p.done = cmd, make(chan error, 1)
 	go func() { p.done <- cmd.Wait() }()
 	return nil
+}
+
+func (p *Process) logSize() int64 {
+	info, err := os.Stat(p.log)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// WaitMain waits until a running process has logged its first line, has ended, or should have been ready. Until then,
+// the program may still be loading, and SIGTERM would kill it.
+func (p *Process) WaitMain() {
+	for began := time.Now(); p.Running() && p.logSize() == p.earlierLog && time.Since(began) < readyTimeout; {
+		if _, ended := p.Ended(); ended {
+			return
+		}
+		time.Sleep(time.Millisecond) // another process can only be polled
+	}
 }
 
 // Kill kills the process (SIGKILL), as in a crash, and waits until it has ended.

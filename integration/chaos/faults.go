@@ -183,6 +183,7 @@ func (f *faults) strike(ctx context.Context, e event, s *server) error {
 
 // stop stops a server like an operator.
 func (f *faults) stop(s *server) {
+	s.WaitMain()
 	if err := s.Stop(); err != nil {
 		f.run.violate("%s did not stop cleanly: %v", s.Name, err)
 	}
