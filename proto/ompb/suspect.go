@@ -12,6 +12,9 @@ const AnyWebIdentity = "*"
 // RolePrefix begins the Suspect.User and the Author.User that stand for the sessions of a role.
 const RolePrefix = "role/"
 
+// Root is the Suspect.User and the Author.User that stand for the root credentials, whatever their access key.
+const Root = "root"
+
 // Suspects are the credentials that an attacker has had.
 type Suspects []*Suspect
 
@@ -27,6 +30,8 @@ func (s *Suspect) names(by *Author) bool {
 	switch {
 	case strings.HasPrefix(s.User, RolePrefix): // the author's name includes the path of the role
 		return strings.HasPrefix(by.User, RolePrefix) && path.Base(s.User) == path.Base(by.User)
+	case s.User == Root: // without an access key, the author is an operator with that login name
+		return by.User == Root && by.AccessKey != ""
 	case s.AccessKey != "" || by.AccessKey != "":
 		return s.AccessKey == by.AccessKey
 	case s.User == AnyWebIdentity:

@@ -141,7 +141,9 @@ func (r *revocation) checkLockedOut(ctx context.Context) error {
 		}
 	}
 	switch unknown := !r.plan.Found && len(r.shown) == 0; {
-	case err != nil, isRoot, r.plan.LocksOut:
+	case err != nil, isRoot && r.plan.IsRoot, r.plan.LocksOut:
+	case isRoot: // the gateway has started after the plan was made
+		return r.run(ctx)
 	case unknown && (!r.lockedOut || !r.plan.MayExist()):
 		return ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
 			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
@@ -255,7 +257,7 @@ func (r *revocation) finish(ctx context.Context, err error) error {
 	if r.plan == nil || errors.Is(err, ozerr.UserNotFound) {
 		return err
 	}
-	return cmp.Or(err, r.plan.Record(ctx, r.c.Client), r.checkFinished())
+	return cmp.Or(err, r.plan.Record(ctx, r.c.Client), r.nameEarlierChanges(ctx), r.checkFinished())
 }
 
 // checkFinished returns an error unless nothing of the theft remains.

@@ -1,6 +1,7 @@
 package root
 
 import (
+	"cmp"
 	"crypto/md5"
 	"encoding/base64"
 	"fmt"
@@ -105,9 +106,9 @@ func newAttack(t *testing.T, seed uint64, stolen string) *attack {
 }
 
 func (a *attack) start(password string) {
-	a.root = signer{AccessKey: "admin", Secret: password}
+	a.root = signer{AccessKey: cmp.Or(a.root.AccessKey, "admin"), Secret: password}
 	a.store = ozonetest.Start(a, ozonetest.Secure(), ozonetest.DataDir(a.dir),
-		ozonetest.Set("mini.s3g.root.access.key", "admin"), ozonetest.Set("mini.s3g.root.secret.key", password))
+		ozonetest.Set("mini.s3g.root.access.key", a.root.AccessKey), ozonetest.Set("mini.s3g.root.secret.key", password))
 }
 
 // changePassword restarts the store, once the store has recorded its first password.

@@ -259,3 +259,16 @@ func TestNewPasswordAfterARevocationRevivesNoKey(t *testing.T) {
 		t.Error("the stolen key works again")
 	}
 }
+
+func TestRevokeNamesWhatWasOpenedBeforeItsTime(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	thief, w, since := a.loot[0], a.operator(), sinceNow()
+	a.need(a.query(thief, "iam", "CreateUser", "UserName", "mole"))
+	a.need(a.send(thief, "PUT /photos/leak", "x", "X-Amz-Acl", "public-read"))
+	w.ozone("admin revoke app -y"+sinceNow(), "", 0, "Warning", "user mole: delete", "such as leak")
+	a.need(a.send(signer{}, "GET /photos/leak", ""))
+	if out := w.ozone("admin revoke app -y"+since, "", 0, "user mole: delete"); strings.Contains(out, "Warning") {
+		t.Error(out)
+	}
+}

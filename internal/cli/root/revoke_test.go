@@ -127,6 +127,22 @@ func TestRevokeOfRootNeedsANewPassword(t *testing.T) {
 	a.operator().ozone(revoke+" --locked-out", "", 255, "the root password is not new")
 }
 
+func TestRevokeOfRootUnderANewName(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "root")
+	revoke := "admin revoke chief -y" + sinceNow()
+	a.need(a.send(a.root, "PUT /photos/leak", "x", "X-Amz-Acl", "public-read"))
+	a.root.AccessKey = "chief"
+	a.changePassword("second-password")
+	testenv.EventuallyWithin(t, time.Minute, "the revocation succeeds", func() (any, bool) {
+		r := runWith(a.operator().c, "", strings.Fields(revoke)...)
+		return r.out + r.err, r.code == 0
+	})
+	if _, public := a.send(signer{}, "GET /photos/leak", ""); public {
+		t.Error("the object is still public")
+	}
+}
+
 func TestRevokeLeavesNothingThatHarmsObjectsLater(t *testing.T) {
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")

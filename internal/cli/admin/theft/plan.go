@@ -28,6 +28,7 @@ type Plan struct {
 	Steps     []string  // for people; none: nothing remains
 	Found     bool      // IAM knows the name, or has changes under that name
 	LocksOut  bool      // the name is that of a stored user or key, and not of root or a web identity
+	IsRoot    bool      // the name is that of root on a running gateway
 	IsRole    bool      // the name is that of a role
 	Exported  bool      // the thief has read all secrets
 	KnownFrom time.Time // the history has no earlier changes
@@ -63,7 +64,7 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since, began ti
 	for _, name := range slices.Compact(names) {
 		p.addDocument(name)
 	}
-	p.IsRole = t.isRole
+	p.IsRole, p.IsRoot = t.isRole, t.isRoot
 	p.endRoleSessions(began)
 	p.Found = p.present[userPrefix+name].Name != "" || t.owners[name] != "" || len(t.replays) > 0 || t.exported
 	user := parse(p.present[userPrefix+name])

@@ -33,6 +33,7 @@ type trace struct {
 	trustChanged time.Time
 
 	isRole, admitsWebIdentities bool // see addRole
+	isRoot                      bool // see addRoot
 }
 
 // follow reads the history twice, because a key may have been used before the first change that names its user.
@@ -41,6 +42,9 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	t.suspect(t.name, t.since.UnixNano())
 	if isWebIdentity(t.name) {
 		t.suspects[0].AccessKey, t.suspects[0].User = "", t.name
+	}
+	if err := t.addRoot(ctx, c); err != nil {
+		return time.Time{}, err
 	}
 	_, err := c.VisitIAMHistory(ctx, t.since, func(_ *ompb.Author, change *ompb.IAMChange) {
 		before := client.IAMDocumentFrom(change.Before)
@@ -60,6 +64,20 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	knownFrom, err := c.VisitIAMHistory(ctx, t.beginning(), t.visit)
 	maps.DeleteFunc(t.replays, func(_ string, r *replay) bool { return !r.changedByThief })
 	return knownFrom, err
+}
+
+// addRoot suspects root under all its names if the stolen name is root's, because the operator may have changed that
+// name together with the password.
+func (t *trace) addRoot(ctx context.Context, c *client.Client) error {
+	gateways, err := c.RunningGateways(ctx)
+	for _, gateway := range gateways {
+		if gateway.RootName == t.name {
+			t.isRoot = true
+			t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano()})
+			break
+		}
+	}
+	return err
 }
 
 // isWebIdentity relies on the space between provider and subject, which no other kind of name has.
