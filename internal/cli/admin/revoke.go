@@ -110,6 +110,10 @@ func (r *revocation) run(ctx context.Context) error {
 	if err := r.untilClosed(func() error { return r.closeIAM(ctx) }); err != nil {
 		return err
 	}
+	for _, by := range r.plan.Issuers() {
+		r.show("%s got a secret from %s at %s; if that was the thief, revoke that name too", r.name, by.User,
+			time.Unix(0, by.DateNs).Format(time.DateTime))
+	}
 	if !r.dryRun {
 		select {
 		case <-time.After(theft.GatewayLag + time.Second): // the dates of sessions are whole seconds

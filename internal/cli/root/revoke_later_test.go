@@ -272,3 +272,12 @@ func TestRevokeNamesWhatWasOpenedBeforeItsTime(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+func TestRevokeOfABackdoorNamesItsCreator(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	thief, since := a.loot[0], sinceNow()
+	a.need(a.query(thief, "iam", "CreateUser", "UserName", "mole"))
+	a.need(a.query(thief, "iam", "CreateAccessKey", "UserName", "mole"))
+	a.operator().ozone("admin revoke mole -y"+since, "", 0, "mole got a secret from app")
+}

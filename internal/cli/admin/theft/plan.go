@@ -73,6 +73,9 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since, began ti
 	return p, nil
 }
 
+// Issuers returns who has given the stolen name a secret since the theft. The name may be a thief's backdoor.
+func (p *Plan) Issuers() []*ompb.Author { return p.trace.issuers }
+
 // MayExist reports whether a name that IAM does not know is plausible: a web identity, or one that was revoked before.
 func (p *Plan) MayExist() bool {
 	name := p.trace.name

@@ -28,6 +28,7 @@ type trace struct {
 	owners   map[string]string        // the users of all access keys that have existed since the theft
 	known    map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
 	replays  map[string]*replay       // by name: the documents that the thief has changed
+	issuers  []*ompb.Author           // see Plan.Issuers
 	exported bool                     // the thief has read all secrets
 	// trustChanged is the time of the thief's last change of a role or an identity provider.
 	trustChanged time.Time
@@ -108,6 +109,9 @@ func (t *trace) addKeys(d client.IAMDocument) {
 func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 	hostile, name := t.suspects.Include(by), change.After.GetName()
 	for _, key := range change.NewSecrets {
+		if !hostile && (key == t.name || t.owners[key] == t.name) {
+			t.issuers = append(t.issuers, by)
+		}
 		if hostile {
 			t.learn(key, by)
 		} else if s := t.known[key]; s != nil {
