@@ -141,7 +141,7 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 
 // grantsSessions reports whether the document with this name decides who may begin sessions of roles.
 func grantsSessions(name string) bool {
-	return strings.HasPrefix(name, "role/") || strings.HasPrefix(name, "oidc-provider/")
+	return strings.HasPrefix(name, ompb.RolePrefix) || strings.HasPrefix(name, "oidc-provider/")
 }
 
 // learn notes that the thief knows the secret of an access key from a change on.
