@@ -179,3 +179,33 @@ func TestArchiveDecisions(t *testing.T) {
 		t.Errorf("the log has no %s:\n%s", line, w.log)
 	}
 }
+
+// The list of buckets calls a bucket public if, and only if, an unsigned request succeeds.
+func TestPublicBuckets(t *testing.T) {
+	w := newTown(t)
+	w.ok("alice", "PUT /photos", "")
+	w.ok("alice", "PUT /photos/docs/a.jpg", "x")
+	const pictures = `{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*.jpg"}`
+	const nothing = `{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"}`
+	const block = "<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>"
+	for _, change := range [][]string{
+		{"acl", "", "x-amz-acl", "public-read"},
+		{"acl", "", "x-amz-acl", "authenticated-read"},
+		{"acl", "", "x-amz-acl", "public-read-write"},
+		{"publicAccessBlock", block},
+		{"policy", `{"Version":"2012-10-17","Statement":[` + pictures + `]}`},
+		{"policy", `{"Version":"2012-10-17","Statement":[` + pictures + "," + nothing + `]}`},
+	} {
+		w.ok("alice", "PUT /photos?"+change[0], change[1], change[2:]...)
+		public := false
+		for _, request := range []string{"GET /photos", "GET /photos/docs/a.jpg", "PUT /photos/b"} {
+			status, _, _ := w.do("", request, "")
+			public = public || status == http.StatusOK
+		}
+		if list := w.ok("alice", "GET /?ozone-buckets", ""); !strings.Contains(list, fmt.Sprint(`"Public":`, public)) {
+			t.Errorf("after %q, requests succeed: %t, and the list is %s", change, public, list)
+		}
+	}
+	w.denied("bob", "GET /photos?ozone-public", "")
+	w.fails("alice", "GET /photos?ozone-public&prefix=%2A/&propose=Read", "", 400, "InvalidRequest")
+}

@@ -254,6 +254,8 @@ func (g *gateway) bucketExtensionRows() []row {
 			action: "s3:ListenBucketNotification", routine: always, handle: b.ListenBucketNotification},
 
 		// What the web console needs beyond S3, with JSON.
+		{method: "GET", sub: "ozone-public", op: "GetPublicAccess", params: []string{"prefix", "propose"},
+			action: "s3:GetBucketPolicy", routine: always, handle: g.access.OfBucket(c.GetPublicAccess)},
 		{method: "GET", sub: "ozone-quota", op: "GetBucketUsage", routine: always,
 			action: "s3:ListBucket", handle: c.GetBucketUsage},
 		{method: "PUT", sub: "ozone-quota", op: "SetBucketQuota",
@@ -371,8 +373,11 @@ func (g *gateway) serviceRows() []row {
 			action: "admin:ServerInfo", handle: c.GetClusterStatus},
 		{method: "POST", sub: "ozone-disks", op: "ChangeDisks", params: []string{"add", "remove"},
 			action: "admin:Decommission", handle: c.ChangeDisks},
-		{method: "GET", sub: "ozone-buckets", op: "DescribeBuckets", routine: always,
+		{method: "GET", sub: "ozone-buckets", op: "DescribeBuckets", params: []string{"actions"}, routine: always,
 			action: "s3:ListAllMyBuckets", handle: c.DescribeBuckets},
+		{method: "GET", sub: "ozone-rights", op: "ListOwnRights", params: []string{"bucket", "prefix", "actions"},
+			action: "s3:ListAllMyBuckets", decides: "all users may know their own rights", routine: always,
+			handle: c.ListOwnRights},
 		{method: "GET", sub: "ozone-deleted", op: "ListDeletedBuckets", routine: always,
 			action: "s3:ListAllMyBuckets", handle: h.ListDeletedBuckets},
 		{method: "GET", sub: "ozone-explain", op: "ExplainAccess", params: []string{"user", "action", "resource"},

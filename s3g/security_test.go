@@ -259,6 +259,8 @@ func want(row s3g.Route, s signing, c credential) []string {
 		return []string{"403 AccessForbidden", "400 BadRequest", "400 InvalidRequest"}
 	case row.Op == "ListSignInPages": // for people who have no credentials yet
 		return []string{"200 "}
+	case row.Op == "ListOwnRights" && expected == "403 AccessDenied" && (c.iam || c.name == "another user"): // needs no right
+		return []string{"200 "}
 	case row.Op == "RedeemSignIn":
 		return []string{"400 InvalidRequest"}
 	case row.Op == "PostObject": // the credentials must be in a form, which this request does not have

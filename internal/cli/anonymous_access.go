@@ -1,10 +1,12 @@
 package cli
 
-import "github.com/minio/minio-go/v7/pkg/policy"
+import "github.com/mini-ozone/mini-ozone/s3g/access/authz"
 
 // AnonymousAccess lists the words for what anonymous users may do.
-var AnonymousAccess = map[string]policy.BucketPolicy{
-	"private": policy.BucketPolicyNone, "none": policy.BucketPolicyNone,
-	"download": policy.BucketPolicyReadOnly, "upload": policy.BucketPolicyWriteOnly,
-	"public": policy.BucketPolicyReadWrite,
+var AnonymousAccess = map[string]authz.Rights{
+	"private":  {},
+	"none":     {},
+	"download": {Read: true, List: true},
+	"upload":   {Write: true},
+	"public":   {Read: true, List: true, Write: true},
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -250,7 +251,7 @@ func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 			return false
 		}
 		b.Usage, b.History = c.usage(bucketUsage(b)), c.historyInfo(b)
-		b.Acl = nil // keeps a page of a thousand buckets short
+		b.Acl = groupGrants(b.Acl)
 		list.Buckets = append(list.Buckets, b)
 		return true
 	}
@@ -268,6 +269,21 @@ func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 		}
 	}
 	return &ompb.Response{Result: &ompb.Response_Buckets{Buckets: list}}, nil
+}
+
+// groupGrants returns the part of an ACL that can make a bucket public, or nil. Leaving out the grants to users keeps
+// a page of a thousand buckets short.
+func groupGrants(acl *ompb.ACL) *ompb.ACL {
+	var grants []*ompb.Grant
+	for _, g := range acl.GetGrants() {
+		if g.Uri != "" && !slices.ContainsFunc(grants, func(have *ompb.Grant) bool { return proto.Equal(have, g) }) {
+			grants = append(grants, g)
+		}
+	}
+	if grants == nil {
+		return nil
+	}
+	return &ompb.ACL{Grants: grants}
 }
 
 // maxLookedUp is how many buckets s3Buckets looks up one by one. It is a little more than a full page.

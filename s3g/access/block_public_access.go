@@ -8,8 +8,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// Public reports whether everyone has access to the bucket, by its policy or its ACL.
-func (a *Control) Public(ctx context.Context, b client.Bucket) (bool, error) {
+// PolicyStatus reports whether the policy or the ACL is public by the formal definition that AWS has for its block of
+// public access. What callers without a signature can really do is the answer of authz.Bucket.PublicAccess.
+func (a *Control) PolicyStatus(ctx context.Context, b client.Bucket) (bool, error) {
 	policy, _, err := a.Policies.Of(ctx, b)
 	if err != nil {
 		return false, err

@@ -12,7 +12,7 @@ import (
 // GetBucketPolicyStatus handles GET ?policyStatus: whether the bucket is public, by its policy or
 // its ACL.
 func (s *Service) GetBucketPolicyStatus(w http.ResponseWriter, r *request.Request, b client.Bucket) error {
-	public, err := s.access.Public(r.Context(), b)
+	public, err := s.access.PolicyStatus(r.Context(), b)
 	if err != nil {
 		return err
 	}

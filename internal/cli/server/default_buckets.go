@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,13 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7/pkg/policy"
-
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	s3buckets "github.com/mini-ozone/mini-ozone/s3g/buckets"
 )
 
@@ -45,7 +43,7 @@ func defaultBuckets(list string) ([]newBucket, error) {
 		if access == "" {
 			access = "none"
 		}
-		if cli.AnonymousAccess[access] == "" || !s3buckets.ValidName(name) {
+		if _, known := cli.AnonymousAccess[access]; !known || !s3buckets.ValidName(name) {
 			return nil, cli.Usagef(
 				"%q is not a bucket name with none, download, upload or public after an optional colon", entry)
 		}
@@ -108,14 +106,14 @@ func createAll(ctx context.Context, c *client.Client, dir string, buckets []newB
 func create(ctx context.Context, c *client.Client, b newBucket) error {
 	const owner = identity.Account
 	o := client.CreateBucketOptions{Volume: s3buckets.VolumeFor(owner), Bucket: b.name, Owner: owner, S3: true}
-	if statements := policy.SetPolicy(nil, cli.AnonymousAccess[b.access], b.name, ""); len(statements) > 0 {
-		content, err := json.Marshal(policy.BucketAccessPolicy{Version: "2012-10-17", Statements: statements})
-		if err != nil {
-			return err
-		}
+	content, err := authz.SetPublicRights(nil, b.name, "", cli.AnonymousAccess[b.access])
+	if err != nil {
+		return err
+	}
+	if content != nil {
 		o.Documents = []client.Document{{Kind: client.DocumentPolicy, Content: content}}
 	}
-	_, err := c.CreateBucket(client.WithCaller(ctx, owner), o)
+	_, err = c.CreateBucket(client.WithCaller(ctx, owner), o)
 	if err != nil && !errors.Is(err, ozerr.BucketAlreadyExists) && !errors.Is(err, ozerr.BucketAlreadyOwned) {
 		return fmt.Errorf("create bucket %s: %w", b.name, err)
 	}

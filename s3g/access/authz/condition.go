@@ -138,6 +138,9 @@ func (c *condition) read(kv *field, l language, variables bool) error {
 // holds reports whether the request meets the condition. If the request does not have the key,
 // only negated operators, …IfExists and ForAllValues are met. allow is the effect of the statement.
 func (c *condition) holds(q *Question, allow bool) bool {
+	if q.someRequest {
+		return c.holdsForSomeRequest(q, allow)
+	}
 	if c.minioKey != "" {
 		return c.holdsOnMinIO(q, allow)
 	}

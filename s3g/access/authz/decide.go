@@ -63,11 +63,13 @@ type Question struct {
 	ConditionKeys ConditionKeys
 	Budget        *Budget // of the request; nil: the question has its own
 
-	private    bool   // public statements of the bucket policy do not count
-	missingKey string // of the object that does not exist, while the question is about its bucket
-	own        Budget
-	action     string // in lower case, once it is needed
-	arn        string // likewise
+	someRequest bool   // the question is that of MayBeAllowed
+	prefix      string // the argument of MayBeAllowed
+	private     bool   // public statements of the bucket policy do not count
+	missingKey  string // of the object that does not exist, while the question is about its bucket
+	own         Budget
+	action      string // in lower case, once it is needed
+	arn         string // likewise
 }
 
 func (q *Question) resourceARN() string {

@@ -44,13 +44,21 @@ func (s statement) forEveryKey() *statement {
 
 // matchesResource reports whether one of the statement's expanded patterns matches the resource of q.
 func (s *statement) matchesResource(q *Question, p, resource string) bool {
+	if q.someRequest && q.Bucket.Name == AnyKey {
+		resource = strings.TrimSuffix(resource, "/") // of MinIO's language
+	}
 	folder, isAny := strings.CutSuffix(resource, AnyKey)
-	if !q.EveryKey || !isAny {
+	if !(q.EveryKey || q.someRequest) || !isAny {
 		return q.match(p, resource)
 	}
-	if s.allow != s.notResource { // it has to match all keys
+	if allowsMore := s.allow != s.notResource; allowsMore == q.EveryKey { // it has to match all keys
 		return strings.HasSuffix(p, star) && q.match(p, folder)
 	}
+	return mayMatchBelow(p, folder)
+}
+
+// mayMatchBelow reports whether an expanded pattern may match a name that begins with folder.
+func mayMatchBelow(p, folder string) bool {
 	start, _, _ := strings.Cut(p, star)
 	start, _, _ = strings.Cut(start, question)
 	return strings.HasPrefix(start, folder) || (start != p && strings.HasPrefix(folder, start))

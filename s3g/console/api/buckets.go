@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -44,7 +45,9 @@ type listedBucket struct {
 	Created                                   time.Time
 	Versioning, ObjectLock, Encrypted, Public bool
 	Usage                                     client.Usage
-	HistoryBytes                              uint64 // of deleted and overwritten objects
+	HistoryBytes                              uint64       // of deleted and overwritten objects
+	PublicRights                              authz.Rights // in the whole bucket
+	OwnRights                                 []string     // as in ListOwnRights
 }
 
 // DescribeBuckets handles GET ?ozone-buckets. It returns the buckets of ListBuckets with additional
@@ -57,13 +60,15 @@ func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, on 
 			return err
 		}
 		for _, b := range page {
-			public, err := c.Access.Public(r.Context(), b)
+			rules, err := c.Access.WithPolicy(r.Context(), b)
 			if err != nil {
 				return err
 			}
+			public := rules.PublicAccess("", r.Budget)
 			all = append(all, listedBucket{
-				b.Name, b.Created, b.Versioning == "Enabled", b.ObjectLock != nil, b.Encryption != nil, public, b.Usage,
-				cmp.Or(b.History, &client.History{}).Bytes,
+				b.Name, b.Created, b.Versioning == "Enabled", b.ObjectLock != nil, b.Encryption != nil, public.Any(),
+				b.Usage, cmp.Or(b.History, &client.History{}).Bytes,
+				public.Rights, c.Access.Possible(r, rules, "", askedActions(r)),
 			})
 			after = b.Name
 		}

@@ -2,51 +2,29 @@ package mc
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
 
-	"github.com/minio/minio-go/v7/pkg/policy"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
 func (s *session) newAnonymousCommand() *cobra.Command {
 	set := command("set private|download|upload|public ALIAS/BUCKET[/PREFIX]...", "Set what anonymous users may do",
 		func(ctx context.Context, args []string) error { return s.setAnonymous(ctx, args[0], args[1:]) })
-	get := s.bucketCommand("get ALIAS/BUCKET[/PREFIX]", "Show what anonymous users may do",
-		func(ctx context.Context, t target) error {
-			p, err := readPolicy(ctx, t)
-			if err != nil {
-				return err
-			}
-			access := "custom"
-			for _, word := range []string{"private", "download", "upload", "public"} {
-				if cli.AnonymousAccess[word] == policy.GetPolicy(p.Statements, t.bucket, t.key) {
-					access = word
-				}
-			}
-			return s.print(document{"bucket": t.String(), "permission": access}, "Access permission for `%s` is `%s`\n",
-				t, access)
-		})
+	set.Long = `Set what anyone may do without an access key, in a bucket or below a prefix such as docs/.
+
+  private    nothing, also in the folders below; "none" means the same
+  download   list and download
+  upload     upload, overwrite and delete
+  public     all of these
+
+A folder also has the access of the folders above it.`
+	get := s.bucketCommand("get ALIAS/BUCKET[/PREFIX]", "Show what anonymous users may do", s.getAnonymous)
 	list := s.bucketCommand("list ALIAS/BUCKET[/PREFIX]", "List what anonymous users may do in each folder",
-		func(ctx context.Context, t target) error {
-			p, err := readPolicy(ctx, t)
-			if err != nil {
-				return err
-			}
-			access := policy.GetPolicies(p.Statements, t.bucket, t.key)
-			for _, resource := range slices.Sorted(maps.Keys(access)) {
-				d := document{"bucket": resource, "permission": access[resource]}
-				if err := s.print(d, "%s => %s\n", resource, access[resource]); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		s.listAnonymous)
 	setJSON := command("set-json FILE ALIAS/BUCKET...", "Set the bucket policy",
 		func(ctx context.Context, args []string) error {
 			content, err := os.ReadFile(args[0])
@@ -67,7 +45,10 @@ func (s *session) newAnonymousCommand() *cobra.Command {
 	cmd.Aliases = []string{"policy"}
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { // the oldest form: policy download ALIAS/BUCKET
-		if len(args) > 1 && cli.AnonymousAccess[args[0]] != "" {
+		if len(args) < 2 {
+			return run(cmd, args)
+		}
+		if _, known := cli.AnonymousAccess[args[0]]; known {
 			return s.setAnonymous(cmd.Context(), args[0], args[1:])
 		}
 		return run(cmd, args)
@@ -81,28 +62,40 @@ func (s *session) setAnonymous(ctx context.Context, word string, paths []string)
 		return fmt.Errorf("%q is none of private, download, upload and public", word)
 	}
 	return s.eachBucket(ctx, paths, func(ctx context.Context, t target) error {
-		p, err := readPolicy(ctx, t)
+		old, err := t.GetBucketPolicy(ctx, t.bucket)
 		if err != nil {
 			return err
 		}
-		p.Statements = policy.SetPolicy(p.Statements, access, t.bucket, t.key)
-		content := []byte(nil) // deletes the policy
-		if len(p.Statements) > 0 {
-			if content, err = json.Marshal(p); err != nil {
-				return err
-			}
+		content, err := authz.SetPublicRights([]byte(old), t.bucket, t.key, access)
+		if err != nil {
+			return err
 		}
-		err = t.SetBucketPolicy(ctx, t.bucket, string(content))
-		return s.confirm(err, "Access permission for `%s` is set to `%s`\n", t, word)
+		if err := t.SetBucketPolicy(ctx, t.bucket, string(content)); err != nil { // "" deletes the policy
+			return err
+		}
+		return s.confirmAnonymous(ctx, t, word)
 	})
 }
 
-// readPolicy returns the policy of the bucket, an empty one if it has none.
-func readPolicy(ctx context.Context, t target) (*policy.BucketAccessPolicy, error) {
-	p := &policy.BucketAccessPolicy{Version: "2012-10-17"}
-	content, err := t.GetBucketPolicy(ctx, t.bucket)
-	if err != nil || content == "" {
-		return p, err
+// confirmAnonymous asks what is public after a change, and fails if other rules defeat the change. The exception is a
+// folder for uploads in a bucket for downloads, which is common.
+func (s *session) confirmAnonymous(ctx context.Context, t target, word string) error {
+	public, err := s.publicAccess(ctx, t)
+	if err != nil {
+		return fmt.Errorf("the policy is set, but its effect is unknown: %w", err)
 	}
-	return p, json.Unmarshal([]byte(content), p)
+	wanted, notes := cli.AnonymousAccess[word], remarks(t, public)
+	tooOpen := (public.Write && !wanted.Write) || (wanted == authz.Rights{} && public.Any())
+	switch {
+	case tooOpen && public.ByACL:
+		return fmt.Errorf("anyone can still %s, and the bucket has a public ACL: choose Private in the console, or "+
+			"run \"aws s3api put-bucket-acl --bucket %s --acl private\"", describe(public.PublicAccess), t.bucket)
+	case tooOpen:
+		return fmt.Errorf("anyone can still %s: close the folder above that \"mc anonymous list %s/%s\" shows, or "+
+			"edit the policy with get-json and set-json", describe(public.PublicAccess), t.alias, t.bucket)
+	case public.Rights != wanted:
+		notes = fmt.Sprintf("Together with the other rules of the bucket, the access is `%s`.\n%s",
+			accessWord(public.PublicAccess), notes)
+	}
+	return s.printf("Access permission for `%s` is set to `%s`\n%s", t, word, notes)
 }

@@ -1,0 +1,174 @@
+package authz
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// SetPublicRights returns a bucket policy that gives everyone the rights below a prefix, in place of those that the
+// document gives for this prefix. No rights also remove those for longer prefixes. Statements that deny, name users or
+// have other conditions than a prefix stay as they are. The result is nil if no statement is left.
+func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]byte, error) {
+	p, err := splitPolicy(document)
+	if err != nil {
+		return nil, err
+	}
+	arn, prefix := bucketARN+bucket, strings.TrimRight(prefix, "*")
+	replaced := func(pattern string) bool {
+		return strings.TrimRight(pattern, "*") == prefix || (rights == Rights{} && strings.HasPrefix(pattern, prefix))
+	}
+	for _, s := range p.public {
+		s.removePrefixes(arn, replaced)
+	}
+	p.removeBucketActions(arn, prefix == "")
+	p.public = slices.DeleteFunc(p.public, func(s *minioStatement) bool { return len(s.Action) == 0 })
+	p.grant(arn, prefix, rights)
+	for _, s := range p.public {
+		p.Statement = append(p.Statement, s)
+	}
+	if len(p.Statement) == 0 {
+		return nil, nil
+	}
+	return json.Marshal(p)
+}
+
+// editedPolicy is a policy whose simple statements for everyone have been taken out of Statement.
+type editedPolicy struct {
+	ID        string `json:"Id,omitempty"`
+	Version   string `json:",omitempty"`
+	Statement []any
+	public    []*minioStatement
+}
+
+func splitPolicy(document []byte) (*editedPolicy, error) {
+	if len(document) == 0 {
+		return &editedPolicy{Version: "2012-10-17"}, nil
+	}
+	var stored struct {
+		ID, Version string
+		Statement   json.RawMessage
+	}
+	if err := json.Unmarshal(document, &stored); err != nil {
+		return nil, malformed("This policy is not valid: %v", err)
+	}
+	var statements []json.RawMessage
+	if json.Unmarshal(stored.Statement, &statements) != nil { // a single statement needs no list
+		statements = []json.RawMessage{stored.Statement}
+	}
+	p := &editedPolicy{ID: stored.ID, Version: stored.Version}
+	for _, text := range statements {
+		if s := new(minioStatement); decodeStrictly(text, s) == nil && s.simplyPublic() {
+			p.public = append(p.public, s)
+		} else {
+			p.Statement = append(p.Statement, text)
+		}
+	}
+	return p, nil
+}
+
+// simplyPublic reports whether s allows something to everyone, without any condition but the prefix of a listing.
+func (s *minioStatement) simplyPublic() bool {
+	for operator, keys := range s.Condition {
+		if (operator != "StringEquals" && operator != "StringLike") || len(keys) != 1 || keys["s3:prefix"] == nil {
+			return false
+		}
+	}
+	principal, _ := json.Marshal(s.Principal) // it has just been decoded
+	return s.Effect == "Allow" && s.NotAction == nil && s.NotResource == nil &&
+		slices.Contains([]string{`"*"`, `{"AWS":"*"}`, `{"AWS":["*"]}`}, string(principal))
+}
+
+// removePrefixes removes patterns of keys from the resources and the conditions. arn is that of the bucket.
+func (s *minioStatement) removePrefixes(arn string, removed func(pattern string) bool) {
+	for _, keys := range s.Condition {
+		keys["s3:prefix"] = slices.DeleteFunc(keys["s3:prefix"], removed)
+		if len(keys["s3:prefix"]) == 0 {
+			s.Resource = nil
+		}
+	}
+	s.removeResources(func(resource string) bool {
+		pattern, ofObjects := strings.CutPrefix(resource, arn+"/")
+		return ofObjects && removed(pattern)
+	})
+}
+
+// removeResources also removes the actions that apply to no remaining resource, because S3 refuses them.
+func (s *minioStatement) removeResources(removed func(resource string) bool) {
+	s.Resource = slices.DeleteFunc(s.Resource, removed)
+	hasBucket := slices.ContainsFunc(s.Resource, func(resource string) bool { return !strings.Contains(resource, "/") })
+	s.Action = slices.DeleteFunc(s.Action, func(action string) bool {
+		ofBuckets, ofObjects := known(strings.ToLower(action))
+		if ofObjects {
+			return !s.hasObjects() && !(ofBuckets && hasBucket)
+		}
+		return !hasBucket
+	})
+}
+
+func (s *minioStatement) hasObjects() bool {
+	return slices.ContainsFunc(s.Resource, func(resource string) bool { return strings.ContainsAny(resource, "/*") })
+}
+
+// removeBucketActions removes the actions on the bucket that accompany public folders, unless a remaining folder needs
+// them. With all, it removes the other actions on the whole bucket too.
+func (p *editedPolicy) removeBucketActions(arn string, all bool) {
+	needed := map[string]bool{
+		locateBucket: slices.ContainsFunc(p.public, (*minioStatement).hasObjects),
+		listUploads: slices.ContainsFunc(p.public, func(s *minioStatement) bool {
+			return slices.Contains(s.Action, "s3:PutObject")
+		}),
+	}
+	for _, s := range p.public {
+		switch {
+		case len(s.Condition) > 0:
+		case !s.hasObjects():
+			s.Action = slices.DeleteFunc(s.Action, func(action string) bool {
+				isNeeded, accompanies := needed[action]
+				return !isNeeded && (all || accompanies)
+			})
+		case all:
+			s.removeResources(func(resource string) bool { return resource == arn })
+		}
+	}
+}
+
+// grant adds the statements for rights, in the form that MinIO's client recognizes.
+func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
+	if rights == (Rights{}) {
+		return
+	}
+	p.allow(set{locateBucket}, arn, nil)
+	if rights.List && prefix == "" {
+		p.allow(set{listBucket}, arn, nil)
+	} else if rights.List {
+		p.allow(set{listBucket}, arn, map[string]map[string]set{"StringLike": {"s3:prefix": {prefix + "*"}}})
+	}
+	if rights.Read {
+		p.allow(readActions, arn+"/"+prefix+"*", nil)
+	}
+	if rights.Write {
+		p.allow(set{listUploads}, arn, nil)
+		p.allow(writeActions, arn+"/"+prefix+"*", nil)
+	}
+}
+
+// allow extends a statement with the same actions, because the size of a policy is limited, or adds a statement.
+func (p *editedPolicy) allow(actions set, resource string, condition map[string]map[string]set) {
+	for _, s := range p.public {
+		switch like := s.Condition["StringLike"]; {
+		case !slices.Equal(s.Action, actions):
+		case reflect.DeepEqual(s.Condition, condition):
+			s.Resource = slices.Compact(slices.Sorted(slices.Values(append(s.Resource, resource))))
+			return
+		case condition != nil && like != nil && len(s.Condition) == 1:
+			like["s3:prefix"] = append(like["s3:prefix"], condition["StringLike"]["s3:prefix"]...)
+			return
+		}
+	}
+	p.public = append(p.public, &minioStatement{
+		Effect: "Allow", Principal: map[string]set{"AWS": {"*"}}, Action: actions, Resource: set{resource},
+		Condition: condition,
+	})
+}

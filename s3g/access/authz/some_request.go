@@ -1,0 +1,32 @@
+package authz
+
+import (
+	"slices"
+	"strings"
+)
+
+// MayBeAllowed reports whether some request for the action may be allowed, for a key that begins with prefix. The
+// answer describes rights to people, and never authorizes a request. For s3:CreateBucket, the bucket can be AnyKey.
+//
+// Invariant: the answer is false only if every such request is denied, apart from the ACLs of single objects. So an
+// Allow counts if it may apply to one request, and a Deny counts only if it certainly applies to all of them.
+func (q Question) MayBeAllowed(prefix string) bool {
+	q.someRequest, q.prefix = true, prefix
+	if slices.Contains(objectActions, q.Action) {
+		q.Key, q.Object = prefix+AnyKey, &Object{}
+	}
+	return q.Decide().Allowed || q.budget().usedUp()
+}
+
+// holdsForSomeRequest is holds for the question of MayBeAllowed, which knows only the caller and the prefix.
+func (c *condition) holdsForSomeRequest(q *Question, allow bool) bool {
+	switch {
+	case strings.HasPrefix(c.key, "aws:") && slices.Contains(narrowing, c.key):
+		return c.holdsFor(q.ConditionKeys.Values(c.key), q, allow)
+	case c.key == "s3:prefix" && allow && !c.negated && !c.ifExists && !c.forAll && !c.op.null:
+		return slices.ContainsFunc(c.values, func(p pattern) bool {
+			return len(p.vars) > 0 || mayMatchBelow(p.end+star, q.prefix) // a listing also shows longer names
+		})
+	}
+	return allow
+}

@@ -1,0 +1,84 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/request"
+	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+)
+
+// PublicAccess is the response to GET ?ozone-public.
+type PublicAccess struct {
+	authz.PublicAccess
+	Folders  []authz.PublicAccess // below the prefix
+	ByACL    bool                 // the ACL of the bucket makes something public
+	OpenMode bool                 // the store enforces none of this
+	Policy   string               // the proposed bucket policy; "": none
+}
+
+// GetPublicAccess handles GET ?ozone-public of a bucket: what callers without a signature may do below "prefix". With
+// "propose", a list of the rights Read, List and Write, the response also has the policy that would give these rights.
+func (c *Service) GetPublicAccess(w http.ResponseWriter, r *request.Request, stored client.Bucket) error {
+	b, err := c.Access.WithPolicy(r.Context(), stored)
+	if err != nil {
+		return err
+	}
+	prefix, withoutPolicy := r.Query.Get("prefix"), b
+	withoutPolicy.Policy = nil
+	response := PublicAccess{
+		PublicAccess: b.PublicAccess(prefix, r.Budget), Folders: b.PublicFolders(prefix, r.Budget),
+		ByACL: withoutPolicy.PublicAccess("", r.Budget).Any(), OpenMode: !c.Access.Secure,
+	}
+	if r.Query.Has("propose") {
+		if response.Policy, err = c.proposePolicy(r, prefix); err != nil {
+			return err
+		}
+	}
+	return request.WriteJSON(w, response)
+}
+
+func (c *Service) proposePolicy(r *request.Request, prefix string) (string, error) {
+	if strings.ContainsAny(prefix, "*?") || strings.Contains(prefix, "${") {
+		return "", s3err.InvalidRequest.With("In a policy, a name with *, ? or ${ also stands for other folders. " +
+			"Rename the folder, or edit the bucket policy.")
+	}
+	doc, err := c.Store.GetBucketDocument(r.Context(), r.BucketRef(), client.DocumentPolicy, "")
+	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
+		return "", err
+	}
+	has := func(right string) bool { return strings.Contains(r.Query.Get("propose"), right) }
+	rights := authz.Rights{Read: has("Read"), List: has("List"), Write: has("Write")}
+	policy, err := authz.SetPublicRights(doc.Content, r.Bucket, prefix, rights)
+	return string(policy), err
+}
+
+// ListOwnRights handles GET ?ozone-rights: those of "actions" that the caller may be able to perform in "bucket",
+// below "prefix". The console does not offer the others.
+func (c *Service) ListOwnRights(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
+	if c.Access.Secure && client.Caller(r.Context()) == "" {
+		return r.Deny("anonymous")
+	}
+	var b authz.Bucket
+	if name := r.Query.Get("bucket"); name != "" {
+		stored, err := c.Store.StatBucket(r.Context(), client.S3Bucket(name), "")
+		if err != nil {
+			return err
+		}
+		if b, err = c.Access.WithPolicy(r.Context(), stored); err != nil {
+			return err
+		}
+	}
+	return request.WriteJSON(w, c.Access.Possible(r, b, r.Query.Get("prefix"), askedActions(r)))
+}
+
+// askedActions returns the first words of the parameter "actions".
+func askedActions(r *request.Request) []string {
+	const most = 64
+	actions := strings.Fields(r.Query.Get("actions"))
+	return actions[:min(len(actions), most)]
+}
