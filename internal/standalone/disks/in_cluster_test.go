@@ -51,3 +51,15 @@ func TestDiskOfAnotherMachineIsNamed(t *testing.T) {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }
+
+func TestKeyIsChangedOnSomeDisksOfAMember(t *testing.T) {
+	s := emptyShelf(t, 2)
+	s.o.Role = &machines.Role{Cluster: "cluster", Host: "node1"}
+	s.must(s.start(t.Context()))
+	next := validKey(SSEKey, "4")
+	s.putKey(SSEKey, next, 1)
+	s.refuses("still the old one in " + s.path(2, SSEKey))
+	s.putKey(SSEKey, next, 2)
+	s.must(s.start(t.Context()))
+	s.wantKey(SSEKey, next, 1, 2)
+}

@@ -9,10 +9,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 )
 
@@ -43,10 +41,11 @@ func (s *Set) chooseKeys(disks []*Disk) error {
 	}
 	for _, name := range keyFiles() {
 		key, found, err := chooseKey(name, s.auth.state.Keys[name], disks)
-		if err != nil && s.o.Role == nil { // in a cluster, Options.Keys takes the key from another machine
+		// In a cluster, Options.Keys takes a lost key from another machine.
+		if isReplaceable := s.isGiven(name) || (s.o.Role != nil && !found); err != nil && !isReplaceable {
 			return err
 		}
-		if found {
+		if found && err == nil {
 			s.keys[name] = key
 		}
 	}
@@ -62,34 +61,19 @@ func (s *Set) chooseKeys(disks []*Disk) error {
 	return nil
 }
 
-// chooseKey returns the copy of a key whose checksum matches the label. If no copy matches, the operator has changed
-// the key or the store has no labels yet. chooseKey then returns the content that a majority of the copies have.
-func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, err error) {
-	votes := map[string]int{}
-	var paths, lost []string
-	for _, d := range disks {
-		if key, ok := d.keys[name]; ok && checksum(key) == labelled {
-			return key, true, nil
-		} else if len(key) > 0 && key[0] == 0 { // a bad sector has no vote
-			lost = append(lost, filepath.Join(d.Path, name))
-		} else if ok {
-			votes[checksum(key)]++
-			paths = append(paths, filepath.Join(d.Path, name))
+// isGiven reports whether a key file only repeats a setting, so that operators do not change the file.
+func (s *Set) isGiven(name string) bool { return s.o.Role != nil && name == AdminKey }
+
+// checkKeysUnchanged returns an error if furnish would overwrite a key that an operator has put on a returning disk.
+func (s *Set) checkKeysUnchanged(d *Disk) error {
+	for name, inUse := range s.keys {
+		own, recorded := d.keys[name], d.label.Keys[name]
+		if recorded != "" && checksum(own) != recorded && isOtherKey(name, own, inUse) && !s.isGiven(name) {
+			return fmt.Errorf("its %s was changed, and is not the key in use; "+
+				"put the right file on all disks, and restart the server", name)
 		}
 	}
-	for _, d := range disks {
-		if key, ok := d.keys[name]; ok && 2*votes[checksum(key)] > len(paths) {
-			return key, true, nil
-		}
-	}
-	if len(paths) == 0 && len(lost) > 0 {
-		return nil, false, ozerr.New(ozerr.InvalidRequest, "every copy of a key is damaged: %s. Mount a disk that has "+
-			"the key, or replace these files with your copy of the key; then start again", strings.Join(lost, " "))
-	} else if len(paths) == 0 {
-		return nil, false, nil
-	}
-	return nil, false, ozerr.New(ozerr.InvalidRequest, "%s differ, but each disk needs the same keys. Copy the right "+
-		"file to all folders, and keep the others in a safe place; then start again", strings.Join(paths, " "))
+	return nil
 }
 
 // furnish is an operation that writes the ListFile and the key files to a disk.
@@ -123,16 +107,15 @@ func (s *Set) furnish(d *Disk) error {
 	return nil
 }
 
-// replaceKey is an operation that writes a key to a disk. An existing key file is kept under another name, because it
-// may hold a new key that the operator has not yet put on all disks.
+// replaceKey is an operation that writes a key to a disk. A damaged or outdated file is kept under another name.
 func (s *Set) replaceKey(d *Disk, name string, own []byte, has bool) error {
-	if isGiven := s.o.Role != nil && name == AdminKey; has && !isGiven {
+	if has && !s.isGiven(name) {
 		aside := fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix())
 		if err := replaceFile(d.root, aside, own); err != nil {
 			return err
 		}
 		s.o.Log.Error().Str("file", filepath.Join(d.Path, name)).Str("kept_as", aside).
-			Msg("replaced a key that differs from that of the other disks; to change a key, change it on all disks")
+			Msg("replaced a damaged or outdated key file with that of the other disks")
 	}
 	return replaceFile(d.root, name, s.keys[name])
 }

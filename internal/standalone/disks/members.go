@@ -208,6 +208,9 @@ func (s *Set) missing(matches func(Member) bool) string {
 
 // equip prepares a disk for its use as a member.
 func (s *Set) equip(ctx context.Context, d *Disk, id string) error {
+	if err := s.checkKeysUnchanged(d); err != nil {
+		return err
+	}
 	err := onAll(ctx, s.o.patience, []*Disk{d}, s.furnish)
 	if err == nil {
 		d.become(id)

@@ -71,8 +71,8 @@ func (s *Set) scrubLabels(ctx context.Context) (repairs []outcome[string]) {
 	return repairs
 }
 
-// scrubKeys replaces key files that differ from the key in use, if at least half of the disks have that key. Otherwise
-// an operator may have changed the key for the next start, so the key in use is only saved beside the files.
+// scrubKeys replaces damaged key files, if at least half of the disks have the key in use. If fewer have it, or a file
+// has another key, an operator may have changed the key for the next start, so the key in use is only saved beside it.
 func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 	otherThan := func(key []byte, all []outcome[[]byte]) []outcome[[]byte] {
 		return slices.DeleteFunc(slices.Clone(all), func(o outcome[[]byte]) bool {
@@ -87,7 +87,7 @@ func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 		}
 		for _, o := range wrong {
 			var err error
-			if 2*len(wrong) <= len(all) {
+			if 2*len(wrong) <= len(all) && !isOtherKey(name, o.value, key) {
 				err = s.Do(ctx, o.Disk, func() error { return s.replaceKey(o.Disk, name, o.value, o.err == nil) })
 			} else {
 				err = s.saveKeyInUse(ctx, o.Disk, name)
@@ -105,8 +105,8 @@ func (s *Set) saveKeyInUse(ctx context.Context, d *Disk, name string) error {
 	if s.Do(ctx, d, func() error { return replaceFile(d.root, saved, s.keys[name]) }) != nil {
 		advice = "your copy of the key"
 	}
-	return fmt.Errorf("most disks do not have the key that is in use; unless you have changed the key, "+
-		"replace the file with %s", advice)
+	return fmt.Errorf("it lacks the key that is in use; if you have changed the key, do so on all disks and restart; "+
+		"otherwise replace the file with %s", advice)
 }
 
 // readEverywhere reads a file from all disks in use, and leaves out the disks that fail or hang meanwhile.

@@ -288,3 +288,40 @@ func TestFilesOfAnotherUserAreNoLostDisks(t *testing.T) {
 		t.Error(advice)
 	}
 }
+
+func TestCopyLeavesTheAddedDiskOfItsOriginalAlone(t *testing.T) {
+	s, copied := newShelf(t, 2), emptyShelf(t, 2)
+	added := s.path(2) + "-added"
+	s.must(s.set.Add(t.Context(), added, false))
+	s.stop()
+	label := s.read(filepath.Join(added, labelFile))
+	s.must(os.CopyFS(copied.path(1), os.DirFS(s.path(1))), os.CopyFS(copied.path(2), os.DirFS(s.path(2))))
+	copied.refuses("does not name: " + added)
+	if _, err := Recover(t.Context(), copied.o, ""); !strings.Contains(fmt.Sprint(err), "does not name: "+added) {
+		t.Errorf("the recovery of the copy: %v", err)
+	}
+
+	copied.o.Paths, copied.records = append(copied.o.Paths, copied.path(2)+"-added"), slices.Clone(s.records)
+	s.must(os.CopyFS(copied.path(3), os.DirFS(added)))
+	copied.starts()
+	copied.want("+++")
+	copied.append(1, 10)
+	copied.o.Paths = copied.o.Paths[:2]
+	copied.starts()
+	if s.read(filepath.Join(added, labelFile)) != label {
+		t.Error("the copy has written to the original")
+	}
+	s.starts()
+}
+
+func TestMovedStoreNamesItsLostAddedDisk(t *testing.T) {
+	s := newShelf(t, 2)
+	added := s.path(2) + "-added"
+	s.must(s.set.Add(t.Context(), added, false))
+	s.stop()
+	s.must(os.RemoveAll(added), os.Rename(s.path(1), s.path(1)+"-moved"))
+	s.o.Paths[0] += "-moved"
+	s.refuses("name all its disks, even lost ones")
+	s.o.Paths = append(s.o.Paths, added)
+	s.starts()
+}
