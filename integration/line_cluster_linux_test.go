@@ -154,8 +154,14 @@ func (c *lineCluster) wantServing(machines ...*lineMachine) {
 func (m *lineMachine) refuses(text, args string, variables ...string) {
 	m.t.Helper()
 	m.start(args, variables...)
+	m.awaitExit(text)
+}
+
+// awaitExit waits until the server has failed with the text, without having served S3.
+func (m *lineMachine) awaitExit(text string) {
+	m.t.Helper()
 	if m.serves() || m.process.ProcessState.Success() || !strings.Contains(m.log(), text) {
-		m.t.Fatalf("%s does not refuse %s with %q", m.name, args, text)
+		m.t.Fatalf("%s does not fail with %q", m.name, text)
 	}
 }
 

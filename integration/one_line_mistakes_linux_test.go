@@ -3,6 +3,7 @@ package integration
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -129,4 +130,61 @@ func TestGrowingServerNamesItsMissingDisk(t *testing.T) {
 		m.start(c.line())
 	}
 	server.refuses("only with all its disks, but lacks "+server.path("disk2"), c.line())
+}
+
+// addNamesake returns a machine that takes itself for m, while the other machines reach m, and the line for it.
+func (m *lineMachine) addNamesake() (namesake *lineMachine, line string) {
+	line = m.line()
+	namesake = m.addMachine(len(m.disks))
+	m.all = m.all[:len(m.all)-1]
+	args := m.net.Command(namesake.name, "sh", "-ec",
+		"echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore; ip addr add "+m.host+"/32 dev lo")
+	check(m.t, exec.Command(args[0], args[1:]...).Run())
+	return namesake, strings.Replace(line, m.folders(), namesake.folders(), 1)
+}
+
+func TestReplacedMachineBootsOnceMore(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	if inOwnMounts(t) {
+		return
+	}
+	c := newLineCluster(t, 1, 1, 1)
+	first, second, third := c.all[0], c.all[1], c.all[2]
+	old, oldLine := third.addNamesake()
+	for _, m := range c.all {
+		m.start(quickRepairs + c.line())
+	}
+	c.wantServing(c.all...)
+	first.createUserAndBucket()
+	first.write()
+	third.stop()
+	check(t, exec.Command("cp", "-aT", third.path("disk1"), old.path("disk1")).Run())
+	third.destroy()
+
+	t.Log("the old machine waits while its name leads nowhere, and stops when the replacement answers")
+	old.start(oldLine)
+	old.awaitLog("does not reach this machine")
+	third.start(quickRepairs + c.line())
+	old.awaitExit("another machine has this name")
+	first.await("admin status --check", "3 datanodes")
+
+	t.Log("the old machine starts while it reaches no other")
+	check(t, c.net.Cut(old.name, Drop, first.name, second.name))
+	old.start(oldLine)
+	old.awaitLog("waiting: ")
+	check(t, c.net.Heal())
+	old.awaitExit("another machine has this name")
+	first.await("admin status --check", "3 datanodes")
+
+	t.Log("the status does not hide a machine that is out of service")
+	first.await("admin datanode decommission --force " + third.host)
+	quotes := advice.Quotes{"machine-decommissioned": "ozone admin datanode recommission HOST"}
+	advice.Status{Problems: first.problems}.Follow(t, quotes, func() {
+		first.await("admin datanode recommission " + third.host)
+	})
+	first.await("admin ok-to-stop " + second.host)
+	second.stop()
+	first.write()
+	third.readAll()
 }

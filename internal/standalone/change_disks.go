@@ -172,7 +172,7 @@ func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo) {
 		return
 	}
 	for _, n := range nodes {
-		if s.c.member != nil && !s.c.member.hasHosted(n) {
+		if s.c.member != nil && !s.c.member.mayRetire(n) {
 			continue
 		}
 		_, runs := s.c.nodes.byID.Load(n.ID)

@@ -72,7 +72,7 @@ func (m *member) start(ctx context.Context) error {
 		return err
 	}
 	withdraw := m.c.announce(m.AdminKey, "") // the commands for a recovery work while the start waits
-	return errors.Join(m.awaitCluster(ctx, found.Role == nil), withdraw())
+	return errors.Join(m.awaitCluster(ctx, found.Role == nil, decision.NameChecked), withdraw())
 }
 
 func (m *member) diskOptions() disks.Options {

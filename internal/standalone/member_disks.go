@@ -9,6 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
+	"github.com/mini-ozone/mini-ozone/internal/standalone/machines"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -38,7 +39,8 @@ func (m *member) describeDisks(now disks.Status, nodes []client.NodeInfo) (list 
 }
 
 // reportDisks adds the problems of this machine's disks to the status of the cluster. The disks of a machine that is
-// being decommissioned need no attention, and om reports the data that still have to move.
+// being decommissioned need no attention, and om reports the data that still have to move. But a machine with
+// an om cannot be removed, so its decommissioning is a problem itself.
 func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 	s := m.c.disks
 	now := s.set.Status()
@@ -52,12 +54,46 @@ func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 			p.Items[i] = m.Self.Host + ":" + item
 		}
 	}
+	if machineLeaves(s.members(), nodes) && m.om.id != "" {
+		problems = append(problems, &ompb.Problem{
+			Severity: ompb.Problem_WARNING, Kind: "machine-decommissioned", Count: 1, Items: []string{m.Self.Host},
+			Title:   "A machine with a metadata server is decommissioned",
+			Meaning: "The machine cannot leave the line, but gets no data, so uploads may stop when another one fails.",
+			Action:  `Run "ozone admin datanode recommission HOST", or replace the machine.`,
+		})
+	}
 	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: problems}
 	_, _ = s.leader.Submit(ctx, ompb.New(report)) // the next round reports again
 }
 
-// hasHosted reports whether a datanode runs or ran on this machine, or on the machine that this one has replaced.
-func (m *member) hasHosted(n client.NodeInfo) bool { return n.Host == m.Self.Host || m.wasRemoved(n) }
+// mayRetire reports whether this machine decides about a datanode that is on none of its disks: the datanode of a disk
+// that was removed here, or a dead one of the machine that this one has replaced.
+func (m *member) mayRetire(n client.NodeInfo) bool {
+	return m.wasRemoved(n) || (n.Host == m.Self.Host && n.Health == "DEAD")
+}
+
+// isOfNamesake reports whether a datanode is in service under the name of this machine, but was never on its disks.
+func (m *member) isOfNamesake(n client.NodeInfo) bool {
+	_, runs := m.c.nodes.byID.Load(n.ID)
+	return n.Host == m.Self.Host && n.OpState == string(ompb.InService) && !runs && !m.owns(n) && !m.wasRemoved(n)
+}
+
+func (m *member) owns(n client.NodeInfo) bool {
+	return slices.ContainsFunc(m.c.disks.members(), func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) })
+}
+
+// keepsName reports whether this machine may still manage the datanodes with its name. A machine that was replaced
+// while it was cut off or suspended notices that here, and stops.
+func (m *member) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
+	if !slices.ContainsFunc(nodes, m.isOfNamesake) {
+		return true
+	}
+	err := m.greeter.CheckName(ctx)
+	if errors.Is(err, machines.ErrNameTaken) {
+		m.c.fail(err)
+	}
+	return err == nil
+}
 
 func (m *member) wasRemoved(n client.NodeInfo) bool {
 	return slices.ContainsFunc(m.c.disks.set.Status().Former,
@@ -68,24 +104,12 @@ func (m *member) wasRemoved(n client.NodeInfo) bool {
 // if the machine has run with other disks in the meantime, for example because its own were not mounted.
 func (m *member) reclaimDatanodes(ctx context.Context) error {
 	nodes, err := m.c.client.ListNodes(ctx)
-	if err != nil {
+	if err != nil || !slices.ContainsFunc(nodes, m.isOfNamesake) {
 		return err
 	}
-	var retired []string
-	members, wasReplaced := m.c.disks.members(), false
 	for _, n := range nodes {
-		isOwn := slices.ContainsFunc(members, func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) })
-		_, runs := m.c.nodes.byID.Load(n.ID)
-		switch inService := n.OpState == string(ompb.InService); {
-		case isOwn && !inService:
-			retired = append(retired, n.ID)
-		case !isOwn && !runs && inService && n.Host == m.Self.Host && !m.wasRemoved(n):
-			wasReplaced = true
-		}
-	}
-	for _, id := range retired {
-		if wasReplaced {
-			err = errors.Join(err, m.c.client.SetNodeState(ctx, id, string(ompb.InService), time.Time{}))
+		if m.owns(n) && n.OpState != string(ompb.InService) {
+			err = errors.Join(err, m.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}))
 		}
 	}
 	return err

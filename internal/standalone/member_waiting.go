@@ -22,7 +22,12 @@ const (
 )
 
 // awaitCluster returns when clients can use the cluster through this machine.
-func (m *member) awaitCluster(ctx context.Context, isNew bool) error {
+func (m *member) awaitCluster(ctx context.Context, isNew, nameChecked bool) error {
+	if !nameChecked {
+		if err := m.await(ctx, m.checkNameInCluster); err != nil {
+			return err
+		}
+	}
 	if err := m.await(ctx, m.reclaimDatanodes); err != nil {
 		return err
 	}
@@ -47,12 +52,20 @@ func (m *member) awaitCluster(ctx context.Context, isNew bool) error {
 	return m.await(ctx, m.c.replicateOldBuckets)
 }
 
-// await repeats a step until it succeeds or ctx ends, and logs its error from time to time.
+// checkNameInCluster checks the name of a machine that has started before the others, as soon as those have a leader.
+func (m *member) checkNameInCluster(ctx context.Context) error {
+	if _, err := m.c.client.ListNodes(ctx); err != nil {
+		return err
+	}
+	return m.greeter.CheckName(ctx)
+}
+
+// await repeats a step until it succeeds, the machine must stop or ctx ends, and logs its error from time to time.
 func (m *member) await(ctx context.Context, step func(context.Context) error) error {
 	for nextNotice := time.Now().Add(askTimeout); ; {
 		err := step(ctx)
-		if err == nil {
-			return nil
+		if err == nil || errors.Is(err, machines.ErrNameTaken) {
+			return err
 		}
 		if !ticks.Sleep(ctx, 200*time.Millisecond) {
 			return ctx.Err()

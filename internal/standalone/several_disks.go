@@ -173,18 +173,25 @@ func (s *diskStore) watch(ctx context.Context) {
 			_, _ = s.om.Submit(round, &ompb.Request{Op: empty})
 		}
 		nodes, err := s.c.client.ListNodes(round)
-		if err == nil && s.recordNodes(ctx) == nil {
-			if s.c.member != nil {
-				s.c.member.reportDisks(round, nodes)
-			}
-			s.retireNodes(round, nodes)
-			s.tendReadOnly(nodes)
-			s.removeEmptied(ctx, nodes)
-			_ = s.welcomeBack(ctx) // last, because it outdates nodes; the next round tries again
-		}
 		cancel()
+		if err == nil && s.recordNodes(ctx) == nil && (s.c.member == nil || s.c.member.keepsName(ctx, nodes)) {
+			s.tendNodes(ctx, nodes)
+		}
 		s.membersMu.Unlock()
 	}
+}
+
+// tendNodes is the part of a round of watch that needs om's list of datanodes.
+func (s *diskStore) tendNodes(ctx context.Context, nodes []client.NodeInfo) {
+	round, cancel := context.WithTimeout(ctx, 2*watchInterval)
+	defer cancel()
+	if s.c.member != nil {
+		s.c.member.reportDisks(round, nodes)
+	}
+	s.retireNodes(round, nodes)
+	s.tendReadOnly(nodes)
+	s.removeEmptied(ctx, nodes)
+	_ = s.welcomeBack(ctx) // last, because it outdates nodes; the next round tries again
 }
 
 // roundInterval returns the time between two rounds of watch. In a cluster, it grows with the number of machines,

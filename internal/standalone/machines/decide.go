@@ -14,6 +14,8 @@ import (
 type Decision struct {
 	Role *Role             // nil: the machine founds the cluster
 	Keys map[string][]byte // of a running member; nil if none has answered
+	// NameChecked is false if no other machine could say whom it reaches under the name of this one.
+	NameChecked bool
 
 	waitsFor string // if it is not "", nothing is decided yet
 }

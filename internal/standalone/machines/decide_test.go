@@ -167,3 +167,18 @@ func TestParse(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheMachineThatOthersReachKeepsItsName(t *testing.T) {
+	own := Greeting{Host: "a", Process: "this", Line: lineOf("abc")}
+	for reached, want := range map[[2]string]string{
+		{"this", ""}:      "<nil>",
+		{"", ""}:          "b does not reach this machine at a:9861",
+		{"this", "other"}: "b reaches this machine as a, but c reaches another",
+		{"", "other"}:     ErrNameTaken.Error(),
+	} {
+		err := checkName(own, []witness{{"b", reached[0]}, {"c", reached[1]}})
+		if !strings.HasPrefix(fmt.Sprint(err), want) {
+			t.Errorf("%q: %v, want %s", reached, err, want)
+		}
+	}
+}

@@ -3,7 +3,9 @@ package machines
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +21,7 @@ import (
 // Greeting is what a machine tells every holder of the admin key. It is sent as JSON, like the label that has its Role.
 type Greeting struct {
 	Host        string
+	Process     string // random; tells two servers with the same Host apart
 	Line        Line
 	Credentials string // a keyed hash of the root credentials; "" for the default ones
 
@@ -54,8 +57,14 @@ type Greeter struct {
 	own     atomic.Pointer[Greeting]
 }
 
-// Publish sets the greeting of this machine.
-func (g *Greeter) Publish(own Greeting) { g.own.Store(&own) }
+// Publish sets the greeting of this machine, and fills in its Process.
+func (g *Greeter) Publish(own Greeting) {
+	own.Process = rand.Text()
+	if last := g.own.Load(); last != nil {
+		own.Process = last.Process
+	}
+	g.own.Store(&own)
+}
 
 // Register makes a server answer with the greeting. The server must demand the admin key.
 func (g *Greeter) Register(server *rpc.Server) {
@@ -63,6 +72,7 @@ func (g *Greeter) Register(server *rpc.Server) {
 		text, err := json.Marshal(g.own.Load())
 		return wrapperspb.Bytes(text), err
 	})
+	rpc.Unary(server, callBackMethod, g.callBack)
 }
 
 // Meet greets the other machines until this one can go on, is refused, or ctx ends. notice gets the reasons to wait.
@@ -70,7 +80,7 @@ func (g *Greeter) Meet(ctx context.Context, notice func(why string)) (Decision, 
 	var said string
 	var saidAt time.Time
 	for own := *g.own.Load(); ; {
-		decision, err := decide(own, g.askAll(ctx, own))
+		decision, err := g.meetOnce(ctx, own)
 		if ctx.Err() != nil || err != nil || decision.waitsFor == "" {
 			return decision, cmp.Or(ctx.Err(), err)
 		}
@@ -80,6 +90,23 @@ func (g *Greeter) Meet(ctx context.Context, notice func(why string)) (Decision, 
 		}
 		ticks.Sleep(ctx, greetingPause)
 	}
+}
+
+func (g *Greeter) meetOnce(ctx context.Context, own Greeting) (Decision, error) {
+	answers := g.askAll(ctx, own)
+	decision, err := decide(own, answers)
+	if err != nil || decision.waitsFor != "" {
+		return decision, err
+	}
+	witnesses := g.askWitnesses(ctx, own, answers)
+	switch err := checkName(own, witnesses); {
+	case errors.Is(err, ErrNameTaken):
+		return Decision{}, refusal(err.Error())
+	case err != nil:
+		return Decision{waitsFor: err.Error()}, nil
+	}
+	decision.NameChecked = len(witnesses) > 0
+	return decision, nil
 }
 
 // CheckMasterKeys returns an error while this member must not serve S3 because of its master keys. Meet cannot decide
@@ -127,14 +154,14 @@ func (g *Greeter) askAll(ctx context.Context, own Greeting) (answers []answer) {
 	}
 	var asking sync.WaitGroup
 	for i := range answers {
-		asking.Go(func() { answers[i].Greeting, answers[i].err = g.ask(ctx, answers[i].from) })
+		asking.Go(func() { answers[i].Greeting, answers[i].err = g.ask(ctx, answers[i].from.Address(GreetingPort)) })
 	}
 	asking.Wait()
 	return answers
 }
 
-func (g *Greeter) ask(ctx context.Context, m Machine) (greeting Greeting, _ error) {
-	client := rpc.NewClient(m.Address(GreetingPort), g.Network)
+func (g *Greeter) ask(ctx context.Context, address string) (greeting Greeting, _ error) {
+	client := rpc.NewClient(address, g.Network)
 	defer client.Close()
 	var text wrapperspb.BytesValue
 	if err := client.Call(ctx, greetingMethod, &emptypb.Empty{}, &text); err != nil {

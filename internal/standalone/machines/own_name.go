@@ -1,0 +1,89 @@
+// A replaced machine or a clone has the name of a member, and may itself resolve that name to its own address. So a
+// machine asks the others which process they reach under its name.
+
+package machines
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+)
+
+const callBackMethod = "machine.CallBack"
+
+// ErrNameTaken means that this machine must stop.
+var ErrNameTaken = errors.New("another machine has this name")
+
+// witness says whom another machine reaches under the name of this one.
+type witness struct {
+	host    string
+	process string // Greeting.Process; "" if nobody has answered
+}
+
+// callBack greets an address, and answers with witness.process.
+func (g *Greeter) callBack(ctx context.Context, address *wrapperspb.StringValue) (*wrapperspb.StringValue, error) {
+	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
+	defer cancel()
+	greeting, err := g.ask(ctx, address.Value)
+	if err != nil {
+		return wrapperspb.String(""), nil
+	}
+	return wrapperspb.String(cmp.Or(greeting.Process, "of an older release")), nil
+}
+
+// CheckName returns an error if the other machines do not reach this one under its name. The error wraps ErrNameTaken
+// if they reach only another machine. If no machine answers, there is no error.
+func (g *Greeter) CheckName(ctx context.Context) error {
+	own := *g.own.Load()
+	return cmp.Or(checkName(own, g.askWitnesses(ctx, own, g.askAll(ctx, own))), ctx.Err())
+}
+
+// askWitnesses asks the machines that have answered a greeting to call back. Those of an older release are left out.
+func (g *Greeter) askWitnesses(ctx context.Context, own Greeting, answers []answer) []witness {
+	ctx, cancel := context.WithTimeout(ctx, 2*greetingTimeout)
+	defer cancel()
+	address := own.Line.Find(own.Host).Address(GreetingPort)
+	witnesses := make([]witness, len(answers))
+	var asking sync.WaitGroup
+	for i, a := range answers {
+		if a.err != nil {
+			continue
+		}
+		asking.Go(func() {
+			client := rpc.NewClient(a.from.Address(GreetingPort), g.Network)
+			defer client.Close()
+			var reached wrapperspb.StringValue
+			if client.Call(ctx, callBackMethod, wrapperspb.String(address), &reached) == nil {
+				witnesses[i] = witness{a.from.Host, reached.Value}
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(witnesses, func(w witness) bool { return w.host == "" })
+}
+
+// checkName is the rule of CheckName. It does no I/O.
+func checkName(own Greeting, witnesses []witness) error {
+	this := slices.IndexFunc(witnesses, func(w witness) bool { return w.process == own.Process })
+	other := slices.IndexFunc(witnesses, func(w witness) bool { return w.process != own.Process && w.process != "" })
+	switch {
+	case other >= 0 && this < 0:
+		return fmt.Errorf("%w: %s reaches another server as %s. If this machine was replaced or is a clone, keep its "+
+			"server off. Otherwise stop the other server, let the name lead here, and start again",
+			ErrNameTaken, witnesses[other].host, own.Host)
+	case other >= 0:
+		return fmt.Errorf("%s reaches this machine as %s, but %s reaches another one: "+
+			"give the name the same address everywhere", witnesses[this].host, own.Host, witnesses[other].host)
+	case this < 0 && len(witnesses) > 0:
+		return fmt.Errorf("%s does not reach this machine at %s: correct the name service or the firewall, or stop "+
+			"this server if its machine was replaced", witnesses[0].host, own.Line.Find(own.Host).Address(GreetingPort))
+	}
+	return nil
+}
