@@ -49,20 +49,6 @@ func foldersIn(dir string, n int) string {
 	return fmt.Sprintf("%s/disk{1...%d}", dir, n)
 }
 
-// PIDs returns the process of the server and its children.
-func (s *Server) PIDs() []int {
-	pids := []int{s.PID}
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", s.PID)) // the pattern is valid
-	for _, list := range lists {
-		text, _ := os.ReadFile(list) // the thread may have ended
-		for word := range strings.FieldsSeq(string(text)) {
-			pid, _ := strconv.Atoi(word)
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
-
 // Start runs a server until ctx ends. It returns when the server has printed its http:// address.
 func Start(ctx context.Context, name string, args ...string) (*Server, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
@@ -98,22 +84,6 @@ func (s *Server) Stop() {
 	if s.dir != "" {
 		_ = os.RemoveAll(s.dir)
 	}
-}
-
-// ProcessorTime returns the time that a process has used so far. Linux counts it in hundredths of a
-// second.
-func ProcessorTime(pid int) (user, system time.Duration, err error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, 0, err
-	}
-	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-	var u, s int64
-	if _, err := fmt.Sscan(fields[11]+" "+fields[12], &u, &s); err != nil {
-		return 0, 0, err
-	}
-	const tick = 10 * time.Millisecond
-	return time.Duration(u) * tick, time.Duration(s) * tick, nil
 }
 
 // ResidentMemory returns the memory of a process in bytes.

@@ -197,10 +197,7 @@ func (r *run) backUp(ctx context.Context, name string, n, size int) error {
 	return nil
 }
 
-func processorTime(s *bench.Server) (sum time.Duration) {
-	for _, pid := range s.PIDs() {
-		user, system, _ := bench.ProcessorTime(pid) // 0 for a process that has ended
-		sum += user + system
-	}
-	return sum
+func processorTime(s *bench.Server) time.Duration {
+	user, system, _ := bench.ProcessorTime(s.PID) // 0 for a server that has ended
+	return user + system
 }

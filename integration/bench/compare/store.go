@@ -20,7 +20,7 @@ const bucket = "compare"
 type store struct {
 	path   string
 	server *bench.Server
-	pids   []int
+	pids   []int // the measurements also count their descendants
 	stop   func()
 	next   map[int]int64 // by object size: the number of the next key
 }
@@ -30,7 +30,7 @@ func startStore(ctx context.Context, binary string, folders int) (*store, error)
 	if err != nil {
 		return nil, err
 	}
-	return newStore(ctx, binary, server, server.PIDs(), server.Stop)
+	return newStore(ctx, binary, server, []int{server.PID}, server.Stop)
 }
 
 func newStore(ctx context.Context, path string, server *bench.Server, pids []int, stop func()) (*store, error) {
@@ -136,32 +136,20 @@ func (s *store) measure(ctx context.Context, length time.Duration, j job, r *res
 	case j.get:
 		do = func(ctx context.Context, n int64) error { return load.Get(ctx, s.key(j.size, n%keys), int64(j.size)) }
 	}
-	user, system, err := processorTime(s.pids)
+	user, system, err := bench.ProcessorTime(s.pids...)
 	if err != nil {
 		return err
 	}
-	peak, began := bench.WatchMemory(func() []int { return s.pids }), time.Now()
+	peak, began := bench.WatchMemory(s.pids...), time.Now()
 	rate, err := load.Rate(ctx, length, do)
 	r.peak = max(r.peak, peak())
 	if err != nil {
 		return err
 	}
 	n := rate * time.Since(began).Seconds()
-	user2, system2, err := processorTime(s.pids)
+	user2, system2, err := bench.ProcessorTime(s.pids...)
 	s.next[j.size] += int64(n) + int64(j.callers)
 	u, v := float64((user2-user).Microseconds())/n, float64((system2-system).Microseconds())/n
 	r.rate, r.user, r.system, r.total = append(r.rate, rate), append(r.user, u), append(r.system, v), append(r.total, u+v)
 	return err
-}
-
-// processorTime returns the time that the processes have used so far.
-func processorTime(pids []int) (user, system time.Duration, err error) {
-	for _, pid := range pids {
-		u, s, err := bench.ProcessorTime(pid)
-		if err != nil {
-			return 0, 0, err
-		}
-		user, system = user+u, system+s
-	}
-	return user, system, nil
 }

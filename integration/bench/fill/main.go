@@ -90,7 +90,7 @@ func space(prefix string, disks int) (capacity, used float64, err error) {
 
 // written returns how many bytes the processes of the server have written so far.
 func written(s *bench.Server) (sum float64) {
-	for _, pid := range s.PIDs() {
+	for _, pid := range bench.ProcessTree(s.PID) {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)) // it may have ended
 		var n float64
 		if _, rest, ok := strings.Cut(string(text), "wchar:"); ok {

@@ -100,7 +100,7 @@ func measure(ctx context.Context, r row, program string) error {
 	c := &clients{Load: bench.NewLoad(server.URL+"/overload/", 256)}
 	c.Signed = true
 	defer c.Client.CloseIdleConnections()
-	peak, began := bench.WatchMemory(server.PIDs), time.Now()
+	peak, began := bench.WatchMemory(server.PID), time.Now()
 	r.load(ctx, c)
 	took := time.Since(began).Seconds()
 	fmt.Printf("  %s: %d done, %d failed, %.1f/s, %.1f MB/s, longest %v, peak %d MiB, %d killed\n", program, c.done,
