@@ -36,17 +36,17 @@ func TestIdleDisks(t *testing.T) {
 	mustPut(t, &plainS3{endpoint: s.URL, http: http.DefaultClient}, "/bucket/key", make([]byte, 1<<20))
 	time.Sleep(3 * time.Minute) // for om's checkpoint and the backup of the metadata
 	measure := func() (used time.Duration, memory, sectors int64) {
-		for _, pid := range s.PIDs() {
-			user, system, err := bench.ProcessorTime(pid)
-			check(t, err)
+		user, system, err := bench.ProcessorTime(s.PID)
+		check(t, err)
+		for _, pid := range bench.ProcessTree(s.PID) {
 			resident, err := bench.ResidentMemory(pid)
 			check(t, err)
-			used, memory = used+user+system, memory+resident
+			memory += resident
 		}
 		for _, d := range disks {
 			sectors += sectorsOf(t, d.Dir())
 		}
-		return used, memory, sectors
+		return user + system, memory, sectors
 	}
 	usedBefore, _, before := measure()
 	time.Sleep(*idleFor)

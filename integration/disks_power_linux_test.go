@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -74,6 +73,7 @@ func TestDisksHangAndLosePower(t *testing.T) {
 	write(thaw)
 	newOperator(t).await("the old tables are deleted", func() bool { _, err := os.Stat(tables[0]); return err != nil })
 
+	random := testenv.Rand(t)
 	for range 2 {
 		waitWhole(t, store.om)
 		write(func() {
@@ -88,7 +88,7 @@ func TestDisksHangAndLosePower(t *testing.T) {
 		for _, d := range disks {
 			check(t, d.Restore(t.Context()))
 		}
-		for _, lost := range rand.Perm(4)[:2] {
+		for _, lost := range random.Perm(4)[:2] {
 			t.Log("losing", disks[lost].Dir())
 			check(t, os.RemoveAll(disks[lost].Dir()+"/store"))
 		}

@@ -156,7 +156,7 @@ func TestAnyTwoOfFourDisks(t *testing.T) {
 	admin.run("admin status", "erasure coding (rs-2-2-1024k) saves")
 	waitWhole(t, store.om)
 
-	order := rand.Perm(4)
+	order := testenv.Rand(t).Perm(4)
 	pairs := [][2]int{{0, 1}, {2, 3}}
 	if *everyPair {
 		pairs = append(pairs, [2]int{0, 2}, [2]int{1, 3}, [2]int{0, 3}, [2]int{1, 2})
@@ -221,7 +221,7 @@ func TestStripesAtOnce(t *testing.T) {
 		t.Log("a datanode was too slow")
 		admin.awaitOutput("debug replicas verify /s3v/bucket", `"pass" : true`)
 	}
-	for _, i := range rand.Perm(6)[:2] {
+	for _, i := range testenv.Rand(t).Perm(6)[:2] {
 		c.Datanodes[i].Kill()
 	}
 	stored.verify(t, s3)

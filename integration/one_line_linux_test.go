@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os/exec"
 	"regexp"
@@ -187,7 +186,7 @@ func TestServerGrowsInPlace(t *testing.T) {
 	}
 	for _, layout := range []struct{ disks, steps int }{{1, 90}, {4, 360}} {
 		stride := cmp.Or(*growthStride, layout.steps)
-		for step := 1 + rand.IntN(stride); step <= layout.steps; step += stride {
+		for step := 1 + testenv.Rand(t).IntN(stride); step <= layout.steps; step += stride {
 			t.Run(fmt.Sprintf("%d disks, step %d", layout.disks, step), func(t *testing.T) {
 				growInPlace(t, layout.disks, step)
 			})

@@ -31,7 +31,6 @@ import (
 var (
 	powerCuts = flag.Int("power.cuts", 20, "power losses in TestPowerLoss")
 	powerFS   = flag.String("power.fs", "ext4", "the file system whose power is cut: ext4, btrfs or xfs")
-	powerSeed = flag.Uint64("power.seed", 0, "seed of TestPowerLoss; 0 takes one from the clock")
 )
 
 const (
@@ -47,7 +46,7 @@ const (
 // continues from that state.
 //
 // om's files are small, so that cuts hit markers, memtable flushes and log rotations as often as
-// appends. -power.cuts=200 is the long form. -power.seed repeats a run, except for the scheduling of
+// appends. -power.cuts=200 is the long form. MINI_OZONE_SEED repeats a run, except for the scheduling of
 // processes.
 func TestPowerLoss(t *testing.T) {
 	testenv.Slow(t)
@@ -55,11 +54,8 @@ func TestPowerLoss(t *testing.T) {
 	if inOwnMounts(t) {
 		return
 	}
-	seed := *powerSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-power.seed=%d", seed)
+	seed := testenv.Seed(t)
+	t.Logf("MINI_OZONE_SEED=%d", seed)
 	for _, part := range []struct {
 		name string
 		oms  int // 0: one without a service
@@ -110,7 +106,7 @@ func losePower(t *testing.T, seed uint64, oms, cuts int) {
 		rig.audit(t, clients, cut == cuts-1)
 		rig.undamaged(t)
 		if t.Failed() {
-			t.Fatalf("cut %d of %d (-power.seed=%d)", cut+1, cuts, seed)
+			t.Fatalf("cut %d of %d (MINI_OZONE_SEED=%d)", cut+1, cuts, seed)
 		}
 	}
 	keys := 0

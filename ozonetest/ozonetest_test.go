@@ -1,5 +1,3 @@
-//go:build !nosdk
-
 package ozonetest_test
 
 import (

@@ -3,7 +3,6 @@ package s3g_test
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -18,8 +17,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
-
-var historySeed = flag.Uint64("history.seed", 1, "of TestHistoryAgainstAModel")
 
 // The model follows docs/history.md. It knows nothing of om's tables: a bucket is a map, and a snapshot a copy of it.
 
@@ -75,7 +72,7 @@ func TestHistoryAgainstAModel(t *testing.T) {
 	if testenv.Quick() || testenv.Race {
 		steps = 500
 	}
-	m := &historyModel{town: newTown(t), Rand: rand.New(rand.NewPCG(*historySeed, 0))}
+	m := &historyModel{town: newTown(t), Rand: testenv.Rand(t)}
 	m.suspect = m.clerk("s3:*")
 	m.ok("root", "PUT /plain", "")
 	m.ok("root", "PUT /versioned", "")

@@ -1,4 +1,4 @@
-# The long forms of the tests, the fuzzers, the comparisons with MinIO and the check for known vulnerabilities:
+# The search for bugs, the fuzzers, the comparisons with MinIO and the check for known vulnerabilities:
 # every night, and before a release.
 name: nightly
 on:
@@ -8,7 +8,7 @@ on:
 permissions: {contents: read}
 
 jobs:
-  soak:
+  search:
     runs-on: ubuntu-24.04
     timeout-minutes: 360 # the longest that a job may take, which is why there are several
     strategy:
@@ -18,10 +18,10 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true}
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/run soak SOAK='-part ${{ matrix.part }} -of ${{ strategy.job-total }}'
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run search DURATION=330m SEARCH='-part ${{ matrix.part }} -of ${{ strategy.job-total }}'
       - uses: actions/upload-artifact@v4
         if: failure()
-        with: {name: "soak-logs-${{ matrix.part }}", path: soak-logs}
+        with: {name: "search-logs-${{ matrix.part }}", path: search-logs}
 
   others:
     runs-on: ubuntu-24.04

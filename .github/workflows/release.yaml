@@ -15,12 +15,12 @@ jobs:
     needs: notes
     uses: ./.github/workflows/test.yaml
 
-  soak:
+  search:
     needs: test
     uses: ./.github/workflows/nightly.yaml
 
   publish:
-    needs: [test, soak]
+    needs: [test, search]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

@@ -10,7 +10,6 @@ import (
 )
 
 var (
-	seed     = flag.Uint64("chaos.seed", 0, "seed of TestKills and TestChaos; 0 draws one")
 	kills    = flag.Int("chaos.kills", 200, "processes that TestKills kills")
 	secure   = flag.Bool("chaos.secure", false, "secure mode for TestKills and TestChaos")
 	duration = flag.Duration("chaos.duration", 40*time.Second, "how long TestChaos makes faults")
@@ -22,7 +21,7 @@ func TestKills(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	cfg := DefaultConfig()
-	cfg.Seed, cfg.Secure, cfg.Kills, cfg.Kinds = *seed, *secure, *kills, []Kind{Kill, KillAll}
+	cfg.Secure, cfg.Kills, cfg.Kinds = *secure, *kills, []Kind{Kill, KillAll}
 	cfg.Datanodes, cfg.Settle = 3, 0
 	cfg.Clients, cfg.Rate = 16, 200
 	cfg.Pause, cfg.Down, cfg.Duration = 400*time.Millisecond, 300*time.Millisecond, 12*time.Hour
@@ -84,7 +83,7 @@ func TestChaos(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	cfg := DefaultConfig()
-	cfg.Seed, cfg.Secure, cfg.Duration, cfg.Floor = *seed, *secure, *duration, 4
+	cfg.Secure, cfg.Duration, cfg.Floor = *secure, *duration, 4
 	if *duration < 10*time.Minute {
 		cfg.Frozen, cfg.Rate, cfg.Settle = 6*time.Second, 80, 0
 		cfg.Kinds = []Kind{Kill, KillAll, Freeze, Stop, Roll, Failpoint}
@@ -98,7 +97,7 @@ func TestSecureChaos(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	cfg := DefaultConfig()
-	cfg.Seed, cfg.Secure, cfg.Datanodes = *seed, true, 4
+	cfg.Secure, cfg.Datanodes = true, 4
 	cfg.Kinds = []Kind{Kill, KillAll, Freeze, Stop, Failpoint}
 	cfg.Calm, cfg.Duration, cfg.Frozen, cfg.Rate, cfg.Floor, cfg.Settle = 2*time.Second, 12*time.Second, 3*time.Second, 60, 2, 0
 	check(t, cfg)
@@ -111,7 +110,7 @@ func TestEncodingChaos(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	cfg := DefaultConfig()
-	cfg.Seed, cfg.Secure, cfg.Scheme, cfg.Duration, cfg.Floor, cfg.Settle = *seed, true, "rs-3-2-1024k", *duration, 2, 5*time.Minute
+	cfg.Secure, cfg.Scheme, cfg.Duration, cfg.Floor, cfg.Settle = true, "rs-3-2-1024k", *duration, 2, 5*time.Minute
 	if *duration < 3*time.Minute {
 		cfg.Gateways, cfg.Kinds = 1, []Kind{Kill, KillAll, Freeze, Stop, Failpoint}
 		cfg.Duration, cfg.Frozen, cfg.Rate = *duration/2, 3*time.Second, 60

@@ -33,7 +33,6 @@ import (
 var (
 	damageCases    = flag.Int("chaos.damage", 40, "files that TestDamageIsRepaired damages")
 	damageClusters = flag.Int("chaos.damage.clusters", 2, "clusters it does that to, each its part; as many at a time as -parallel says")
-	damageSeed     = flag.Uint64("chaos.damage.seed", 0, "its seed; 0 takes one from the clock")
 )
 
 const (
@@ -56,11 +55,8 @@ const (
 // The long form is -chaos.damage=2000 -chaos.damage.clusters=3 -parallel=3.
 func TestDamageIsRepaired(t *testing.T) {
 	testenv.Slow(t)
-	seed := *damageSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-chaos.damage=%d -chaos.damage.clusters=%d -chaos.damage.seed=%d", *damageCases, *damageClusters, seed)
+	seed := testenv.Seed(t)
+	t.Logf("-chaos.damage=%d -chaos.damage.clusters=%d MINI_OZONE_SEED=%d", *damageCases, *damageClusters, seed)
 	programs(t) // builds them, which may take longer than the first rounds
 	for i := range *damageClusters {
 		t.Run(fmt.Sprintf("cluster%d", i), func(t *testing.T) {

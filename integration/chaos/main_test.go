@@ -60,7 +60,7 @@ func check(t *testing.T, cfg Config) *Report {
 		cfg.Dir = keptDir(t)
 	}
 	if cfg.Seed == 0 {
-		cfg.Seed = RandomSeed()
+		cfg.Seed = testenv.Seed(t)
 	}
 	t.Logf("seed %d, in %s", cfg.Seed, cfg.Dir)
 	report, err := Run(t.Context(), cfg)

@@ -92,7 +92,7 @@ func TestDatanodeStalls(t *testing.T) {
 	}
 	for _, what := range []string{"nothing", "killed", "frozen"} {
 		t.Run(what, func(t *testing.T) {
-			victim := c.Datanodes[rand.IntN(len(c.Datanodes))]
+			victim := c.Datanodes[testenv.Rand(t).IntN(len(c.Datanodes))]
 			l := load(t, s, body, func() {
 				var err error
 				switch what {

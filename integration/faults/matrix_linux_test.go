@@ -76,7 +76,7 @@ func programs(t *testing.T) string {
 }
 
 // TestEveryFault runs the workload of each layout without a fault, to see which calls it makes, and then once for each
-// fault. `make soak` runs it.
+// fault. `make search` runs it.
 func TestEveryFault(t *testing.T) {
 	if *matrixFor == 0 {
 		t.Log("only with -faults.for")

@@ -18,7 +18,6 @@ import (
 var (
 	runs     = flag.Int("lin.runs", 0, "runs of TestLinearizable, of all scenarios in turn; 0: one of each")
 	duration = flag.Duration("lin.duration", 20*time.Second, "how long faults strike in a run")
-	seed     = flag.Uint64("lin.seed", 0, "seed of the first run of TestLinearizable; 0: one from the clock")
 	only     = flag.String("lin.scenario", "", "the only scenario to run")
 	before   = flag.Int("lin.before", 150, "requests that must be acknowledged before the first fault")
 	floor    = flag.Int("lin.floor", 600, "requests that must be acknowledged in a run")
@@ -63,10 +62,7 @@ func testMain(m *testing.M) int {
 // the clients got, and after each fault the cluster must work again.
 func TestLinearizable(t *testing.T) {
 	testenv.Slow(t)
-	first := *seed
-	if first == 0 {
-		first = uint64(time.Now().UnixNano())
-	}
+	first := testenv.Seed(t)
 	scenarios := Scenarios()
 	n := *runs
 	if n == 0 {
@@ -109,7 +105,7 @@ func linearizable(t *testing.T, s Scenario, seed uint64) {
 	if *strict { // 30 to 60 s
 		length += time.Duration(rand.New(rand.NewPCG(seed, 2)).Int64N(int64(length) + 1))
 	}
-	t.Logf("again: go test ./integration/lin -run TestLinearizable -lin.scenario=%s -lin.seed=%d", s.Name, seed)
+	t.Logf("again: MINI_OZONE_SEED=%d go test ./integration/lin -run TestLinearizable -lin.scenario=%s", seed, s.Name)
 	r, err := Run(t.Context(), Options{
 		Scenario: s, Seed: seed, Duration: length, Bin: bin, Dir: dir, Network: network,
 		Before: *before, Floor: *floor, Patience: 3 * time.Minute, Log: t.Logf,

@@ -1,9 +1,7 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -46,8 +44,7 @@ func newBeliever(t *testing.T, seed uint64) *believer {
 func TestAnswersHold(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	seed := cmp.Or(*firstSeed, 1+rand.Uint64N(1<<32))
-	t.Logf("-sim.seed %d", seed)
+	seed := testenv.Seed(t)
 	simnet.Run(t, func(t *testing.T) {
 		b, destroyed := newBeliever(t, seed), 0
 		for _, i := range b.rng.Perm(len(weaknesses)) {

@@ -94,10 +94,7 @@ func (h *churn) check(t *testing.T, p backup.Point, got objects) {
 func TestEveryPointRestores(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	seed := max(*firstSeed, 1)
-	if *firstSeed == 0 {
-		seed += rand.Uint64N(1 << 32)
-	}
+	seed := testenv.Seed(t)
 	t.Log("seed", seed)
 	simnet.Run(t, func(t *testing.T) {
 		v, e := newVault(t, false), &episode{cluster: newCluster(t, seed), pace: pace{hurry: make(chan struct{})}}

@@ -169,9 +169,9 @@ func (m *machine) strike() {
 // TestWhoMayWrite starts a server with any half of its disks, while disks go away, hang, fail, return, join and leave.
 // Whenever it accepts a write, it must have all earlier ones. With all disks it must accept writes.
 func TestWhoMayWrite(t *testing.T) {
-	first := cmp.Or(*firstSeed, rand.Uint64N(1e9))
+	first := testenv.Seed(t)
 	for seed := first; seed < first+uint64(max(*episodes, testenv.Cases(6))); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newMachine(t, seed, []int{4, 2, 6, 4, 3, 5}[seed%6])
 				for range 60 {

@@ -29,5 +29,5 @@
 // The seed fixes the faults and the requests, but not Go's scheduler or the random timeouts of raft. So repeat a seed
 // until its failure returns, and add -sim.log to see what the servers do:
 //
-//	go test ./integration/sim -run TestFaults -sim.seed 7 -sim.episodes 1 -count 20 -failfast
+//	MINI_OZONE_SEED=7 go test ./integration/sim -run TestFaults -sim.episodes 1 -count 20 -failfast
 package sim

@@ -26,7 +26,6 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("sim.seed", 0, "the seed of the first episode; 0 draws one")
 	episodes  = flag.Int("sim.episodes", 0, "how many episodes TestFaults runs; 0: the usual number")
 	onlyFault = flag.String("sim.fault", "", "use only the faults whose names contain this text")
 )
@@ -42,10 +41,7 @@ const (
 // responses together must be linearizable, and the cluster must work again after each fault. At the end, everything
 // that was acknowledged must be there, with all its replicas or shards.
 func TestFaults(t *testing.T) {
-	first := *firstSeed
-	if first == 0 {
-		first = 1 + rand.Uint64N(1<<32)
-	}
+	first := testenv.Seed(t)
 	var failed atomic.Bool
 	wanted := cmp.Or(*episodes, testenv.Cases(4))
 	for seed := first; seed < first+uint64(wanted); seed++ {

@@ -28,7 +28,7 @@ func TestReplicationUnderFaults(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
-		e := newEpisode(t, cmp.Or(*firstSeed, 33))
+		e := newEpisode(t, testenv.Seed(t))
 		e.stop(gateways...)
 		e.replicates = true
 		e.start(gateways...)

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
@@ -23,7 +22,6 @@ import (
 
 var (
 	damageCases = flag.Int("damage.cases", 0, "files of datanodes that TestDamagedReplica damages; 0: the usual number")
-	damageSeed  = flag.Uint64("damage.seed", 0, "its seed; 0 takes one from the clock")
 )
 
 // TestDamagedReplica flips a bit in a random file of one of three datanodes, or truncates it,
@@ -31,11 +29,8 @@ var (
 // completely and in part. Every byte must be right, if necessary from another replica. New
 // writes must work, too. Use -damage.cases=2000 for a long run.
 func TestDamagedReplica(t *testing.T) {
-	seed := *damageSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-damage.seed=%d", seed)
+	seed := testenv.Seed(t)
+	t.Logf("MINI_OZONE_SEED=%d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	outcomes := map[string]int{}
 	wanted := cmp.Or(*damageCases, testenv.Cases(100))
@@ -43,7 +38,7 @@ func TestDamagedReplica(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n, err := damageWorld(rng.Uint64(), rng, outcomes)
 			if err != nil {
-				t.Fatalf("case %d: %v (-damage.seed=%d)", done, err, seed)
+				t.Fatalf("case %d: %v (MINI_OZONE_SEED=%d)", done, err, seed)
 			}
 			done += n
 		})

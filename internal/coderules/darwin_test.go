@@ -29,8 +29,7 @@ type listed struct {
 // which takes minutes.
 func TestDarwin(t *testing.T) {
 	testenv.Slow(t)
-	// With the tag, this also checks that the tests compile as "make test" builds them without CI=true.
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags=nosdk", "-test", "-deps",
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-test", "-deps",
 		"-json=Dir,ImportPath,ForTest,GoFiles,ImportMap", module+"...")
 	cmd.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
 	cmd.Stderr = os.Stderr

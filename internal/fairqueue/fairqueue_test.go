@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // flood lets many requests of a class ask for n units each, and keep them. It returns how many units they got.
@@ -82,15 +84,16 @@ func TestRandomUseStaysWithinTheCapacityAndLeaksNothing(t *testing.T) {
 		var inUse atomic.Int64
 		var users sync.WaitGroup
 		for i := range 40 {
+			random := rand.New(rand.NewPCG(testenv.Seed(t), uint64(i)))
 			users.Go(func() {
 				for range 50 {
-					n, class := 1+rand.Int64N(capacity/3), Class{User: fmt.Sprint(i % 5), Small: i%2 == 0}
-					ctx, cancel := context.WithTimeout(t.Context(), rand.N[time.Duration](20))
+					n, class := 1+random.Int64N(capacity/3), Class{User: fmt.Sprint(i % 5), Small: i%2 == 0}
+					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(20)))
 					if grant, err := q.Admit(ctx, class, n); err == nil {
 						if now := inUse.Add(n); now > capacity {
 							t.Errorf("%d of %d units are in use", now, capacity)
 						}
-						time.Sleep(rand.N[time.Duration](5))
+						time.Sleep(time.Duration(random.IntN(5)))
 						inUse.Add(-n)
 						grant.Shrink(n / 2)
 						grant.Release()

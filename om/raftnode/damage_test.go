@@ -21,18 +21,14 @@ import (
 
 var (
 	damageCases = flag.Int("damage.cases", 0, "files that TestDamageIsRefusedOrHarmless damages; 0: the usual number")
-	damageSeed  = flag.Uint64("damage.seed", 0, "its seed; 0 takes one from the clock")
 )
 
 // TestDamageIsRefusedOrHarmless flips a bit in a random file of an om, or truncates the file, and
 // starts the om. It must refuse to start, or have exactly the state that it had. Use
 // -damage.cases=2000 for a long test.
 func TestDamageIsRefusedOrHarmless(t *testing.T) {
-	seed := *damageSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-damage.seed=%d", seed)
+	seed := testenv.Seed(t)
+	t.Logf("MINI_OZONE_SEED=%d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	sources := map[string]*damageSource{"killed": killedOM(t), "stopped": stoppedOM(t)}
 	outcomes := map[string]int{}
@@ -47,7 +43,7 @@ func TestDamageIsRefusedOrHarmless(t *testing.T) {
 		}
 		outcomes[fmt.Sprintf("%s, %s: %s", name, kind, verdict)]++
 		if t.Failed() {
-			t.Fatalf("case %d (-damage.seed=%d)", i, seed)
+			t.Fatalf("case %d (MINI_OZONE_SEED=%d)", i, seed)
 		}
 	}
 	for _, o := range slices.Sorted(maps.Keys(outcomes)) {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -20,20 +19,13 @@ import (
 // TestAllRequests sends random sequences of all requests that can change versions, from ordinary and from hostile
 // callers. The model does not predict which requests om accepts. It applies what om has acknowledged, and after each
 // step the store must show exactly that.
-//
-// A seed determines its trial. To try others than the usual ones:
-//
-//	OZONE_TEST_SEEDS=1000-9999 go test ./om/state -run TestAllRequests -timeout 1h
 func TestAllRequests(t *testing.T) {
 	testenv.WithoutRace(t)
-	first, last := uint64(1), uint64(150)
-	chosen := os.Getenv("OZONE_TEST_SEEDS")
-	if _, err := fmt.Sscanf(chosen, "%d-%d", &first, &last); chosen != "" && err != nil {
-		t.Fatalf("OZONE_TEST_SEEDS must be a range such as 1000-9999: %v", err)
-	}
+	const trials = 150
+	first := testenv.Seed(t)
 	acknowledged, passed := map[string]int{}, uint64(0)
-	for seed := first; seed <= last; seed++ {
-		if testenv.Quick() && chosen == "" && seed > 30 && len(neverDrawn(acknowledged)) == 0 {
+	for seed := first; seed < first+trials; seed++ {
+		if testenv.Quick() && seed >= first+30 && len(neverDrawn(acknowledged)) == 0 {
 			break
 		}
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -42,7 +34,7 @@ func TestAllRequests(t *testing.T) {
 		})
 	}
 	t.Log("acknowledged requests:", acknowledged)
-	if names := neverDrawn(acknowledged); chosen == "" && passed == last && len(names) > 0 {
+	if names := neverDrawn(acknowledged); passed == trials && len(names) > 0 {
 		t.Errorf("no trial has made the requests %v: add moves, or list them as ones that change no version", names)
 	}
 }

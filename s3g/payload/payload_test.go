@@ -20,6 +20,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -300,10 +301,10 @@ func TestLarge(t *testing.T) {
 			}
 			defer b.Close()
 			whole := sha256.New()
-			buf := make([]byte, 100_000)
+			buf, random := make([]byte, 100_000), testenv.Rand(t)
 			for err == nil {
 				var n int
-				n, err = b.Read(buf[:1+rand.IntN(len(buf))])
+				n, err = b.Read(buf[:1+random.IntN(len(buf))])
 				whole.Write(buf[:n])
 				clear(buf[:n])
 			}

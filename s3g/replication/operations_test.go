@@ -1,5 +1,3 @@
-//go:build !nosdk
-
 package replication_test
 
 import (

@@ -1,5 +1,3 @@
-//go:build !nosdk
-
 package root
 
 import (
@@ -7,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -29,8 +26,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
-
-var moveSeed = flag.Uint64("move.seed", 1, "seed of the changes in TestMoveRandomChanges")
 
 // Between three imports the source changes at random, in every way that an import has to notice. After each, a
 // judge describes both stores. It shares no code with the import: it reads all bytes with AWS's SDK, and signs in
@@ -100,7 +95,7 @@ type changer struct {
 }
 
 func newChanger(t *testing.T, url string) *changer {
-	c := &changer{Rand: rand.New(rand.NewPCG(*moveSeed, 0)), t: t, url: url, s3: sdkClient(url, moveRoot, moveSecret), credentials: map[[2]string]bool{}}
+	c := &changer{Rand: testenv.Rand(t), t: t, url: url, s3: sdkClient(url, moveRoot, moveSecret), credentials: map[[2]string]bool{}}
 	c.mc("ready", "m")
 	for _, name := range []string{"plain", "versions", "suspended", "locked", "probe"} {
 		c.must(c.s3.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name, ObjectLockEnabledForBucket: new(name == "locked")}))

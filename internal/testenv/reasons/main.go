@@ -1,4 +1,4 @@
-// Command reasons reads the output of "go test -json", and prints the last lines of each test that has failed,
+// Command reasons reads a file with the output of "go test -json", and prints the last lines of each failed test,
 // without the logs of servers. Those are so long that the end of a CI log would not show why a test failed.
 package main
 
@@ -15,7 +15,11 @@ import (
 const maxLines = 6
 
 func main() {
-	if err := printReasons(os.Stdout, os.Stdin); err != nil {
+	events, err := os.Open(os.Args[1])
+	if err == nil {
+		err = printReasons(os.Stdout, events)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
