@@ -131,6 +131,7 @@ func TestContainers(t *testing.T) {
 	testenv.Need(t, "docker")
 	c := startContainers(t, nil)
 	t.Run("clients", func(t *testing.T) { runClients(t, open(c.endpoint)) })
+	t.Run("undo after goofys", func(t *testing.T) { undoAfterGoofys(t, c) })
 
 	s3 := &plainS3{endpoint: c.endpoint, http: &http.Client{Timeout: requestTimeout}}
 	before := bytes.Repeat([]byte("before"), 100_000)

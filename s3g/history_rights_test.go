@@ -216,38 +216,6 @@ func TestDeletedBucketThatS3NeverSaw(t *testing.T) {
 	w.fails("alice", fmt.Sprint("POST /logs?ozone-undelete=", hidden.ID), "", 404, "NoSuchBucket")
 }
 
-func TestUndoWarnsOfAdjacentChangesOnlyWhereTheCallerMayList(t *testing.T) {
-	w := newTown(t)
-	w.ok("root", "PUT /bucket", "")
-	for _, key := range []string{"private/a", "public/a"} {
-		w.ok("root", "PUT /bucket/"+key, "")
-		w.ok("root", "DELETE /bucket/"+key, "")
-	}
-	undoLatest := func(folder string) string {
-		var list []struct {
-			At, Until, By, Prefix string
-			Scope                 json.RawMessage
-		}
-		answer := w.ok("root", "GET /bucket?ozone-accidents&prefix="+folder, "")
-		if err := json.Unmarshal([]byte(answer), &list); err != nil || len(list) == 0 {
-			t.Fatal(answer, err)
-		}
-		a := list[0]
-		return "POST /bucket?dry-run&" + url.Values{
-			"ozone-undo": {a.At}, "until": {a.Until}, "by": {a.By}, "prefix": {a.Prefix}, "scope": {string(a.Scope)},
-		}.Encode()
-	}
-	ofBucket, ofFolder, clerk := undoLatest(""), undoLatest("public/"), w.historian(w.clerk("s3:*"))
-	if page := w.ok(clerk, ofBucket, ""); !strings.Contains(page, `"adjacent"`) {
-		t.Errorf("no warning: %s", page)
-	}
-	w.ok("root", "PUT /bucket?policy", policyOf(`Deny * ListBucket . {"StringNotLike":{"s3:prefix":"public/*"}}`))
-	w.denied(clerk, ofBucket, "")
-	if page := w.ok(clerk, ofFolder, ""); strings.Contains(page, `"adjacent"`) {
-		t.Errorf("a warning about another folder: %s", page)
-	}
-}
-
 func TestUndoRefillsAnUndeletedBucketAndNamesTheDeletionsOfOthers(t *testing.T) {
 	w := newTown(t)
 	w.ok("root", "PUT /bucket", "")

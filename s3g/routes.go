@@ -280,7 +280,7 @@ func (g *gateway) bucketExtensionRows() []row {
 			action: "s3:ListBucket", handle: h.ListAccidents},
 		{method: "POST", sub: "ozone-undo", op: "UndoChanges",
 			params: []string{
-				"prefix", "by", "until", "scope", "exact", "all", "deleted", "deleted-by", "keep-settings",
+				"prefix", "by", "until", "exact", "all", "deleted", "deleted-by", "keep-settings",
 				"after", "dry-run",
 			},
 			action: "s3:ListBucket", handle: h.UndoChanges},

@@ -43,44 +43,22 @@ func historyFrom(h *ompb.HistoryInfo) *History {
 	}
 }
 
-// Accident is a series of deletions and overwrites by one user.
+// Accident is a series of deletions and overwrites by one user, or a burst within such a series.
 type Accident struct {
 	Description string // such as "alice deleted 48,112 objects (31 GiB) in holiday/"
 	Began       time.Time
-	Undo        UndoOptions // that bring back what it has removed
+	At, Until   Moment // the period, as in UndoOptions
+	By          string
+	IsPart      bool // of a longer series, which counts these changes too
 }
 
 // ListAccidents returns the latest and the largest accidents that can be undone, the latest first. Of the options, it
-// uses Prefix, ExpectedOwner and DeletedID. The time that it takes grows with the history of the bucket.
+// uses Prefix, SingleKey, By, Until, ExpectedOwner and DeletedID. The time that it takes grows with the history of the
+// bucket.
 func (c *Client) ListAccidents(ctx context.Context, ref BucketRef, o UndoOptions) ([]Accident, error) {
-	all, err := c.accidents(ctx, ref, o)
-	if err != nil {
-		return nil, err
-	}
-	slices.Reverse(all)
-	return mapSlice(all, func(a *ompb.Accident) Accident {
-		return Accident{Description: a.Describe(), Began: fromNS(a.FirstNs), Undo: undoOf(a, o.Prefix)}
-	}), nil
-}
-
-// undoOf returns the options that undo an accident from the list of a folder.
-func undoOf(a *ompb.Accident, folder string) UndoOptions {
-	undo := UndoOptions{
-		At: Moment{Index: a.FirstIndex - 1}, Until: Moment{Index: a.LastIndex}, By: a.User, Prefix: a.Prefix,
-		Scope: AccidentScope{
-			Folder: folder, Began: fromNS(a.FirstNs), Ended: fromNS(a.LastNs), OnlyDeleted: a.Overwritten == 0,
-		},
-	}
-	if len(folder) > len(a.Prefix) {
-		undo.Prefix = folder
-	}
-	return undo
-}
-
-// accidents returns om's list for ListAccidents, the oldest first.
-func (c *Client) accidents(ctx context.Context, ref BucketRef, o UndoOptions) ([]*ompb.Accident, error) {
 	op := &ompb.ListAccidents{
-		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, Prefix: o.Prefix, DeletedId: o.DeletedID,
+		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, DeletedId: o.DeletedID,
+		Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By, Until: momentTo(o.Until),
 	}
 	for op.SoFar == nil || op.SoFar.More {
 		resp, err := c.submit(ctx, ompb.New(op))
@@ -89,14 +67,36 @@ func (c *Client) accidents(ctx context.Context, ref BucketRef, o UndoOptions) ([
 		}
 		op.SoFar = cmp.Or(resp.GetAccidents(), &ompb.AccidentList{})
 	}
-	return op.SoFar.Accidents, nil
+	slices.Reverse(op.SoFar.Accidents)
+	return mapSlice(op.SoFar.Accidents, func(a *ompb.Accident) Accident {
+		return Accident{
+			Description: a.Describe(), Began: fromNS(a.FirstNs), IsPart: a.IsPart,
+			At: Moment{Index: a.FirstIndex - 1}, Until: Moment{Index: a.LastIndex}, By: a.User,
+		}
+	}), nil
+}
+
+// Place describes a folder or an object for an undo.
+type Place struct {
+	Exists         bool   // in the bucket or in its history
+	BeforeLastLoss Moment // before the object was last deleted or overwritten; zero: the history has no such change
+}
+
+// FindPlace looks for the keys that an undo selects. Of the options, it uses Prefix, SingleKey, By and DeletedID.
+func (c *Client) FindPlace(ctx context.Context, ref BucketRef, o UndoOptions) (Place, error) {
+	resp, err := c.submit(ctx, ompb.New(&ompb.FindUndoPlace{
+		Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By,
+	}))
+	place := resp.GetUndoPlace()
+	return Place{Exists: place.GetExists(), BeforeLastLoss: Moment{Index: place.GetBeforeLastLoss()}}, err
 }
 
 // UndoOptions select what an undo brings back: the objects that were deleted or overwritten after At.
 type UndoOptions struct {
 	At            Moment
-	Until         Moment // only keys that were changed between At and Until; zero: all
+	Until         Moment // keys that have changed since then stay as they are; zero: the present
 	Prefix        string
+	SingleKey     bool   // Prefix is the key of one object
 	By            string // only the changes that this user has made last to each key; "": all
 	After         []byte // UndoPlan.Next of the previous page
 	Limit         int    // 0: 1000
@@ -115,8 +115,6 @@ type UndoOptions struct {
 	DeletedBy string
 	// ByAdministrator lets the steps exceed quotas, and use the reserve of om's disk.
 	ByAdministrator bool
-	// Scope is set for the undo of an accident. The plan then warns of adjacent damage.
-	Scope AccidentScope
 }
 
 // UndoPlan is a page of the steps of an undo, in order of keys. It may be empty although more pages follow.
@@ -160,7 +158,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, At: momentTo(o.At), Until: momentTo(o.Until),
 		Prefix: o.Prefix, By: o.By, After: o.After, Limit: limit32(o.Limit), AcceptIncomplete: o.AcceptIncomplete,
 		LockFiles: o.LockFiles, Exact: o.Exact, DeletedId: o.DeletedID, LastVersions: o.At.Emptied,
-		DeletedBy: o.DeletedBy, OnlyDeleted: o.Scope.OnlyDeleted,
+		DeletedBy: o.DeletedBy, SingleKey: o.SingleKey,
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
@@ -226,7 +224,8 @@ func (c *Client) restore(ctx context.Context, ref BucketRef, steps []UndoStep, e
 		if done.Before.IsZero() {
 			done.Before.Index = resp.GetRestores().GetBeforeIndex()
 		}
-		done.After.Index, done.By = resp.GetRestores().GetBeforeIndex()+1, resp.GetRestores().GetActor()
+		done.After.Index = resp.GetRestores().GetBeforeIndex() + 1
+		done.By = ompb.UserName(resp.GetRestores().GetActor())
 		errs := mapSlice(resp.GetRestores().GetErrors(), ozerr.FromProto)
 		// om does a limited amount of work in one step.
 		if n := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, ozerr.Unavailable) }); n >= 0 {

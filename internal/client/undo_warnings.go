@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -9,8 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// undoWarnings returns the warnings of a page of a plan. The last page also warns of unfinished uploads and of
-// adjacent accidents.
+// undoWarnings returns the warnings of a page of a plan. The last page also warns of unfinished uploads.
 func (c *Client) undoWarnings(ctx context.Context, ref BucketRef, o UndoOptions,
 	plan *ompb.UndoPlan) (list undowarning.List, err error) {
 	for _, w := range plan.GetWarnings() {
@@ -29,11 +27,7 @@ func (c *Client) undoWarnings(ctx context.Context, ref BucketRef, o UndoOptions,
 		return list, nil
 	}
 	uploads, err := c.unfinishedUploads(ctx, ref, o, plan)
-	if err != nil {
-		return nil, err
-	}
-	adjacent, err := c.adjacentAccidents(ctx, ref, o)
-	return slices.Concat(list, uploads, adjacent), err
+	return slices.Concat(list, uploads), err
 }
 
 // unfinishedUploads warns of the uploads among the changes of a plan. They may be those of honest clients, and an abort
@@ -44,9 +38,10 @@ func (c *Client) unfinishedUploads(ctx context.Context, ref BucketRef, o UndoOpt
 	for {
 		page, err := c.ListUploads(ctx, ref, next)
 		for _, upload := range page.Uploads {
-			ofUser := o.By == "" || o.By == upload.CreatedBy
-			if ofUser && plan.GetAtIndex() < upload.CreatedIndex && upload.CreatedIndex <= plan.GetUntilIndex() {
-				name := upload.Key + " by " + cmp.Or(upload.CreatedBy, "-")
+			ofUser := o.By == "" || o.By == ompb.UserName(upload.CreatedBy)
+			inPeriod := plan.GetAtIndex() < upload.CreatedIndex && upload.CreatedIndex <= plan.GetUntilIndex()
+			if ofUser && inPeriod && (!o.SingleKey || upload.Key == o.Prefix) {
+				name := upload.Key + " by " + ompb.UserName(upload.CreatedBy)
 				found.Add(undowarning.Warning{Kind: undowarning.Uploads, Count: 1, First: name})
 			}
 		}

@@ -8,25 +8,24 @@ type Kind string
 
 // The kinds of warnings. Text explains them. The last four concern the whole bucket, and name no key.
 const (
-	LockFile        Kind = "lock-file"
-	Newer           Kind = "newer"
-	Shared          Kind = "shared"
-	OfOthers        Kind = "of-others"
-	ChangedSince    Kind = "changed-since"
-	RestoredEarlier Kind = "restored-earlier"
-	ReplacesLater   Kind = "replaces-later"
-	KeepsLater      Kind = "keeps-later"
-	Uncovered       Kind = "uncovered"
-	Superseded      Kind = "superseded"
-	Expired         Kind = "expired"
-	Relabelled      Kind = "relabelled"
-	Taken           Kind = "taken"
-	DeletedByOther  Kind = "deleted-by-other"
-	Uploads         Kind = "uploads"
-	Adjacent        Kind = "adjacent"
-	Incomplete      Kind = "incomplete"
-	LostVersions    Kind = "lost-versions"
-	LostDeletions   Kind = "lost-deletions"
+	LockFile       Kind = "lock-file"
+	Newer          Kind = "newer"
+	Filled         Kind = "filled"
+	Shared         Kind = "shared"
+	OfOthers       Kind = "of-others"
+	ChangedSince   Kind = "changed-since"
+	KeepsLater     Kind = "keeps-later"
+	Uncovered      Kind = "uncovered"
+	Superseded     Kind = "superseded"
+	Expired        Kind = "expired"
+	Relabelled     Kind = "relabelled"
+	Taken          Kind = "taken"
+	DeletedByOther Kind = "deleted-by-other"
+	Uploads        Kind = "uploads"
+	Incomplete     Kind = "incomplete"
+	LostNewObjects Kind = "lost-new-objects"
+	LostVersions   Kind = "lost-versions"
+	LostDeletions  Kind = "lost-deletions"
 )
 
 // Text returns a sentence without its full stop, which the keys can follow. by is the user whose changes are undone.
@@ -35,7 +34,9 @@ func (k Kind) Text(by string) string {
 	case LockFile:
 		return "Left out as lock files"
 	case Newer:
-		return "Created after that point in time and overwritten since, so only a later one helps"
+		return "Left as they are, because they were both created and overwritten in the period"
+	case Filled:
+		return "Not emptied, because these files had just been created at that point in time"
 	case Shared:
 		return "Changed by " + by + " and by another user, so only an undo for all users goes back " +
 			"to that point in time"
@@ -43,12 +44,8 @@ func (k Kind) Text(by string) string {
 		return "Left alone, because they were changed under other names than " + by
 	case ChangedSince:
 		return "Not restored, because users other than " + by + " have changed these keys since"
-	case RestoredEarlier:
-		return "These keys keep their content, because another undo has restored an even earlier state"
-	case ReplacesLater:
-		return "Check these keys, because the undo also replaces what was written to them after the chosen changes"
 	case KeepsLater:
-		return "Left as they are, because they were written again after the chosen changes"
+		return "Left as they are, because they were changed again after the period"
 	case Uncovered:
 		return "Visible although they had been deleted, because their delete markers were erased"
 	case Superseded:
@@ -64,12 +61,12 @@ func (k Kind) Text(by string) string {
 		return "Check that these keys should be back, because they and the bucket were deleted by different users"
 	case Uploads:
 		return "Unfinished uploads that began after that point in time stay, and take space"
-	case Adjacent:
-		return "This may be only a part of the damage, because " + by +
-			" deleted or overwrote more objects within a minute of it"
 	case Incomplete:
-		return "Some versions of that point in time may have left the undo window, or were purged, " +
+		return "The history is incomplete: some objects may have left the undo window, or were purged, " +
 			"or evicted for lack of space"
+	case LostNewObjects:
+		return "The history is incomplete: it has all objects of that point in time, " +
+			"but some that were written later have been evicted for lack of space"
 	case LostVersions:
 		return "Older versions that were deleted by their id may have been evicted for lack of space"
 	case LostDeletions:

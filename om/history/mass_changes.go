@@ -101,7 +101,7 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64) {
 	if !w.More && w.objects == b.Objects && w.bytes == b.Bytes {
 		return
 	}
-	state.FindAccidents(tx, b.id, "", &w.AccidentList, func(r *ompb.Removal, index uint64, past []byte) {
+	state.FindAccidents(tx, b.id, &w.AccidentList, nil, func(r *ompb.Removal, index uint64, past []byte) {
 		w.series.add(r, index)
 		if r.AddedIndex <= old { // so the removal of a young object costs no read
 			w.slow.add(r, table.Past.Head(tx, past))
@@ -130,7 +130,8 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 			known = known.with(a, 0)
 		}
 	}
-	report(state.Accidents(&w.AccidentList), "")
+	// A whole series also counts temporary objects, which add up without a limit.
+	report(slices.DeleteFunc(state.Accidents(&w.AccidentList), func(a *ompb.Accident) bool { return !a.IsBurst }), "")
 	report(w.series.besides(alarming), " in several steps (undo that with --at and --by)")
 	w.series.forget(since)
 	for _, a := range w.slow.sums(since + int64(massChangeShown-state.Guarded)) {

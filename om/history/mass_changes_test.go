@@ -24,7 +24,7 @@ func (r *rig) putMany(bucket, prefix string, n int) (keys []*ompb.KeyToDelete) {
 }
 
 func TestMassChanges(t *testing.T) {
-	r := newRig(t)
+	r := newRigInThePast(t, 10*time.Second)
 	remove := func(bucket, user string, keys []*ompb.KeyToDelete) {
 		req := ompb.New(&ompb.DeleteKeys{Ref: ref(bucket), Keys: keys})
 		req.Actor = user
@@ -46,6 +46,7 @@ func TestMassChanges(t *testing.T) {
 	remove("one", "mallory", keys[100:120])
 	first := "/s3v/one: mallory deleted 120 objects (0 B) in dir/"
 	want("more than a third", first)
+	r.catchUp()
 	remove("one", "mallory", r.putMany("one", "new/", 220))
 	want("the same again is routine", first)
 	r.reading = truetime.Certain(time.Now().Add(time.Hour + time.Minute))
@@ -159,7 +160,7 @@ func TestUndoneChangeIsNoRoutine(t *testing.T) {
 	}
 }
 
-// Each request also deletes a new object, and so is an accident of its own.
+// The requests are too slow for a burst.
 func TestWipeInSmallSteps(t *testing.T) {
 	r := newRigInThePast(t, 10*time.Minute)
 	for keys := range slices.Chunk(r.putMany("one", "a/", 120), 6) {

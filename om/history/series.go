@@ -10,7 +10,7 @@ import (
 // seriesPause is the longest pause between two removals of a series.
 const seriesPause = time.Minute
 
-// series counts the removals of each user until that user pauses, however many accidents they form. Only objects that
+// series counts the removals of each user until that user pauses, however slow the removals are. Only objects that
 // existed at the start of a series count, so that temporary objects do not add up.
 type series struct {
 	latest map[string]*ompb.Accident // by user
@@ -21,7 +21,7 @@ type series struct {
 func (s *series) add(r *ompb.Removal, index uint64) {
 	a := s.latest[r.User]
 	if a == nil || r.TimeNs-a.LastNs > int64(seriesPause) {
-		a = &ompb.Accident{User: r.User, FirstIndex: index, FirstNs: r.TimeNs}
+		a = &ompb.Accident{User: ompb.UserName(r.User), FirstIndex: index, FirstNs: r.TimeNs}
 		s.latest[r.User] = a
 	} else if r.AddedIndex >= a.FirstIndex {
 		return

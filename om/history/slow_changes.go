@@ -26,7 +26,7 @@ func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
 	if version == nil || r.TimeNs-version.WrittenNs < int64(settled) {
 		return
 	}
-	id := userHour{r.User, r.TimeNs / int64(time.Hour)}
+	id := userHour{ompb.UserName(r.User), r.TimeNs / int64(time.Hour)}
 	s[id] = cmp.Or(s[id], &ompb.Accident{FirstNs: r.TimeNs})
 	countRemoval(s[id], r)
 }

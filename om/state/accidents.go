@@ -21,57 +21,60 @@ func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
 		return nil, err
 	}
 	list := cmp.Or(r.SoFar, &ompb.AccidentList{})
-	FindAccidents(c.tx, b.Id, r.Prefix, list, nil)
+	until, _, err := c.resolveWhatIsLeft(b, r.Until)
+	if err != nil {
+		return nil, err
+	}
+	FindAccidents(c.tx, b.Id, list, func(rm *ompb.Removal, index uint64) bool {
+		inPlace := rm.Key == r.Prefix || (!r.SingleKey && strings.HasPrefix(rm.Key, r.Prefix))
+		return inPlace && index <= until && (r.By == "" || r.By == ompb.UserName(rm.User))
+	}, nil)
 	if !list.More {
 		list = &ompb.AccidentList{Accidents: Accidents(list)}
 	}
 	return &ompb.Response{Result: &ompb.Response_Accidents{Accidents: list}}, nil
 }
 
-// FindAccidents adds the next page of the removals of a bucket to a list. Only keys with the prefix count. If each is
-// not nil, it is called with every such removal, its raft index, and the name of its row in table.Past.
-func FindAccidents(tx *table.Txn, bucket uint64, prefix string, list *ompb.AccidentList,
+// FindAccidents adds the next page of the removals of a bucket to a list. Both functions get a removal with its raft
+// index, and may be nil. selects limits the removals that count. each is called for every object that counts, with the
+// name of its row in table.Past.
+func FindAccidents(tx *table.Txn, bucket uint64, list *ompb.AccidentList, selects func(*ompb.Removal, uint64) bool,
 	each func(r *ompb.Removal, index uint64, past []byte)) {
 	if len(list.Next) == 0 {
 		list.Next = table.RemovalKey(bucket, table.Histories.Get(tx, table.U64(bucket)).GetOldestIndex(), 0)
 	}
-	var entry []removal // the listed removals of one raft entry, which no page splits
 	examined, index := 0, uint64(0)
 	list.More = false
 	for row, r := range table.Removals.Scan(tx, table.U64(bucket), slices.Clone(list.Next)) {
 		rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
-		if examined++; rm.removed.index != index {
-			addEntry(list, entry)
-			entry, index = entry[:0], rm.removed.index
-			if list.More = examined > maxExamined; list.More {
-				return
-			}
+		if examined >= maxExamined && rm.removed.index != index { // no page splits a raft entry
+			list.More = true
+			return
 		}
+		examined, index = examined+1, rm.removed.index
 		switch {
-		case !strings.HasPrefix(r.Key, prefix):
+		case selects != nil && !selects(r, index):
 		case rm.erasesMarker(tx):
-			entry = append(entry, rm)
-		case !r.Unlisted && !r.Retagged && !rm.releasesLock(tx):
-			entry = append(entry, rm)
+			addToSeries(list, rm)
+		case !r.Unlisted && !r.Retagged && !rm.releasesLock(tx) && !rm.fillsNewFile(tx):
+			addToSeries(list, rm)
 			if each != nil {
 				each(r, index, rm.row())
 			}
 		}
 		list.Next = append(append(list.Next[:0], row...), 0)
 	}
-	addEntry(list, entry)
-	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents, ompb.LatestAccidents)
+	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents)
 }
 
 // Accidents returns the latest and the largest accidents that FindAccidents has found so far, the oldest first. The
-// list does not change, so that its bursts can go on.
+// list does not change, so that its series can go on.
 func Accidents(list *ompb.AccidentList) []*ompb.Accident {
 	list = proto.CloneOf(list)
-	endBursts(list, func(*ompb.Accident) bool { return true })
-	slices.SortStableFunc(list.Accidents, func(a, b *ompb.Accident) int {
-		return cmp.Compare(a.FirstIndex, b.FirstIndex)
-	})
-	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents, ompb.LatestAccidents)
+	for _, s := range list.Open {
+		endSeries(list, s)
+	}
+	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents)
 	return list.Accidents
 }
 
@@ -87,6 +90,10 @@ func (r removal) releasesLock(tx *table.Txn) bool {
 		undoplan.ReleasesLock(r.Removal, table.Past.Head(tx, r.row()))
 }
 
+func (r removal) fillsNewFile(tx *table.Txn) bool {
+	return r.Overwritten && r.Size == 0 && undoplan.FillsNewFile(r.Removal, table.Past.Head(tx, r.row()))
+}
+
 // commonFolder returns the longest prefix of both keys that ends with a slash, or "".
 func commonFolder(a, b string) string {
 	for {
@@ -98,10 +105,11 @@ func commonFolder(a, b string) string {
 	}
 }
 
-// forgetSmallAccidents drops the smallest accidents until keep remain. latest is how many of the newest are exempt.
-func forgetSmallAccidents(list *ompb.AccidentList, keep, latest int) {
+// forgetSmallAccidents drops the smallest accidents until keep remain. The latest ones are exempt.
+func forgetSmallAccidents(list *ompb.AccidentList, keep int) {
 	for len(list.Accidents) > keep {
-		smallest := slices.MinFunc(list.Accidents[:len(list.Accidents)-latest], func(a, b *ompb.Accident) int {
+		older := list.Accidents[:len(list.Accidents)-ompb.LatestAccidents]
+		smallest := slices.MinFunc(older, func(a, b *ompb.Accident) int {
 			return cmp.Compare(a.Objects(), b.Objects())
 		})
 		list.Accidents = slices.DeleteFunc(list.Accidents, func(a *ompb.Accident) bool { return a == smallest })

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -32,8 +31,7 @@ func (m *machine) wantAccidents(prefix string, want ...string) []*ompb.Accident 
 
 func undoOf(a *ompb.Accident) *ompb.PlanUndo {
 	return &ompb.PlanUndo{
-		Ref: ref("bkt"), At: atIndex(a.FirstIndex - 1), Until: atIndex(a.LastIndex), By: a.User, Prefix: a.Prefix,
-		OnlyDeleted: a.Overwritten == 0,
+		Ref: ref("bkt"), At: atIndex(a.FirstIndex - 1), Until: atIndex(a.LastIndex), By: a.User,
 	}
 }
 
@@ -58,16 +56,41 @@ func TestAccidents(t *testing.T) {
 	m.wantKeys("bkt", nil, "db/a 10", "db/b 11", "holiday/2025/beach 3", "holiday/2026/hills 4", "notes 6")
 }
 
-// The undo of an accident does not bring back what was written after its beginning, so that is another accident.
-func TestAccidentSoonAfterAnother(t *testing.T) {
+func TestBurstIsListedBesideItsSeries(t *testing.T) {
+	a := &busyApplication{machine: undoMachine(t)}
+	for range 45 {
+		a.addSegment()
+	}
+	a.after(time.Hour, remove("bkt", a.segments[0]))
+	a.after(20*time.Second, remove("bkt", a.segments[1:16]...))
+	a.after(3*time.Second, remove("bkt", a.segments[16:31]...)) // the client has listed the next page
+	a.after(20*time.Second, remove("bkt", a.segments[31]))
+	a.after(2*time.Minute, remove("bkt", a.segments[32:]...))
+	all, _ := a.accidents("")
+	var got []string
+	for _, line := range all {
+		got = append(got, fmt.Sprint(line.Deleted, line.IsPart))
+	}
+	if want := []string{"32 false", "30 true", "13 false"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestFillingANewFileIsNotListed(t *testing.T) {
 	m := undoMachine(t)
-	m.put("bkt", "old", 1)
-	m.must(remove("bkt", "old"))
-	m.put("bkt", "new/a", 2)
-	m.put("bkt", "new/b", 3)
-	m.must(remove("bkt", "new/a", "new/b"))
-	m.undo(undoOf(m.wantAccidents("", "alice deleted old (1 B)", "alice deleted 2 objects (5 B) in new/")[1]))
-	m.wantKeys("bkt", nil, "new/a 2", "new/b 3")
+	m.must(commit("bkt", "new", nil))
+	m.put("bkt", "new", 1)
+	m.wantAccidents("")
+}
+
+// The history does not record the second write, so the line ends before it. That write must not count as a later one.
+func TestLineThatEndsWithTwoWritesInOneSecond(t *testing.T) {
+	a := &busyApplication{machine: undoMachine(t)}
+	a.put("bkt", "k", 1)
+	a.after(time.Hour, commit("bkt", "k", nil))
+	a.write("k")
+	a.undo(undoOf(a.wantAccidents("", "alice overwrote k (1 B)")[0]))
+	a.wantKeys("bkt", nil, "k 1")
 }
 
 // A key that is rewritten all the time does not push an accident out of the list.
@@ -77,6 +100,7 @@ func TestLargeAccidentStaysInTheList(t *testing.T) {
 	m.put("bkt", "b", 2)
 	m.must(by("mallory", remove("bkt", "a", "b")))
 	for n := range uint64(2 * maxAccidents) {
+		m.now += int64(2 * time.Minute)
 		m.put("bkt", "counter", n+3)
 	}
 	_, got := m.accidents("")
@@ -177,15 +201,13 @@ func newBusyApplication(t *testing.T, interval time.Duration) *busyApplication {
 	return a
 }
 
-func (m *machine) undoLargestAccident() {
+func (m *machine) undoLatestAccident() {
 	all, _ := m.accidents("")
-	m.undo(undoOf(slices.MaxFunc(all, func(a, b *ompb.Accident) int {
-		return cmp.Or(cmp.Compare(a.Deleted, b.Deleted), cmp.Compare(a.Overwritten, b.Overwritten))
-	})))
+	m.undo(undoOf(all[len(all)-1]))
 }
 
 func TestBurstOfDeletionsAmongRoutineWork(t *testing.T) {
-	for _, interval := range []time.Duration{300 * time.Millisecond, 1100 * time.Millisecond, 30 * time.Second} {
+	for _, interval := range []time.Duration{1100 * time.Millisecond, 30 * time.Second} {
 		for _, perRequest := range []int{1, 25, 1000} {
 			t.Run(fmt.Sprint(interval, "/", perRequest), func(t *testing.T) {
 				a := newBusyApplication(t, interval)
@@ -194,9 +216,36 @@ func TestBurstOfDeletionsAmongRoutineWork(t *testing.T) {
 				for keys := range slices.Chunk(append(a.segments, "manifest"), perRequest) {
 					a.after(10*time.Millisecond, remove("bkt", keys...))
 				}
-				a.undoLargestAccident()
+				a.undoLatestAccident()
 				a.wantKeys("bkt", nil, want...)
 			})
+		}
+	}
+}
+
+// The history is exact to the second, and so is the beginning of a burst.
+func TestBurstAmongSeveralChangesEachSecond(t *testing.T) {
+	for _, overwrites := range []bool{false, true} {
+		a := newBusyApplication(t, 300*time.Millisecond)
+		segments, began := a.listAt("bkt", "", nil, 0)[:len(a.segments)], a.now
+		for _, key := range a.segments {
+			change := remove("bkt", key)
+			if overwrites {
+				change = commit("bkt", key, nil, block(a.index, a.index))
+			}
+			a.after(10*time.Millisecond, change)
+		}
+		all, _ := a.accidents("")
+		burst := all[len(all)-1]
+		if early := time.Duration(began - burst.FirstNs); early < 0 || early > time.Second {
+			t.Errorf("the burst is listed %v before its beginning", early)
+		}
+		if !overwrites {
+			a.undo(undoOf(burst))
+			back := a.listAt("bkt", "", nil, 0)
+			if slices.ContainsFunc(segments, func(s string) bool { return !slices.Contains(back, s) }) {
+				t.Errorf("got %q, want at least %q", back, segments)
+			}
 		}
 	}
 }
@@ -213,8 +262,9 @@ func TestWritesDuringABurstOfDeletions(t *testing.T) {
 			a.write("manifest")
 		}
 	}
+	a.after(2*time.Second, commit("bkt", "manifest", nil, block(a.index, a.index)))
 	manifest := a.listAt("bkt", "", nil, 0)[0]
-	a.undoLargestAccident()
+	a.undoLatestAccident()
 	if got := a.listAt("bkt", "", nil, 0); len(got) != len(a.segments)+1 || !slices.Contains(got, manifest) {
 		t.Errorf("got %q, want %d segments and %s", got, len(a.segments), manifest)
 	}
@@ -245,7 +295,7 @@ func TestRoutineWorkAfterABurstOfDeletions(t *testing.T) {
 					}
 				}
 				want := append(deleted, a.listAt("bkt", "", nil, 0)...)
-				a.undoLargestAccident()
+				a.undoLatestAccident()
 				a.wantKeys("bkt", nil, want...)
 			})
 		}
@@ -258,10 +308,8 @@ func TestMassOverwriteAfterRoutineWork(t *testing.T) {
 		records         int // that the routine work updates in turn
 		routine, attack time.Duration
 	}{
-		"a manifest":                   {1, 5 * time.Second, 20 * time.Millisecond},
-		"a manifest and a slow attack": {1, 5 * time.Second, 2 * time.Second},
-		"many records":                 {20, 5 * time.Second, 20 * time.Millisecond},
-		"many records without a pause": {20, 400 * time.Millisecond, 20 * time.Millisecond},
+		"a manifest":   {1, 5 * time.Second, 20 * time.Millisecond},
+		"many records": {20, 5 * time.Second, 20 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := &busyApplication{machine: undoMachine(t)}
@@ -278,7 +326,7 @@ func TestMassOverwriteAfterRoutineWork(t *testing.T) {
 			for _, key := range a.segments {
 				a.after(c.attack, commit("bkt", key, nil, block(a.index, a.index)))
 			}
-			a.undoLargestAccident()
+			a.undoLatestAccident()
 			a.wantKeys("bkt", nil, want...)
 		})
 	}
@@ -312,7 +360,7 @@ func TestWipeOfVersionsIncludesItsDeleteMarkers(t *testing.T) {
 			for _, i := range order {
 				a.after(10*time.Millisecond, removeVersion("bkt", versions[i].Key, versionName(versions[i])))
 			}
-			a.undoLargestAccident()
+			a.undoLatestAccident()
 			a.wantKeys("bkt", nil, want...)
 		})
 	}

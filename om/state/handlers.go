@@ -122,6 +122,7 @@ var reads = newHandlers(
 
 	// Undo and snapshots
 	handle((*call).listAccidents),
+	handle((*call).findUndoPlace),
 	inBucket((*call).planUndo),
 	inBucket((*call).diffKeys),
 	inBucket((*call).listSnapshots),

@@ -134,6 +134,9 @@ func (m *machine) stamp(req *ompb.Request) {
 	if req.User == "" {
 		req.User = "alice"
 	}
+	if req.Actor == "anonymous" { // as a gateway sends an unsigned request
+		req.User, req.Actor = "", ""
+	}
 }
 
 // shareRows returns a function that fails the test if one of the rows that are shared now has been changed in place.

@@ -28,13 +28,17 @@ type undoPage struct {
 func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, error) {
 	u := &undoPage{c: c, r: r, bucket: b, source: b, limit: newPageLimit(r.Limit), plan: &ompb.UndoPlan{}}
 	u.Undo = undoplan.Undo{
-		Purpose: purposeOf(r), Until: present, Began: c.newestIndex(), By: r.By, LockFiles: r.LockFiles,
-		DeletedID: r.DeletedId, OnlyDeleted: r.OnlyDeleted, Versioned: b.Versioning != "",
+		Purpose: purposeOf(r), Until: present, Began: c.newestIndex(), By: r.By,
+		LockFiles: r.LockFiles || r.SingleKey, DeletedID: r.DeletedId, Versioned: b.Versioning != "",
+		ToSnapshot: r.At.GetSnapshot() != "",
 	}
 	if err := u.resolve(); err != nil {
 		return nil, err
 	}
 	u.plan.AtIndex, u.plan.UntilIndex, u.plan.Incomplete = u.At, u.Until, u.Incomplete
+	if u.lacksNewObjects() && !u.Incomplete {
+		u.warnings.Add(undowarning.Warning{Kind: undowarning.LostNewObjects})
+	}
 	u.addKeys(u.resume(r.After))
 	for _, w := range u.warnings {
 		warning := &ompb.UndoWarning{Kind: string(w.Kind), Count: w.Count, First: w.First}
@@ -79,10 +83,13 @@ func (u *undoPage) resolve() (err error) {
 				"an exact undo cannot tell which keys are new; without --exact, the undo brings back what is left")
 		}
 	}
+	if u.Until < u.At {
+		return ozerr.New(ozerr.InvalidArgument, "the period of the undo ends before it begins")
+	}
 	h := c.history(u.source)
 	u.PastVersioned, u.Thinned = u.source.Versioning != "", h.ThinnedIndex
 	u.DeletedBy = cmp.Or(h.DeletedBy, r.DeletedBy)
-	purged := r.At.GetSnapshot() == "" && u.At < h.PurgedIndex // a purged key would seem to be a new one
+	purged := !u.ToSnapshot && u.At < h.PurgedIndex // a purged key would seem to be a new one
 	// Undoing one user's changes also restores versions that other users wrote after u.At.
 	evicted := r.By != "" && u.At < h.ThinnedOthers
 	u.Incomplete = u.Incomplete || (r.Exact && purged) || evicted
@@ -92,6 +99,13 @@ func (u *undoPage) resolve() (err error) {
 		u.Existed = max(u.At, h.OldestIndex)
 	}
 	return err
+}
+
+// lacksNewObjects reports whether objects may have been evicted that were both written and removed in the period. They
+// belong to no state that an exact undo or a snapshot names, but any other undo would bring them back.
+func (u *undoPage) lacksNewObjects() bool {
+	h := u.c.history(u.source)
+	return !u.r.Exact && !u.ToSnapshot && u.At < h.ThinnedIndex && h.ThinnedFrom < u.Until
 }
 
 // addKeys fills the page, beginning with a step of the key first. It looks at the keys that have past versions, and for
@@ -110,6 +124,9 @@ func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 		key := undoplan.Key{Name: versions.key()}
 		if inPast {
 			key.Name = firstKey(key.Name, table.Past.Name(past))
+		}
+		if u.r.SingleKey && key.Name != u.r.Prefix { // a key is the first one with its prefix
+			return
 		}
 		if key.Name != first {
 			from = undoplan.Cursor{}
@@ -158,6 +175,7 @@ func (u *undoPage) addKey(key undoplan.Key, from undoplan.Cursor) {
 		case !u.Versioned:
 			step.Refusal = errorResponse(u.c.checkKept(u.bucket, key.Current, present))
 		}
+		step.RemovedBy = ompb.UserName(step.RemovedBy)
 		u.plan.Steps = append(u.plan.Steps, step)
 		u.limit.count(step.Version.Meta, step.Version.Acl)
 	}

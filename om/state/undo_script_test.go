@@ -21,7 +21,7 @@ import (
 //	versioning STATUS, snapshot NAME, wait DURATION
 //	at, until                     set these points in time of the undo to the present
 //	evict                         drops the whole history, as for lack of space
-//	undo [exact] [all] [only-deleted] [merge] [from-deleted] [from-start] [from-until] [by=USER]
+//	undo [exact] [all] [merge] [from-deleted] [from-start] [from-until] [to-now] [by=USER] [last=KEY]
 //
 // An undo prints all versions afterwards, with noncurrent ones in brackets, and then its warnings.
 func TestUndoScenarios(t *testing.T) {
@@ -68,6 +68,9 @@ func (s *undoScenario) change(user, verb string, words []string) *ompb.Request {
 	switch verb {
 	case "put", "import":
 		req := commit("bkt", words[0], nil, block(s.index, s.number(words[1])))
+		if words[1] == "0" {
+			req = commit("bkt", words[0], nil)
+		}
 		if verb == "import" {
 			req.GetCommitKey().ModifiedNs = s.now + int64(time.Minute)
 		}
@@ -101,8 +104,11 @@ func (s *undoScenario) undoRequest(options []string) *ompb.PlanUndo {
 		switch name, value, _ := strings.Cut(option, "="); name {
 		case "exact":
 			r.Exact = true
-		case "only-deleted":
-			r.OnlyDeleted = true
+		case "last":
+			find := &ompb.FindUndoPlace{Ref: r.Ref, Prefix: value, SingleKey: true}
+			r.Prefix, r.SingleKey, r.At = value, true, atIndex(s.must(ompb.New(find)).GetUndoPlace().BeforeLastLoss)
+		case "to-now":
+			r.Until = nil
 		case "all":
 			r.LockFiles = true
 		case "from-start":
@@ -134,7 +140,11 @@ func (s *undoScenario) runUndo(r *ompb.PlanUndo) string {
 			warnings = append(warnings, strings.Fields(e.Code)...)
 		}
 		for _, w := range plan.Warnings {
-			warnings = append(warnings, fmt.Sprintf("%d %s: %s", w.Count, w.Kind, w.First))
+			if w.Count > 0 {
+				warnings = append(warnings, fmt.Sprintf("%d %s: %s", w.Count, w.Kind, w.First))
+			} else if !slices.Contains(warnings, w.Kind) {
+				warnings = append(warnings, w.Kind)
+			}
 		}
 		r.After, incomplete = plan.Next, incomplete || plan.Incomplete
 	}

@@ -25,7 +25,7 @@ func checkPolicyName(b *ompb.BucketInfo, setting *ompb.Setting) error {
 			pattern := ofBucket[strings.LastIndex(ofBucket, ":")+1:]
 			if matches, _ := path.Match(pattern, b.S3Name()); !matches {
 				return ozerr.New(ozerr.InvalidBucketState, "the earlier policy refers to the name %.80q, and would "+
-					"deny nothing: write a policy for %s, and use --keep-settings", pattern, b.S3Name())
+					"deny nothing: write a policy for %s, and leave out --settings", pattern, b.S3Name())
 			}
 		}
 	}

@@ -156,7 +156,7 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 			s.to, s.ChangedNs, s.Users, found = change.Before, change.By.DateNs, nil, selected
 			replacedAt = change.By.Position
 		}
-		s.Users, shared = addName(s.Users, user, usersOfAStep), shared || (found && !ofUser && !change.ByUndo)
+		s.Users, shared = addName(s.Users, user, usersOfAStep), shared || (found && !selected && !change.ByUndo)
 	}
 	switch at, unlocks := p.request.At.GetTimeNs(), s.to.GetProperty().GetNoObjectLock(); {
 	case at != 0 && at < p.bucket.CreatedNs:
@@ -168,7 +168,7 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	case state.WasRevoked(tx, p.bucket.Id, name, replacedAt):
 		s.Stays = "a revocation has taken back the value of that time"
 	case shared:
-		s.Stays = "several users have changed it, so only an undo without --by takes it back"
+		s.Stays = "it was changed again, so only an undo without --by and --until takes it back"
 	case p.request.Exact:
 	case unlocks && p.bucket.ObjectLock.GetMode() != "":
 		s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: withoutDefault(nil)}}

@@ -35,7 +35,7 @@ func (p *planner) summarizeVersions() (s storedVersions) {
 
 // isUndone reports whether the arrival of a version in a bucket with versioning is among the changes to undo.
 func (p *planner) isUndone(v *ompb.KeyInfo) bool {
-	selected := v.Author() == p.By || (p.By == "" && !p.Incomplete)
+	selected := p.names(v.Author()) || (p.By == "" && !p.Incomplete)
 	return p.Versioned && selected && v.Generation > p.At && v.Generation <= min(p.Until, p.Began)
 }
 

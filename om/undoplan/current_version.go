@@ -12,74 +12,45 @@ func (p *planner) stepForCurrent() *ompb.UndoStep {
 	switch {
 	case !p.hasChanged():
 		return nil
-	case p.Purpose == BringBack && p.OnlyDeleted && !p.wasDeleted():
+	case p.Purpose != BringBack && p.Purpose != MakeExact:
+		return p.refill()
+	case p.hasChangedAfterPeriod():
+		if p.wouldChange() {
+			p.warn(undowarning.KeepsLater)
+		}
 		return nil
 	case p.Purpose == BringBack:
 		return p.bringBack()
-	case p.Purpose == MakeExact:
-		return p.makeExact()
 	}
-	return p.refill()
+	return p.makeExact()
 }
 
-// wasDeleted reports whether a current version of the key was deleted after Undo.At.
-func (p *planner) wasDeleted() bool {
-	for e := range p.events {
-		if e.kind == removed && !e.period.Removal.GetOverwritten() {
-			return true
-		}
+// wouldChange reports whether the key would get other content if it had not changed after the period.
+func (p *planner) wouldChange() bool {
+	want := p.periodAt(p.to)
+	if want.Version == nil {
+		return p.Purpose == MakeExact && p.Current != nil
 	}
-	return false
+	isReleasedLock := want.Removal != nil && IsLockFile(p.Name, want.Version.Size) &&
+		ReleasesLock(want.Removal, want.Version)
+	return !isReleasedLock && p.returnTo(want, p.to) != nil
 }
 
 // bringBack restores the version that the key had. A key that was created later and is deleted gets its last version.
 func (p *planner) bringBack() *ompb.UndoStep {
+	if empty := p.periodAt(p.to); empty.isUnfilled() && !p.ToSnapshot {
+		p.warn(undowarning.Filled)
+		p.to = empty.End.Index
+	}
 	switch want := p.periodAt(p.to); {
 	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.to): // appends stay
-	case p.hasReturnedFurther(want.Version):
-		p.warn(undowarning.RestoredEarlier)
-		return p.keepOnTop()
 	case want.Version != nil:
 		return p.returnTo(want, p.to)
 	case p.Current == nil:
-		return p.returnTo(p.lastUpload(present), present)
-	case p.periodAt(p.Current.CurrentSince-1).Version != nil:
-		p.warn(undowarning.Newer)
-	}
-	return nil
-}
-
-// hasReturnedFurther reports whether another undo has given the key an earlier state than want, after the selected
-// changes of Undo.By. That state stays, so that the undo of a later accident does not bring back earlier damage.
-func (p *planner) hasReturnedFurther(want *ompb.KeyInfo) bool {
-	return want != nil && !want.SameObject(p.Current) && p.hasRestoredOldObject() && !p.wasShownLater()
-}
-
-// hasRestoredOldObject reports whether an undo after the changes of Undo.By has restored an object from before them.
-func (p *planner) hasRestoredOldObject() bool {
-	cur := p.Current
-	return p.By != "" && cur.GetByUndo() && cur.CurrentSince > p.Until && cur.WrittenIndex <= p.to
-}
-
-// wasShownLater reports whether the key has shown its current object after Undo.Until without the help of an undo. The
-// age of the object does not tell, because the erasure of a version uncovers an older one.
-func (p *planner) wasShownLater() bool {
-	return slices.ContainsFunc(p.removedFrom(Position{Index: p.Until + 1}), func(end Position) bool {
-		period := p.Period(end)
-		v := period.Version
-		return !period.isEmpty() && v.SameObject(p.Current) && (!v.ByUndo || v.CurrentSince <= p.Until)
-	})
-}
-
-// keepOnTop returns a step that copies the current object above the erased versions that return, or nil if none of
-// those versions would hide the object.
-func (p *planner) keepOnTop() *ompb.UndoStep {
-	for _, end := range p.Removed {
-		period := p.Period(end)
-		if p.Versioned && p.DeletedID == 0 && orderOf(p.Current).older(orderOf(period.Version)) && p.returns(period) {
-			step := p.restoreStep(Period{Version: p.Current, Removal: period.Removal}, present)
-			step.Restore.OnlyContent = true
-			return step
+		return p.returnTo(p.lastUpload(p.Until), present)
+	default:
+		if replaced := p.periodAt(p.Current.CurrentSince - 1); replaced.Version != nil && !replaced.isUnfilled() {
+			p.warn(undowarning.Newer)
 		}
 	}
 	return nil
@@ -89,8 +60,6 @@ func (p *planner) keepOnTop() *ompb.UndoStep {
 func (p *planner) makeExact() *ompb.UndoStep {
 	cur := p.Current
 	switch want := p.periodAt(p.to); {
-	case p.wasWrittenLater():
-		return nil
 	case want.Version != nil:
 		return p.returnTo(want, p.to)
 	case cur == nil:
@@ -107,17 +76,6 @@ func (p *planner) makeExact() *ompb.UndoStep {
 		Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true},
 		Version: cur, RemovedNs: cur.ModifiedNs, RemovedBy: cur.MadeCurrentBy(),
 	}
-}
-
-// wasWrittenLater reports whether the key has got another object after Undo.Until. Undos that cancel each other do not
-// count, so that several undos can be taken back in turn.
-func (p *planner) wasWrittenLater() bool {
-	cur := p.Current
-	if max(cur.GetCurrentSince(), cur.GetGeneration()) <= p.Until {
-		return false
-	}
-	then := p.periodAt(p.Until).Version
-	return !cur.ByUndo || !cur.SameObject(then) || then.Generation > p.Until // the last means an append
 }
 
 // refill restores a key of a deleted bucket, unless the present bucket has an object of its own there.

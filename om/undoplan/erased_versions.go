@@ -150,7 +150,7 @@ func (p *planner) findVisible() *ompb.KeyInfo {
 	case p.Current != nil && p.Current.CurrentSince <= p.Began:
 		return p.Current
 	case p.Purpose == BringBack && p.hasChanged() && p.periodAt(p.to).Version == nil:
-		return p.lastUpload(p.Began).Version
+		return p.lastUpload(min(p.Began, p.Until)).Version
 	}
 	return nil
 }

@@ -36,6 +36,12 @@ func (p *planner) events(yield func(event) bool) {
 		}
 		r := period.Removal
 		events := p.eventsOf(next, r.GetRetagged() && period.Version.SameVersion(next.Version))
+		for i, e := range events {
+			// A version cannot record an anonymous writer, and names its owner instead. The removal knows better.
+			if e.kind == written && e.index == end.Index && r.GetUser() == "" && (r.GetOverwritten() || r.GetErased()) {
+				events[i].actor = ""
+			}
+		}
 		if !r.GetRetagged() {
 			events = append(events, event{removed, end.Index, r.GetUser(), r.GetByUndo(), period})
 		}
@@ -64,7 +70,7 @@ func (p *planner) eventsOf(period Period, retagged bool) (events []event) {
 	}
 	if !retagged && v.CurrentSince > p.At {
 		// If an undo uncovers a copy that another user has imported, the copy counts as a change of its own.
-		uncovered := newCopy && v.AddedIndex < v.CurrentSince && v.Author() != p.By
+		uncovered := newCopy && v.AddedIndex < v.CurrentSince && !p.names(v.Author())
 		events = append(events, event{written, v.CurrentSince, v.MadeCurrentBy(), v.ByUndo && !uncovered, period})
 	}
 	return events
@@ -102,7 +108,8 @@ func (p *planner) hasChanged() bool { return p.firstChange != 0 && p.firstChange
 func (p *planner) findFirstChangeOfUser() {
 	for e := range p.events {
 		switch {
-		case e.actor == p.By:
+		case e.index > p.Until:
+		case p.names(e.actor):
 			p.firstChange = min(cmp.Or(p.firstChange, present), e.index)
 		case e.byUndo:
 		case p.wroteEvictedVersion(e): // the key returns to the last surviving version

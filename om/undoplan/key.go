@@ -107,7 +107,7 @@ func (k *Key) appendAfter(period Period, index uint64, by string) (uint64, strin
 		return 0, ""
 	}
 	for _, part := range k.Parts(period.End) {
-		if a := part.Before; a.GetIndex() > index && cmp.Or(by, a.User) == a.User {
+		if a := part.Before; a.GetIndex() > index && (by == "" || by == ompb.UserName(a.User)) {
 			return a.Index, a.User
 		}
 	}

@@ -24,8 +24,13 @@ func ReleasesLock(r *ompb.Removal, v *ompb.KeyInfo) bool {
 }
 
 // IsLockFile reports whether an object looks like a lock of Terraform, restic, Pulumi, Hudi or a similar program. The
-// size excludes most of the lock files of package managers, such as Cargo.lock.
+// files in which package managers pin versions are no locks.
 func IsLockFile(key string, size uint64) bool {
+	switch strings.TrimSuffix(path.Base(key), ".lock") {
+	case "Cargo", "Chart", "Gemfile", "Pipfile", "Podfile", "bun", "composer", "deno", "dvc", "flake", "mix", "poetry",
+		"pubspec", "uv", "yarn":
+		return false
+	}
 	switch path.Ext(key) {
 	case ".tflock", ".lock", ".lck":
 		return size < 2048

@@ -32,17 +32,17 @@ const (
 // Undo is what all keys of an undo have in common. Its points in time are raft indexes.
 type Undo struct {
 	Purpose   Purpose
-	At, Until uint64 // only keys whose first change is after At, and not after Until, are undone
+	At, Until uint64 // the changes after At are undone, but a key that has changed after Until stays as it is
 	// A version that became current up to Existed counts as having existed at At. Existed equals At or, if that state
 	// has expired, the index of the oldest complete state.
 	Existed uint64
 	Began   uint64 // when the first page was planned; later writes stay
 	By      string // only this user's changes; "": those of all users
 
-	OnlyDeleted bool   // with BringBack, keys that were overwritten but never deleted stay
-	LockFiles   bool   // lock files come back too
-	DeletedID   uint64 // the past is that of this deleted bucket; 0: of the bucket itself
-	DeletedBy   string // who has deleted the bucket that is refilled
+	ToSnapshot bool   // At is that of a snapshot, whose objects come back even if they were about to be filled
+	LockFiles  bool   // lock files come back too
+	DeletedID  uint64 // the past is that of this deleted bucket; 0: of the bucket itself
+	DeletedBy  string // who has deleted the bucket that is refilled
 
 	Versioned     bool   // the bucket has had versioning
 	PastVersioned bool   // the bucket with the past has had versioning
@@ -80,6 +80,7 @@ type planner struct {
 // Plan returns the warnings about a key, and its steps from a cursor on.
 func Plan(u Undo, key Key, from Cursor) Decision {
 	p := &planner{Undo: u, Key: key}
+	p.Until = p.endOfLastWrite()
 	p.stored = p.summarizeVersions()
 	p.findTarget()
 	p.visible, p.firstErased = p.findVisible(), sync.OnceValue(p.findFirstErased)
@@ -130,4 +131,7 @@ func (p *planner) withConditions(step *ompb.UndoStep) *ompb.UndoStep {
 }
 
 // selects reports whether the changes of a user are to be undone.
-func (u *Undo) selects(user string) bool { return u.By == "" || u.By == user }
+func (u *Undo) selects(user string) bool { return u.By == "" || u.names(user) }
+
+// names reports whether the undo is limited to the changes of this user.
+func (u *Undo) names(user string) bool { return u.By == ompb.UserName(user) }

@@ -9,7 +9,7 @@ import (
 
 func (p *planner) warn(kind undowarning.Kind) { p.warnings = append(p.warnings, kind) }
 
-// addWarnings names the changes that stay and the later writes that do not, whatever the purpose.
+// addWarnings names the changes that stay, whatever the purpose.
 // current is the step for the current version, or nil.
 func (p *planner) addWarnings(current *ompb.UndoStep) {
 	switch {
@@ -20,15 +20,6 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 		p.warn(undowarning.Shared)
 	case p.Purpose == MakeExact && p.Until == present && p.wasLastChangedByOther():
 		p.warn(undowarning.OfOthers)
-	}
-	switch {
-	case current != nil && p.hasRestoredOldObject() && p.Purpose == BringBack && !current.Version.SameObject(p.Current):
-		p.warn(undowarning.ReplacesLater) // the history does not say whether that undo meant an earlier state
-	case p.Current.GetCurrentSince() <= p.Until || p.Current.ByUndo:
-	case current != nil:
-		p.warn(undowarning.ReplacesLater)
-	case p.Purpose == MakeExact && len(p.warnings) == 0 && p.hasSelectedEvent():
-		p.warn(undowarning.KeepsLater)
 	}
 	if p.Versioned && (p.restoresUncovered(current) || (current == nil && p.staysUncovered())) {
 		p.warn(undowarning.Uncovered)
@@ -49,7 +40,7 @@ func (p *planner) restoresUncovered(step *ompb.UndoStep) bool {
 	}
 	period := p.Period(Position{step.Restore.RemovedIndex, step.Restore.RemovedOrdinal})
 	v := period.Version
-	return p.isSelectedErasure(period) && v.AddedIndex < v.CurrentSince && v.MadeCurrentBy() == p.By &&
+	return p.isSelectedErasure(period) && v.AddedIndex < v.CurrentSince && p.names(v.MadeCurrentBy()) &&
 		p.LostMarkerAt(v.CurrentSince)
 }
 
@@ -66,23 +57,13 @@ func (p *planner) staysUncovered() bool {
 // made that change with a role, with a new user, or anonymously.
 func (p *planner) wasLastChangedByOther() bool {
 	for e := range p.events {
-		return !e.byUndo && e.actor != p.By && e.actor != ompb.LifecycleActor
-	}
-	return false
-}
-
-// hasSelectedEvent reports whether the key has a change in the period and by the user of the undo.
-func (p *planner) hasSelectedEvent() bool {
-	for e := range p.events {
-		if e.index <= p.Until && p.selects(e.actor) {
-			return true
-		}
+		return !e.byUndo && !p.names(e.actor) && e.actor != ompb.LifecycleActor
 	}
 	return false
 }
 
 // wasChangedSince reports whether the first object that Undo.By has removed stays away, because another user has
-// changed the key afterwards. That change may come after Undo.Until. If the key's latest undo has brought the object
+// changed the key later in the period. If the key's latest undo has brought the object
 // back, or the one from Undo.At, then later changes are ordinary work.
 func (p *planner) wasChangedSince() bool {
 	var first event
@@ -104,12 +85,12 @@ func (p *planner) wasChangedSince() bool {
 
 // isSelectedRemoval reports whether an event is a deletion or overwrite that the undo for Undo.By is meant to revert.
 func (p *planner) isSelectedRemoval(e event) bool {
-	if e.kind != removed || e.byUndo || e.actor != p.By || e.index > p.Until {
+	if e.kind != removed || e.byUndo || !p.names(e.actor) || e.index > p.Until {
 		return false
 	}
 	r, v := e.period.Removal, e.period.Version
 	releasesLock := IsLockFile(p.Name, v.GetSize()) && ReleasesLock(r, v)
-	return !releasesLock && (!p.OnlyDeleted || !r.GetOverwritten())
+	return !releasesLock && !e.period.isUnfilled()
 }
 
 // isShared reports whether both Undo.By and another user have changed the key, which then keeps the other user's
@@ -120,7 +101,7 @@ func (p *planner) isShared() bool {
 		if e.byUndo || e.index > p.Until || (e.kind == written && e.period.Version.ByUndo) || e.kind == appended {
 			continue
 		}
-		ofUser, ofOther = ofUser || e.actor == p.By, ofOther || e.actor != p.By
+		ofUser, ofOther = ofUser || p.names(e.actor), ofOther || !p.names(e.actor)
 		if ofUser && ofOther && e.kind == removed {
 			return true
 		}

@@ -15,12 +15,15 @@ const LatestAccidents, LargestAccidents = 5, 10
 // LifecycleActor is the user whom the history names for what om deletes because it has expired.
 const LifecycleActor = "lifecycle rules"
 
+// UserName returns the name by which people select a recorded user. Requests without a signature record no name.
+func UserName(recorded string) string { return cmp.Or(recorded, "anonymous") }
+
 // Objects returns the number of objects that were deleted or overwritten.
 func (a *Accident) Objects() uint64 { return a.Deleted + a.Overwritten }
 
 // Describe returns a sentence such as "alice deleted 48,112 objects (31 GiB) in holiday/".
 func (a *Accident) Describe() string {
-	user, size := cmp.Or(a.User, "anonymous"), humanize.IBytes(a.Bytes)
+	user, size := UserName(a.User), humanize.IBytes(a.Bytes)
 	verb, n, rest := "deleted", a.Deleted, ""
 	if n == 0 {
 		verb, n = "overwrote", a.Overwritten

@@ -427,6 +427,7 @@ type Request struct {
 	//	*Request_ResealSecrets
 	//	*Request_ReplaceSecrets
 	//	*Request_PlanUndo
+	//	*Request_FindUndoPlace
 	//	*Request_ListAccidents
 	//	*Request_RestoreKeys
 	//	*Request_PurgeHistory
@@ -1504,6 +1505,15 @@ func (x *Request) GetPlanUndo() *PlanUndo {
 	return nil
 }
 
+func (x *Request) GetFindUndoPlace() *FindUndoPlace {
+	if x != nil {
+		if x, ok := x.Op.(*Request_FindUndoPlace); ok {
+			return x.FindUndoPlace
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetListAccidents() *ListAccidents {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ListAccidents); ok {
@@ -2115,6 +2125,10 @@ type Request_PlanUndo struct {
 	PlanUndo *PlanUndo `protobuf:"bytes,220,opt,name=plan_undo,json=planUndo,proto3,oneof"`
 }
 
+type Request_FindUndoPlace struct {
+	FindUndoPlace *FindUndoPlace `protobuf:"bytes,1710,opt,name=find_undo_place,json=findUndoPlace,proto3,oneof"`
+}
+
 type Request_ListAccidents struct {
 	ListAccidents *ListAccidents `protobuf:"bytes,470,opt,name=list_accidents,json=listAccidents,proto3,oneof"`
 }
@@ -2407,6 +2421,8 @@ func (*Request_ReplaceSecrets) isRequest_Op() {}
 
 func (*Request_PlanUndo) isRequest_Op() {}
 
+func (*Request_FindUndoPlace) isRequest_Op() {}
+
 func (*Request_ListAccidents) isRequest_Op() {}
 
 func (*Request_RestoreKeys) isRequest_Op() {}
@@ -2565,6 +2581,7 @@ type Response struct {
 	//	*Response_Unsent
 	//	*Response_Adoption
 	//	*Response_UndoPlan
+	//	*Response_UndoPlace
 	//	*Response_Accidents
 	//	*Response_Restores
 	//	*Response_Dropped
@@ -3003,6 +3020,15 @@ func (x *Response) GetUndoPlan() *UndoPlan {
 	return nil
 }
 
+func (x *Response) GetUndoPlace() *UndoPlace {
+	if x != nil {
+		if x, ok := x.Result.(*Response_UndoPlace); ok {
+			return x.UndoPlace
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetAccidents() *AccidentList {
 	if x != nil {
 		if x, ok := x.Result.(*Response_Accidents); ok {
@@ -3274,6 +3300,10 @@ type Response_UndoPlan struct {
 	UndoPlan *UndoPlan `protobuf:"bytes,220,opt,name=undo_plan,json=undoPlan,proto3,oneof"`
 }
 
+type Response_UndoPlace struct {
+	UndoPlace *UndoPlace `protobuf:"bytes,1710,opt,name=undo_place,json=undoPlace,proto3,oneof"`
+}
+
 type Response_Accidents struct {
 	Accidents *AccidentList `protobuf:"bytes,470,opt,name=accidents,proto3,oneof"`
 }
@@ -3401,6 +3431,8 @@ func (*Response_Unsent) isResponse_Result() {}
 func (*Response_Adoption) isResponse_Result() {}
 
 func (*Response_UndoPlan) isResponse_Result() {}
+
+func (*Response_UndoPlace) isResponse_Result() {}
 
 func (*Response_Accidents) isResponse_Result() {}
 
@@ -17319,6 +17351,9 @@ type ListAccidents struct {
 	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`                         // only keys with this prefix count
 	SoFar         *AccidentList          `protobuf:"bytes,4,opt,name=so_far,json=soFar,proto3" json:"so_far,omitempty"`              // the previous response; unset at first
 	DeletedId     uint64                 `protobuf:"varint,5,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // in place of ref: the id of a deleted bucket
+	SingleKey     bool                   `protobuf:"varint,6,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"` // as in PlanUndo
+	By            string                 `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`                                 // only the changes of this user count; "": all
+	Until         *At                    `protobuf:"bytes,8,opt,name=until,proto3" json:"until,omitempty"`                           // only the changes up to this point in time count; unset: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17388,13 +17423,34 @@ func (x *ListAccidents) GetDeletedId() uint64 {
 	return 0
 }
 
+func (x *ListAccidents) GetSingleKey() bool {
+	if x != nil {
+		return x.SingleKey
+	}
+	return false
+}
+
+func (x *ListAccidents) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *ListAccidents) GetUntil() *At {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
 // AccidentList is in the order of first_index. A complete list has the latest and the largest accidents.
 type AccidentList struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accidents     []*Accident            `protobuf:"bytes,1,rep,name=accidents,proto3" json:"accidents,omitempty"`
 	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // the removals before this row have been counted
 	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	Bursts        []*Accident            `protobuf:"bytes,4,rep,name=bursts,proto3" json:"bursts,omitempty"` // changes that may go on, and are not among the accidents yet; two for each user
+	Open          []*Series              `protobuf:"bytes,5,rep,name=open,proto3" json:"open,omitempty"` // that may go on, in the order of their last changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17450,38 +17506,156 @@ func (x *AccidentList) GetMore() bool {
 	return false
 }
 
-func (x *AccidentList) GetBursts() []*Accident {
+func (x *AccidentList) GetOpen() []*Series {
 	if x != nil {
-		return x.Bursts
+		return x.Open
 	}
 	return nil
 }
 
-// Accident is a series of deletions and overwrites by one user, without a pause of more than a minute,
-// of versions that existed when it began.
+// Series has the changes of one user since that user's last pause, while a list of accidents is being built.
+type Series struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Whole         *Accident              `protobuf:"bytes,1,opt,name=whole,proto3" json:"whole,omitempty"`
+	Deletions     *Burst                 `protobuf:"bytes,2,opt,name=deletions,proto3" json:"deletions,omitempty"`
+	Overwrites    *Burst                 `protobuf:"bytes,3,opt,name=overwrites,proto3" json:"overwrites,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Series) Reset() {
+	*x = Series{}
+	mi := &file_ompb_om_proto_msgTypes[176]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Series) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Series) ProtoMessage() {}
+
+func (x *Series) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[176]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Series.ProtoReflect.Descriptor instead.
+func (*Series) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+}
+
+func (x *Series) GetWhole() *Accident {
+	if x != nil {
+		return x.Whole
+	}
+	return nil
+}
+
+func (x *Series) GetDeletions() *Burst {
+	if x != nil {
+		return x.Deletions
+	}
+	return nil
+}
+
+func (x *Series) GetOverwrites() *Burst {
+	if x != nil {
+		return x.Overwrites
+	}
+	return nil
+}
+
+// Burst is the state of the search for many changes in quick succession.
+type Burst struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Found         *Accident              `protobuf:"bytes,1,opt,name=found,proto3" json:"found,omitempty"`                               // unset: no burst is going on
+	Waiting       []*Accident            `protobuf:"bytes,2,rep,name=waiting,proto3" json:"waiting,omitempty"`                           // single changes that may still become part of a burst
+	LatestNs      []int64                `protobuf:"varint,3,rep,packed,name=latest_ns,json=latestNs,proto3" json:"latest_ns,omitempty"` // the times of the latest changes, the oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Burst) Reset() {
+	*x = Burst{}
+	mi := &file_ompb_om_proto_msgTypes[177]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Burst) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Burst) ProtoMessage() {}
+
+func (x *Burst) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[177]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Burst.ProtoReflect.Descriptor instead.
+func (*Burst) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+}
+
+func (x *Burst) GetFound() *Accident {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
+func (x *Burst) GetWaiting() []*Accident {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+func (x *Burst) GetLatestNs() []int64 {
+	if x != nil {
+		return x.LatestNs
+	}
+	return nil
+}
+
+// Accident is a series of deletions and overwrites by one user without a pause, or a burst within such a series.
 type Accident struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	User        string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	FirstIndex  uint64                 `protobuf:"varint,2,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"` // raft indexes of the first and the last change
-	LastIndex   uint64                 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
-	FirstNs     int64                  `protobuf:"varint,4,opt,name=first_ns,json=firstNs,proto3" json:"first_ns,omitempty"`
-	LastNs      int64                  `protobuf:"varint,5,opt,name=last_ns,json=lastNs,proto3" json:"last_ns,omitempty"`
-	Deleted     uint64                 `protobuf:"varint,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Overwritten uint64                 `protobuf:"varint,7,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
-	Bytes       uint64                 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Prefix      string                 `protobuf:"bytes,9,opt,name=prefix,proto3" json:"prefix,omitempty"` // the key if there is only one change, or else the folder that has all keys
-	// For grouping changes:
-	NewestIndex   uint64    `protobuf:"varint,10,opt,name=newest_index,json=newestIndex,proto3" json:"newest_index,omitempty"` // the highest added_index of the current versions that were removed
-	Peak          uint64    `protobuf:"varint,11,opt,name=peak,proto3" json:"peak,omitempty"`                                  // the most objects in one request, or per second in one burst
-	Rewrites      bool      `protobuf:"varint,12,opt,name=rewrites,proto3" json:"rewrites,omitempty"`                          // it has only overwritten objects that its user had just overwritten
-	Tail          *Accident `protobuf:"bytes,13,opt,name=tail,proto3" json:"tail,omitempty"`                                   // of a burst: its latest requests, not counted yet, which may begin a faster burst
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	FirstIndex    uint64                 `protobuf:"varint,2,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"` // raft indexes of the first and the last change
+	LastIndex     uint64                 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	FirstNs       int64                  `protobuf:"varint,4,opt,name=first_ns,json=firstNs,proto3" json:"first_ns,omitempty"`
+	LastNs        int64                  `protobuf:"varint,5,opt,name=last_ns,json=lastNs,proto3" json:"last_ns,omitempty"`
+	Deleted       uint64                 `protobuf:"varint,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Overwritten   uint64                 `protobuf:"varint,7,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Prefix        string                 `protobuf:"bytes,9,opt,name=prefix,proto3" json:"prefix,omitempty"` // the key if there is only one change, or else the folder that has all keys
+	IsBurst       bool                   `protobuf:"varint,14,opt,name=is_burst,json=isBurst,proto3" json:"is_burst,omitempty"`
+	IsPart        bool                   `protobuf:"varint,15,opt,name=is_part,json=isPart,proto3" json:"is_part,omitempty"` // of a longer series, which counts these changes too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17493,7 +17667,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17506,7 +17680,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *Accident) GetUser() string {
@@ -17572,32 +17746,147 @@ func (x *Accident) GetPrefix() string {
 	return ""
 }
 
-func (x *Accident) GetNewestIndex() uint64 {
+func (x *Accident) GetIsBurst() bool {
 	if x != nil {
-		return x.NewestIndex
-	}
-	return 0
-}
-
-func (x *Accident) GetPeak() uint64 {
-	if x != nil {
-		return x.Peak
-	}
-	return 0
-}
-
-func (x *Accident) GetRewrites() bool {
-	if x != nil {
-		return x.Rewrites
+		return x.IsBurst
 	}
 	return false
 }
 
-func (x *Accident) GetTail() *Accident {
+func (x *Accident) GetIsPart() bool {
 	if x != nil {
-		return x.Tail
+		return x.IsPart
+	}
+	return false
+}
+
+// FindUndoPlace looks for a folder or an object in a bucket and in its history. The fields are as in PlanUndo.
+type FindUndoPlace struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	DeletedId     uint64                 `protobuf:"varint,2,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // in place of ref: the id of a deleted bucket
+	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	SingleKey     bool                   `protobuf:"varint,4,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"`
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"` // only for UndoPlace.before_last_loss
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindUndoPlace) Reset() {
+	*x = FindUndoPlace{}
+	mi := &file_ompb_om_proto_msgTypes[179]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindUndoPlace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindUndoPlace) ProtoMessage() {}
+
+func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[179]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindUndoPlace.ProtoReflect.Descriptor instead.
+func (*FindUndoPlace) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+}
+
+func (x *FindUndoPlace) GetRef() *BucketRef {
+	if x != nil {
+		return x.Ref
 	}
 	return nil
+}
+
+func (x *FindUndoPlace) GetDeletedId() uint64 {
+	if x != nil {
+		return x.DeletedId
+	}
+	return 0
+}
+
+func (x *FindUndoPlace) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *FindUndoPlace) GetSingleKey() bool {
+	if x != nil {
+		return x.SingleKey
+	}
+	return false
+}
+
+func (x *FindUndoPlace) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+type UndoPlace struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Exists         bool                   `protobuf:"varint,1,opt,name=exists,proto3" json:"exists,omitempty"`
+	BeforeLastLoss uint64                 `protobuf:"varint,2,opt,name=before_last_loss,json=beforeLastLoss,proto3" json:"before_last_loss,omitempty"` // the raft index before the single key was last deleted or overwritten; 0: it was not
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *UndoPlace) Reset() {
+	*x = UndoPlace{}
+	mi := &file_ompb_om_proto_msgTypes[180]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoPlace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoPlace) ProtoMessage() {}
+
+func (x *UndoPlace) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[180]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoPlace.ProtoReflect.Descriptor instead.
+func (*UndoPlace) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+}
+
+func (x *UndoPlace) GetExists() bool {
+	if x != nil {
+		return x.Exists
+	}
+	return false
+}
+
+func (x *UndoPlace) GetBeforeLastLoss() uint64 {
+	if x != nil {
+		return x.BeforeLastLoss
+	}
+	return 0
 }
 
 // PlanUndo returns a page of what an undo would bring back, in order of keys. It changes nothing, so
@@ -17619,7 +17908,7 @@ type PlanUndo struct {
 	After            []byte `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`                                                  // UndoPlan.next of the previous page
 	Limit            uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`                                                 // 0: 1000, the maximum
 	AcceptIncomplete bool   `protobuf:"varint,340,opt,name=accept_incomplete,json=acceptIncomplete,proto3" json:"accept_incomplete,omitempty"` // see UndoPlan.incomplete; false: such a state is HISTORY_EXPIRED
-	Until            *At    `protobuf:"bytes,470,opt,name=until,proto3" json:"until,omitempty"`                                                // only keys whose first change after `at` is part of this state; unset: all
+	Until            *At    `protobuf:"bytes,470,opt,name=until,proto3" json:"until,omitempty"`                                                // keys that have changed since this state stay as they are; unset: the present
 	LockFiles        bool   `protobuf:"varint,471,opt,name=lock_files,json=lockFiles,proto3" json:"lock_files,omitempty"`                      // also bring back lock files
 	// Make the keys equal to those of the state: also delete those that were created since, and cut off
 	// appends. If versions of the state were evicted or purged, only the uploads of `by` are deleted.
@@ -17631,15 +17920,15 @@ type PlanUndo struct {
 	// Only missing keys get a version, the last that they had. With HistoryInfo.emptied_index as `at`, this
 	// brings back the objects of a deleted bucket.
 	LastVersions  bool   `protobuf:"varint,474,opt,name=last_versions,json=lastVersions,proto3" json:"last_versions,omitempty"`
-	DeletedBy     string `protobuf:"bytes,8,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`        // who had deleted the bucket that last_versions fills again; only for a warning
-	OnlyDeleted   bool   `protobuf:"varint,9,opt,name=only_deleted,json=onlyDeleted,proto3" json:"only_deleted,omitempty"` // keys that were overwritten after `at`, but never deleted, stay; not with `exact`
+	DeletedBy     string `protobuf:"bytes,8,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`   // who had deleted the bucket that last_versions fills again; only for a warning
+	SingleKey     bool   `protobuf:"varint,10,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"` // `prefix` is a whole key, and selects no longer ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17651,7 +17940,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17664,7 +17953,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -17765,9 +18054,9 @@ func (x *PlanUndo) GetDeletedBy() string {
 	return ""
 }
 
-func (x *PlanUndo) GetOnlyDeleted() bool {
+func (x *PlanUndo) GetSingleKey() bool {
 	if x != nil {
-		return x.OnlyDeleted
+		return x.SingleKey
 	}
 	return false
 }
@@ -17788,7 +18077,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17800,7 +18089,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17813,7 +18102,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -17884,7 +18173,7 @@ type UndoWarning struct {
 
 func (x *UndoWarning) Reset() {
 	*x = UndoWarning{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17896,7 +18185,7 @@ func (x *UndoWarning) String() string {
 func (*UndoWarning) ProtoMessage() {}
 
 func (x *UndoWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17909,7 +18198,7 @@ func (x *UndoWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoWarning.ProtoReflect.Descriptor instead.
 func (*UndoWarning) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *UndoWarning) GetKind() string {
@@ -17948,7 +18237,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17960,7 +18249,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17973,7 +18262,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -18045,7 +18334,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18057,7 +18346,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18070,7 +18359,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -18166,7 +18455,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18178,7 +18467,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18191,7 +18480,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -18237,7 +18526,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18249,7 +18538,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18262,7 +18551,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -18304,7 +18593,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18316,7 +18605,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18329,7 +18618,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -18391,7 +18680,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18403,7 +18692,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18416,7 +18705,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -18491,7 +18780,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18503,7 +18792,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18516,7 +18805,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -18568,7 +18857,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18580,7 +18869,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18593,7 +18882,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -18627,7 +18916,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18639,7 +18928,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18652,7 +18941,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -18704,7 +18993,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18716,7 +19005,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18729,7 +19018,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -18773,7 +19062,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18785,7 +19074,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18798,7 +19087,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -18842,7 +19131,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18854,7 +19143,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18867,7 +19156,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -18912,7 +19201,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18924,7 +19213,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18937,7 +19226,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -18977,7 +19266,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18989,7 +19278,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19002,7 +19291,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -19031,7 +19320,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19043,7 +19332,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19056,7 +19345,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -19149,7 +19438,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19161,7 +19450,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19174,7 +19463,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -19208,7 +19497,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19220,7 +19509,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19233,7 +19522,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -19295,7 +19584,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19307,7 +19596,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19320,7 +19609,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -19348,7 +19637,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19360,7 +19649,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19373,7 +19662,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -19409,7 +19698,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19421,7 +19710,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19434,7 +19723,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -19490,7 +19779,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19502,7 +19791,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19515,7 +19804,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -19545,7 +19834,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19557,7 +19846,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19570,7 +19859,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -19619,7 +19908,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19631,7 +19920,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19644,7 +19933,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -19673,7 +19962,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19685,7 +19974,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19698,7 +19987,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -19768,7 +20057,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19780,7 +20069,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19793,7 +20082,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -19824,7 +20113,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19836,7 +20125,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19849,7 +20138,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *Author) GetUser() string {
@@ -19903,7 +20192,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19915,7 +20204,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19928,7 +20217,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -20016,7 +20305,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20028,7 +20317,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20041,7 +20330,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -20096,7 +20385,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20108,7 +20397,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20121,7 +20410,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{208}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -20188,7 +20477,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20200,7 +20489,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20213,7 +20502,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -20278,7 +20567,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20290,7 +20579,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20303,7 +20592,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210}
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -20351,7 +20640,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20363,7 +20652,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20376,7 +20665,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{211}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -20439,7 +20728,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20451,7 +20740,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20464,7 +20753,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -20500,7 +20789,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20512,7 +20801,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20525,7 +20814,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213}
+	return file_ompb_om_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -20556,7 +20845,7 @@ type IAMChange struct {
 
 func (x *IAMChange) Reset() {
 	*x = IAMChange{}
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20568,7 +20857,7 @@ func (x *IAMChange) String() string {
 func (*IAMChange) ProtoMessage() {}
 
 func (x *IAMChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20581,7 +20870,7 @@ func (x *IAMChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMChange.ProtoReflect.Descriptor instead.
 func (*IAMChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+	return file_ompb_om_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *IAMChange) GetBefore() *IAMDocument {
@@ -20630,7 +20919,7 @@ type ListIAMChanges struct {
 
 func (x *ListIAMChanges) Reset() {
 	*x = ListIAMChanges{}
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20642,7 +20931,7 @@ func (x *ListIAMChanges) String() string {
 func (*ListIAMChanges) ProtoMessage() {}
 
 func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20655,7 +20944,7 @@ func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIAMChanges.ProtoReflect.Descriptor instead.
 func (*ListIAMChanges) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+	return file_ompb_om_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ListIAMChanges) GetSinceNs() int64 {
@@ -20683,7 +20972,7 @@ type IAMHistory struct {
 
 func (x *IAMHistory) Reset() {
 	*x = IAMHistory{}
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20695,7 +20984,7 @@ func (x *IAMHistory) String() string {
 func (*IAMHistory) ProtoMessage() {}
 
 func (x *IAMHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20708,7 +20997,7 @@ func (x *IAMHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHistory.ProtoReflect.Descriptor instead.
 func (*IAMHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216}
+	return file_ompb_om_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *IAMHistory) GetChanges() []*SettingChange {
@@ -20743,7 +21032,7 @@ type Labels struct {
 
 func (x *Labels) Reset() {
 	*x = Labels{}
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20755,7 +21044,7 @@ func (x *Labels) String() string {
 func (*Labels) ProtoMessage() {}
 
 func (x *Labels) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20768,7 +21057,7 @@ func (x *Labels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Labels.ProtoReflect.Descriptor instead.
 func (*Labels) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+	return file_ompb_om_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *Labels) GetAcl() *ACL {
@@ -20797,7 +21086,7 @@ type LabelChange struct {
 
 func (x *LabelChange) Reset() {
 	*x = LabelChange{}
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20809,7 +21098,7 @@ func (x *LabelChange) String() string {
 func (*LabelChange) ProtoMessage() {}
 
 func (x *LabelChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20822,7 +21111,7 @@ func (x *LabelChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelChange.ProtoReflect.Descriptor instead.
 func (*LabelChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+	return file_ompb_om_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *LabelChange) GetBy() []*Author {
@@ -20859,7 +21148,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20871,7 +21160,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20884,7 +21173,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{219}
+	return file_ompb_om_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *Suspect) GetAccessKey() string {
@@ -20929,7 +21218,7 @@ type ListOpenings struct {
 
 func (x *ListOpenings) Reset() {
 	*x = ListOpenings{}
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20941,7 +21230,7 @@ func (x *ListOpenings) String() string {
 func (*ListOpenings) ProtoMessage() {}
 
 func (x *ListOpenings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20954,7 +21243,7 @@ func (x *ListOpenings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenings.ProtoReflect.Descriptor instead.
 func (*ListOpenings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{220}
+	return file_ompb_om_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *ListOpenings) GetRef() *BucketRef {
@@ -20997,7 +21286,7 @@ type Openings struct {
 
 func (x *Openings) Reset() {
 	*x = Openings{}
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21009,7 +21298,7 @@ func (x *Openings) String() string {
 func (*Openings) ProtoMessage() {}
 
 func (x *Openings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21022,7 +21311,7 @@ func (x *Openings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Openings.ProtoReflect.Descriptor instead.
 func (*Openings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{221}
+	return file_ompb_om_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *Openings) GetCreated() bool {
@@ -21065,7 +21354,7 @@ type OpenVersion struct {
 
 func (x *OpenVersion) Reset() {
 	*x = OpenVersion{}
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21077,7 +21366,7 @@ func (x *OpenVersion) String() string {
 func (*OpenVersion) ProtoMessage() {}
 
 func (x *OpenVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21090,7 +21379,7 @@ func (x *OpenVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVersion.ProtoReflect.Descriptor instead.
 func (*OpenVersion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{222}
+	return file_ompb_om_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *OpenVersion) GetKey() string {
@@ -21135,7 +21424,7 @@ type CloseOpenings struct {
 
 func (x *CloseOpenings) Reset() {
 	*x = CloseOpenings{}
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21147,7 +21436,7 @@ func (x *CloseOpenings) String() string {
 func (*CloseOpenings) ProtoMessage() {}
 
 func (x *CloseOpenings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21160,7 +21449,7 @@ func (x *CloseOpenings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseOpenings.ProtoReflect.Descriptor instead.
 func (*CloseOpenings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{223}
+	return file_ompb_om_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *CloseOpenings) GetRef() *BucketRef {
@@ -21202,7 +21491,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21214,7 +21503,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21227,7 +21516,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{224}
+	return file_ompb_om_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -21258,7 +21547,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21270,7 +21559,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21283,7 +21572,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{225}
+	return file_ompb_om_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -21353,7 +21642,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21365,7 +21654,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21378,7 +21667,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{226}
+	return file_ompb_om_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -21593,7 +21882,7 @@ type Routine struct {
 
 func (x *Routine) Reset() {
 	*x = Routine{}
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21605,7 +21894,7 @@ func (x *Routine) String() string {
 func (*Routine) ProtoMessage() {}
 
 func (x *Routine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21618,7 +21907,7 @@ func (x *Routine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routine.ProtoReflect.Descriptor instead.
 func (*Routine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{227}
+	return file_ompb_om_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *Routine) GetUser() string {
@@ -21674,7 +21963,7 @@ type NoteRoutine struct {
 
 func (x *NoteRoutine) Reset() {
 	*x = NoteRoutine{}
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21686,7 +21975,7 @@ func (x *NoteRoutine) String() string {
 func (*NoteRoutine) ProtoMessage() {}
 
 func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21699,7 +21988,7 @@ func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRoutine.ProtoReflect.Descriptor instead.
 func (*NoteRoutine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{228}
+	return file_ompb_om_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *NoteRoutine) GetBucketId() uint64 {
@@ -21738,7 +22027,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21750,7 +22039,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21763,7 +22052,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{229}
+	return file_ompb_om_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *Removal) GetKey() string {
@@ -21866,7 +22155,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21878,7 +22167,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21891,7 +22180,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{230}
+	return file_ompb_om_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -21953,7 +22242,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21965,7 +22254,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22008,7 +22297,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[249]
+	mi := &file_ompb_om_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22020,7 +22309,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[249]
+	mi := &file_ompb_om_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22033,7 +22322,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -22081,7 +22370,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[250]
+	mi := &file_ompb_om_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22093,7 +22382,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[250]
+	mi := &file_ompb_om_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22106,7 +22395,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -22136,7 +22425,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[251]
+	mi := &file_ompb_om_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22148,7 +22437,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[251]
+	mi := &file_ompb_om_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22161,7 +22450,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -22212,7 +22501,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[252]
+	mi := &file_ompb_om_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22224,7 +22513,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[252]
+	mi := &file_ompb_om_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22237,7 +22526,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{217, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -22310,7 +22599,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\x91I\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xddI\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -22465,7 +22754,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0ereseal_secrets\x18\xd7\f \x01(\v2\x17.ozone.om.ResealSecretsB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\rresealSecrets\x12P\n" +
 	"\x0freplace_secrets\x18\xd8\f \x01(\v2\x18.ozone.om.ReplaceSecretsB\n" +
 	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\x0ereplaceSecrets\x12:\n" +
-	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12I\n" +
+	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12J\n" +
+	"\x0ffind_undo_place\x18\xae\r \x01(\v2\x17.ozone.om.FindUndoPlaceB\x06\x82\xb5\x18\x02\b\x01H\x00R\rfindUndoPlace\x12I\n" +
 	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x17.ozone.om.ListAccidentsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12E\n" +
 	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\vrestoreKeys\x12F\n" +
 	"\rpurge_history\x18\xde\x01 \x01(\v2\x16.ozone.om.PurgeHistoryB\x06\x82\xb5\x18\x02\b\x02H\x00R\fpurgeHistory\x12Y\n" +
@@ -22507,7 +22797,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xff\x15\n" +
+	"\x05LOCAL\x10\x05\"\xb6\x16\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -22556,7 +22846,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\atargets\x18\xc9\x01 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargets\x12/\n" +
 	"\x06unsent\x18\xca\x01 \x01(\v2\x14.ozone.om.UnsentListH\x00R\x06unsent\x121\n" +
 	"\badoption\x18\xe8\x02 \x01(\v2\x12.ozone.om.AdoptionH\x00R\badoption\x122\n" +
-	"\tundo_plan\x18\xdc\x01 \x01(\v2\x12.ozone.om.UndoPlanH\x00R\bundoPlan\x127\n" +
+	"\tundo_plan\x18\xdc\x01 \x01(\v2\x12.ozone.om.UndoPlanH\x00R\bundoPlan\x125\n" +
+	"\n" +
+	"undo_place\x18\xae\r \x01(\v2\x13.ozone.om.UndoPlaceH\x00R\tundoPlace\x127\n" +
 	"\taccidents\x18\xd6\x03 \x01(\v2\x16.ozone.om.AccidentListH\x00R\taccidents\x127\n" +
 	"\brestores\x18\xdd\x01 \x01(\v2\x18.ozone.om.RestoreResultsH\x00R\brestores\x12.\n" +
 	"\adropped\x18\xde\x01 \x01(\v2\x11.ozone.om.DroppedH\x00R\adropped\x125\n" +
@@ -23926,19 +24218,33 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"deleted_by\x18\n" +
 	" \x01(\tR\tdeletedBy\x12#\n" +
-	"\remptied_index\x18\v \x01(\x04R\femptiedIndex\"\xc3\x01\n" +
+	"\remptied_index\x18\v \x01(\x04R\femptiedIndex\"\x96\x02\n" +
 	"\rListAccidents\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12-\n" +
 	"\x06so_far\x18\x04 \x01(\v2\x16.ozone.om.AccidentListR\x05soFar\x12\x1d\n" +
 	"\n" +
-	"deleted_id\x18\x05 \x01(\x04R\tdeletedId\"\x94\x01\n" +
+	"deleted_id\x18\x05 \x01(\x04R\tdeletedId\x12\x1d\n" +
+	"\n" +
+	"single_key\x18\x06 \x01(\bR\tsingleKey\x12\x0e\n" +
+	"\x02by\x18\a \x01(\tR\x02by\x12\"\n" +
+	"\x05until\x18\b \x01(\v2\f.ozone.om.AtR\x05until\"\x94\x01\n" +
 	"\fAccidentList\x120\n" +
 	"\taccidents\x18\x01 \x03(\v2\x12.ozone.om.AccidentR\taccidents\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\x12*\n" +
-	"\x06bursts\x18\x04 \x03(\v2\x12.ozone.om.AccidentR\x06bursts\"\xf7\x02\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12$\n" +
+	"\x04open\x18\x05 \x03(\v2\x10.ozone.om.SeriesR\x04openJ\x04\b\x04\x10\x05\"\x92\x01\n" +
+	"\x06Series\x12(\n" +
+	"\x05whole\x18\x01 \x01(\v2\x12.ozone.om.AccidentR\x05whole\x12-\n" +
+	"\tdeletions\x18\x02 \x01(\v2\x0f.ozone.om.BurstR\tdeletions\x12/\n" +
+	"\n" +
+	"overwrites\x18\x03 \x01(\v2\x0f.ozone.om.BurstR\n" +
+	"overwrites\"|\n" +
+	"\x05Burst\x12(\n" +
+	"\x05found\x18\x01 \x01(\v2\x12.ozone.om.AccidentR\x05found\x12,\n" +
+	"\awaiting\x18\x02 \x03(\v2\x12.ozone.om.AccidentR\awaiting\x12\x1b\n" +
+	"\tlatest_ns\x18\x03 \x03(\x03R\blatestNs\"\xb6\x02\n" +
 	"\bAccident\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1f\n" +
 	"\vfirst_index\x18\x02 \x01(\x04R\n" +
@@ -23950,12 +24256,21 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\adeleted\x18\x06 \x01(\x04R\adeleted\x12 \n" +
 	"\voverwritten\x18\a \x01(\x04R\voverwritten\x12\x14\n" +
 	"\x05bytes\x18\b \x01(\x04R\x05bytes\x12\x16\n" +
-	"\x06prefix\x18\t \x01(\tR\x06prefix\x12!\n" +
-	"\fnewest_index\x18\n" +
-	" \x01(\x04R\vnewestIndex\x12\x12\n" +
-	"\x04peak\x18\v \x01(\x04R\x04peak\x12\x1a\n" +
-	"\brewrites\x18\f \x01(\bR\brewrites\x12&\n" +
-	"\x04tail\x18\r \x01(\v2\x12.ozone.om.AccidentR\x04tail\"\xdc\x03\n" +
+	"\x06prefix\x18\t \x01(\tR\x06prefix\x12\x19\n" +
+	"\bis_burst\x18\x0e \x01(\bR\aisBurst\x12\x17\n" +
+	"\ais_part\x18\x0f \x01(\bR\x06isPartJ\x04\b\n" +
+	"\x10\x0e\"\x9c\x01\n" +
+	"\rFindUndoPlace\x12%\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1d\n" +
+	"\n" +
+	"deleted_id\x18\x02 \x01(\x04R\tdeletedId\x12\x16\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x1d\n" +
+	"\n" +
+	"single_key\x18\x04 \x01(\bR\tsingleKey\x12\x0e\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\"M\n" +
+	"\tUndoPlace\x12\x16\n" +
+	"\x06exists\x18\x01 \x01(\bR\x06exists\x12(\n" +
+	"\x10before_last_loss\x18\x02 \x01(\x04R\x0ebeforeLastLoss\"\xde\x03\n" +
 	"\bPlanUndo\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x1c\n" +
@@ -23973,8 +24288,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_id\x18\xd9\x03 \x01(\x04R\tdeletedId\x12$\n" +
 	"\rlast_versions\x18\xda\x03 \x01(\bR\flastVersions\x12\x1d\n" +
 	"\n" +
-	"deleted_by\x18\b \x01(\tR\tdeletedBy\x12!\n" +
-	"\fonly_deleted\x18\t \x01(\bR\vonlyDeleted\"\xcc\x02\n" +
+	"deleted_by\x18\b \x01(\tR\tdeletedBy\x12\x1d\n" +
+	"\n" +
+	"single_key\x18\n" +
+	" \x01(\bR\tsingleKeyJ\x04\b\t\x10\n" +
+	"\"\xcc\x02\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -24392,7 +24710,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 254)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 258)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -24575,122 +24893,126 @@ var file_ompb_om_proto_goTypes = []any{
 	(*HistoryInfo)(nil),               // 178: ozone.om.HistoryInfo
 	(*ListAccidents)(nil),             // 179: ozone.om.ListAccidents
 	(*AccidentList)(nil),              // 180: ozone.om.AccidentList
-	(*Accident)(nil),                  // 181: ozone.om.Accident
-	(*PlanUndo)(nil),                  // 182: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 183: ozone.om.UndoPlan
-	(*UndoWarning)(nil),               // 184: ozone.om.UndoWarning
-	(*UndoStep)(nil),                  // 185: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 186: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 187: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 188: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 189: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 190: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 191: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 192: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 193: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 194: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 195: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 196: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 197: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 198: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 199: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 200: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 201: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 202: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 203: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 204: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 205: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 206: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 207: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 208: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 209: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 210: ozone.om.Author
-	(*Setting)(nil),                   // 211: ozone.om.Setting
-	(*SettingChange)(nil),             // 212: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 213: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 214: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 215: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 216: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 217: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 218: ozone.om.ReplaceLocks
-	(*IAMChange)(nil),                 // 219: ozone.om.IAMChange
-	(*ListIAMChanges)(nil),            // 220: ozone.om.ListIAMChanges
-	(*IAMHistory)(nil),                // 221: ozone.om.IAMHistory
-	(*Labels)(nil),                    // 222: ozone.om.Labels
-	(*LabelChange)(nil),               // 223: ozone.om.LabelChange
-	(*Suspect)(nil),                   // 224: ozone.om.Suspect
-	(*ListOpenings)(nil),              // 225: ozone.om.ListOpenings
-	(*Openings)(nil),                  // 226: ozone.om.Openings
-	(*OpenVersion)(nil),               // 227: ozone.om.OpenVersion
-	(*CloseOpenings)(nil),             // 228: ozone.om.CloseOpenings
-	(*CopyFork)(nil),                  // 229: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 230: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 231: ozone.om.BucketHistory
-	(*Routine)(nil),                   // 232: ozone.om.Routine
-	(*NoteRoutine)(nil),               // 233: ozone.om.NoteRoutine
-	(*Removal)(nil),                   // 234: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 235: ozone.om.BeforeAppend
-	nil,                               // 236: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 237: ozone.om.ChangeTargets.Rules
-	nil,                               // 238: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 239: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 240: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 241: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 242: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 243: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 244: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 245: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 246: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 247: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 248: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 249: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 250: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 251: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 252: ozone.om.EncodingReport.BySchemeEntry
-	nil,                               // 253: ozone.om.GroupInfo.JoinedEntry
-	(*SettingsUndo_Step)(nil),         // 254: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 255: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 256: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 257: ozone.om.ReplaceLocks.Version
-	nil,                               // 258: ozone.om.Labels.TagsEntry
-	(*ListUnsent)(nil),                // 259: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 260: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 261: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 262: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 263: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 264: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 265: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 266: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 267: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 268: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 269: ozone.om.Mend
-	(*ReplaceDataKeys)(nil),           // 270: ozone.om.ReplaceDataKeys
-	(*CountKeyUses)(nil),              // 271: ozone.om.CountKeyUses
-	(*RecordKeyUses)(nil),             // 272: ozone.om.RecordKeyUses
-	(*ResealSecrets)(nil),             // 273: ozone.om.ResealSecrets
-	(*ReplaceSecrets)(nil),            // 274: ozone.om.ReplaceSecrets
-	(*commonpb.Error)(nil),            // 275: ozone.common.Error
-	(*BackupState)(nil),               // 276: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 277: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 278: ozone.om.KeyTrial
-	(*KeyUses)(nil),                   // 279: ozone.om.KeyUses
-	(*ResealedSecrets)(nil),           // 280: ozone.om.ResealedSecrets
-	(*JobLease)(nil),                  // 281: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 282: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 283: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 284: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 285: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 286: ozone.common.Block
-	(*commonpb.Node)(nil),             // 287: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 288: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 289: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 290: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 291: ozone.om.Safety
-	(*JobStatus)(nil),                 // 292: ozone.om.JobStatus
-	(*Finding)(nil),                   // 293: ozone.om.Finding
-	(*Place)(nil),                     // 294: ozone.om.Place
-	(*ReplicationRule)(nil),           // 295: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 296: google.protobuf.FieldOptions
+	(*Series)(nil),                    // 181: ozone.om.Series
+	(*Burst)(nil),                     // 182: ozone.om.Burst
+	(*Accident)(nil),                  // 183: ozone.om.Accident
+	(*FindUndoPlace)(nil),             // 184: ozone.om.FindUndoPlace
+	(*UndoPlace)(nil),                 // 185: ozone.om.UndoPlace
+	(*PlanUndo)(nil),                  // 186: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 187: ozone.om.UndoPlan
+	(*UndoWarning)(nil),               // 188: ozone.om.UndoWarning
+	(*UndoStep)(nil),                  // 189: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 190: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 191: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 192: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 193: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 194: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 195: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 196: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 197: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 198: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 199: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 200: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 201: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 202: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 203: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 204: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 205: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 206: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 207: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 208: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 209: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 210: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 211: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 212: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 213: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 214: ozone.om.Author
+	(*Setting)(nil),                   // 215: ozone.om.Setting
+	(*SettingChange)(nil),             // 216: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 217: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 218: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 219: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 220: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 221: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 222: ozone.om.ReplaceLocks
+	(*IAMChange)(nil),                 // 223: ozone.om.IAMChange
+	(*ListIAMChanges)(nil),            // 224: ozone.om.ListIAMChanges
+	(*IAMHistory)(nil),                // 225: ozone.om.IAMHistory
+	(*Labels)(nil),                    // 226: ozone.om.Labels
+	(*LabelChange)(nil),               // 227: ozone.om.LabelChange
+	(*Suspect)(nil),                   // 228: ozone.om.Suspect
+	(*ListOpenings)(nil),              // 229: ozone.om.ListOpenings
+	(*Openings)(nil),                  // 230: ozone.om.Openings
+	(*OpenVersion)(nil),               // 231: ozone.om.OpenVersion
+	(*CloseOpenings)(nil),             // 232: ozone.om.CloseOpenings
+	(*CopyFork)(nil),                  // 233: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 234: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 235: ozone.om.BucketHistory
+	(*Routine)(nil),                   // 236: ozone.om.Routine
+	(*NoteRoutine)(nil),               // 237: ozone.om.NoteRoutine
+	(*Removal)(nil),                   // 238: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 239: ozone.om.BeforeAppend
+	nil,                               // 240: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 241: ozone.om.ChangeTargets.Rules
+	nil,                               // 242: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 243: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 244: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 245: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 246: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 247: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 248: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 249: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 250: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 251: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 252: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 253: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 254: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 255: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 256: ozone.om.EncodingReport.BySchemeEntry
+	nil,                               // 257: ozone.om.GroupInfo.JoinedEntry
+	(*SettingsUndo_Step)(nil),         // 258: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 259: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 260: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 261: ozone.om.ReplaceLocks.Version
+	nil,                               // 262: ozone.om.Labels.TagsEntry
+	(*ListUnsent)(nil),                // 263: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 264: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 265: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 266: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 267: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 268: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 269: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 270: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 271: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 272: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 273: ozone.om.Mend
+	(*ReplaceDataKeys)(nil),           // 274: ozone.om.ReplaceDataKeys
+	(*CountKeyUses)(nil),              // 275: ozone.om.CountKeyUses
+	(*RecordKeyUses)(nil),             // 276: ozone.om.RecordKeyUses
+	(*ResealSecrets)(nil),             // 277: ozone.om.ResealSecrets
+	(*ReplaceSecrets)(nil),            // 278: ozone.om.ReplaceSecrets
+	(*commonpb.Error)(nil),            // 279: ozone.common.Error
+	(*BackupState)(nil),               // 280: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 281: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 282: ozone.om.KeyTrial
+	(*KeyUses)(nil),                   // 283: ozone.om.KeyUses
+	(*ResealedSecrets)(nil),           // 284: ozone.om.ResealedSecrets
+	(*JobLease)(nil),                  // 285: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 286: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 287: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 288: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 289: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 290: ozone.common.Block
+	(*commonpb.Node)(nil),             // 291: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 292: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 293: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 294: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 295: ozone.om.Safety
+	(*JobStatus)(nil),                 // 296: ozone.om.JobStatus
+	(*Finding)(nil),                   // 297: ozone.om.Finding
+	(*Place)(nil),                     // 298: ozone.om.Place
+	(*ReplicationRule)(nil),           // 299: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 300: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -24705,8 +25027,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	259, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	260, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	263, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	264, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
@@ -24772,408 +25094,416 @@ var file_ompb_om_proto_depIdxs = []int32{
 	136, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	124, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	261, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	262, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	263, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	265, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	266, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	267, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	121, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	135, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
 	158, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	133, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	264, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	265, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	268, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	269, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
 	150, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
 	151, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	266, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	267, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	268, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	269, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	270, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
-	271, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
-	272, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
-	273, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
-	274, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
-	182, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	179, // 100: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	187, // 101: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	189, // 102: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	191, // 103: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	192, // 104: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	193, // 105: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	194, // 106: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	195, // 107: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	196, // 108: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	197, // 109: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	201, // 110: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	204, // 111: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	213, // 112: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	216, // 113: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	218, // 114: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	220, // 115: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
-	225, // 116: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
-	228, // 117: ozone.om.Request.close_openings:type_name -> ozone.om.CloseOpenings
-	207, // 118: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	233, // 119: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
-	208, // 120: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	209, // 121: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	229, // 122: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 123: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	275, // 124: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 125: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 126: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 127: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 128: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 129: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	61,  // 130: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	66,  // 131: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	63,  // 132: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 133: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	74,  // 134: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	77,  // 135: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	79,  // 136: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	83,  // 137: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	85,  // 138: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	114, // 139: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	110, // 140: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	131, // 141: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	159, // 142: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	164, // 143: ozone.om.Response.users:type_name -> ozone.om.UserList
-	139, // 144: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	90,  // 145: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	95,  // 146: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	55,  // 147: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
-	57,  // 148: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
-	100, // 149: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	126, // 150: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	134, // 151: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	276, // 152: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	175, // 153: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	104, // 154: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	170, // 155: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 156: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	116, // 157: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	277, // 158: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	278, // 159: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	279, // 160: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
-	280, // 161: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
-	281, // 162: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	282, // 163: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	283, // 164: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	137, // 165: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	183, // 166: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	180, // 167: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	188, // 168: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	190, // 169: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	199, // 170: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	198, // 171: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	202, // 172: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	214, // 173: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	217, // 174: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	221, // 175: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
-	226, // 176: ozone.om.Response.openings:type_name -> ozone.om.Openings
-	284, // 177: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 178: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 179: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 180: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 181: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 182: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 183: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 184: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 185: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 186: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 187: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	236, // 188: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 189: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	178, // 190: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	206, // 191: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 192: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 193: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 194: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 195: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 196: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 197: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 198: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 199: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 200: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 201: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 202: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	200, // 203: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 204: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	285, // 205: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	237, // 206: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 207: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	238, // 208: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 209: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 210: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	239, // 211: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 212: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 213: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	240, // 214: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	241, // 215: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	242, // 216: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 217: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	235, // 218: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 219: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 220: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	286, // 221: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 222: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 223: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 224: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 225: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 226: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	52,  // 227: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	215, // 228: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	223, // 229: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
-	14,  // 230: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 231: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 232: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	286, // 233: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 234: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 235: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 236: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 237: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 238: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	177, // 239: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 240: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 241: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	243, // 242: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	287, // 243: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	288, // 244: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	289, // 245: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
-	52,  // 246: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
-	54,  // 247: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	286, // 248: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	244, // 249: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
-	54,  // 250: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
-	52,  // 251: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
-	46,  // 252: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
-	42,  // 253: ozone.om.PartPage.parts:type_name -> ozone.om.Part
-	52,  // 254: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
-	52,  // 255: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
-	14,  // 256: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 257: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 258: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 259: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 260: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 261: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	65,  // 262: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 263: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	67,  // 264: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	275, // 265: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 266: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 267: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 268: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 269: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 270: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 271: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 272: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 273: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 274: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	177, // 275: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 276: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 277: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 278: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 279: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	245, // 280: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 281: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 282: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 283: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 284: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 285: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 286: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 287: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 288: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 289: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 290: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 291: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 292: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 293: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 294: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 295: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	210, // 296: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 297: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 298: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 299: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	286, // 300: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 301: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	286, // 302: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 303: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	77,  // 304: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	74,  // 305: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 306: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 307: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 308: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 309: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 310: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 311: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 312: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	74,  // 313: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	246, // 314: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	86,  // 315: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	289, // 316: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	287, // 317: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	288, // 318: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	289, // 319: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	289, // 320: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	52,  // 321: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	286, // 322: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	290, // 323: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	91,  // 324: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	288, // 325: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	290, // 326: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	90,  // 327: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	96,  // 328: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	287, // 329: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	98,  // 330: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	247, // 331: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	107, // 332: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	248, // 333: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	249, // 334: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	250, // 335: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	107, // 336: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	99,  // 337: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	101, // 338: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	102, // 339: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	102, // 340: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	102, // 341: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	102, // 342: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	251, // 343: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	252, // 344: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	105, // 345: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	289, // 346: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 347: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	107, // 348: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	90,  // 349: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	287, // 350: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	112, // 351: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	111, // 352: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 353: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	291, // 354: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	123, // 355: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	122, // 356: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	101, // 357: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	292, // 358: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	120, // 359: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	119, // 360: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	117, // 361: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
-	118, // 362: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
-	2,   // 363: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	123, // 364: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	132, // 365: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	127, // 366: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	293, // 367: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	294, // 368: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	253, // 369: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
-	3,   // 370: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	132, // 371: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	288, // 372: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	290, // 373: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	287, // 374: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	288, // 375: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	153, // 376: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	289, // 377: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	154, // 378: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	159, // 379: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 380: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	167, // 381: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	166, // 382: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	224, // 383: ozone.om.ChangeIAM.revoked:type_name -> ozone.om.Suspect
-	166, // 384: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	172, // 385: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 386: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 387: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	173, // 388: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	200, // 389: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 390: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	180, // 391: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	181, // 392: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	181, // 393: ozone.om.AccidentList.bursts:type_name -> ozone.om.Accident
-	181, // 394: ozone.om.Accident.tail:type_name -> ozone.om.Accident
-	14,  // 395: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	177, // 396: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	177, // 397: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	185, // 398: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	184, // 399: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
-	186, // 400: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 401: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	275, // 402: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	186, // 403: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 404: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	186, // 405: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	275, // 406: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 407: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 408: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	177, // 409: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 410: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 411: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 412: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 413: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	199, // 414: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	210, // 415: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 416: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 417: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	177, // 418: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	203, // 419: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 420: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 421: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 422: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	177, // 423: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 424: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	205, // 425: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	205, // 426: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 427: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 428: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	237, // 429: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	282, // 430: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	210, // 431: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	211, // 432: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	219, // 433: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 434: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	177, // 435: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	177, // 436: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	254, // 437: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	255, // 438: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	210, // 439: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 440: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 441: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	256, // 442: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 443: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	257, // 444: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	166, // 445: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	166, // 446: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	224, // 447: ozone.om.IAMChange.revoked:type_name -> ozone.om.Suspect
-	212, // 448: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	27,  // 449: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	258, // 450: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	210, // 451: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	222, // 452: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 453: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	224, // 454: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	227, // 455: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	14,  // 456: ozone.om.CloseOpenings.ref:type_name -> ozone.om.BucketRef
-	224, // 457: ozone.om.CloseOpenings.suspects:type_name -> ozone.om.Suspect
-	227, // 458: ozone.om.CloseOpenings.versions:type_name -> ozone.om.OpenVersion
-	14,  // 459: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	200, // 460: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 461: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	232, // 462: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	232, // 463: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	295, // 464: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 465: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 466: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	106, // 467: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	102, // 468: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	275, // 469: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	210, // 470: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	215, // 471: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	215, // 472: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	296, // 473: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	296, // 474: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 475: ozone.om.operation:type_name -> ozone.om.Operation
-	476, // [476:476] is the sub-list for method output_type
-	476, // [476:476] is the sub-list for method input_type
-	475, // [475:476] is the sub-list for extension type_name
-	473, // [473:475] is the sub-list for extension extendee
-	0,   // [0:473] is the sub-list for field type_name
+	270, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	271, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	272, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	273, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	274, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
+	275, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
+	276, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
+	277, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
+	278, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
+	186, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	184, // 100: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
+	179, // 101: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	191, // 102: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	193, // 103: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	195, // 104: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	196, // 105: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	197, // 106: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	198, // 107: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	199, // 108: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	200, // 109: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	201, // 110: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	205, // 111: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	208, // 112: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	217, // 113: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	220, // 114: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	222, // 115: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	224, // 116: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
+	229, // 117: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
+	232, // 118: ozone.om.Request.close_openings:type_name -> ozone.om.CloseOpenings
+	211, // 119: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	237, // 120: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
+	212, // 121: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	213, // 122: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	233, // 123: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 124: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	279, // 125: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 126: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 127: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 128: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 129: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 130: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	61,  // 131: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	66,  // 132: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	63,  // 133: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 134: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	74,  // 135: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	77,  // 136: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	79,  // 137: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	83,  // 138: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	85,  // 139: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	114, // 140: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	110, // 141: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	131, // 142: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	159, // 143: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	164, // 144: ozone.om.Response.users:type_name -> ozone.om.UserList
+	139, // 145: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	90,  // 146: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	95,  // 147: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	55,  // 148: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
+	57,  // 149: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
+	100, // 150: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	126, // 151: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	134, // 152: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	280, // 153: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	175, // 154: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	104, // 155: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	170, // 156: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 157: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	116, // 158: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	281, // 159: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	282, // 160: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	283, // 161: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
+	284, // 162: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
+	285, // 163: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	286, // 164: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	287, // 165: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	137, // 166: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	187, // 167: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	185, // 168: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
+	180, // 169: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	192, // 170: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	194, // 171: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	203, // 172: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	202, // 173: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	206, // 174: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	218, // 175: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	221, // 176: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	225, // 177: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
+	230, // 178: ozone.om.Response.openings:type_name -> ozone.om.Openings
+	288, // 179: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 180: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 181: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 182: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 183: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 184: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 185: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 186: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 187: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 188: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 189: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	240, // 190: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 191: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	178, // 192: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	210, // 193: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 194: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 195: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 196: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 197: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 198: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 199: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 200: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 201: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 202: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 203: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 204: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	204, // 205: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 206: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	289, // 207: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	241, // 208: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 209: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	242, // 210: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 211: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 212: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	243, // 213: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 214: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 215: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	244, // 216: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	245, // 217: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	246, // 218: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 219: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	239, // 220: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 221: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 222: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	290, // 223: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 224: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 225: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 226: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 227: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 228: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	52,  // 229: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
+	219, // 230: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	227, // 231: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
+	14,  // 232: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 233: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 234: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	290, // 235: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 236: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 237: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 238: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 239: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 240: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	177, // 241: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 242: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 243: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	247, // 244: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	291, // 245: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	292, // 246: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	293, // 247: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	52,  // 248: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
+	54,  // 249: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
+	290, // 250: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	248, // 251: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	54,  // 252: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
+	52,  // 253: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
+	46,  // 254: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
+	42,  // 255: ozone.om.PartPage.parts:type_name -> ozone.om.Part
+	52,  // 256: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
+	52,  // 257: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
+	14,  // 258: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 259: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 260: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 261: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 262: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 263: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	65,  // 264: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 265: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	67,  // 266: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	279, // 267: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 268: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 269: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 270: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 271: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 272: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 273: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 274: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 275: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 276: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	177, // 277: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 278: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 279: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 280: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 281: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	249, // 282: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 283: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 284: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 285: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 286: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 287: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 288: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 289: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 290: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 291: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 292: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 293: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 294: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 295: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 296: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 297: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	214, // 298: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 299: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 300: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 301: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	290, // 302: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 303: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	290, // 304: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 305: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	77,  // 306: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	74,  // 307: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 308: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 309: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 310: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 311: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 312: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 313: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 314: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	74,  // 315: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	250, // 316: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	86,  // 317: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	293, // 318: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	291, // 319: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	292, // 320: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	293, // 321: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	293, // 322: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	52,  // 323: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
+	290, // 324: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	294, // 325: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	91,  // 326: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	292, // 327: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	294, // 328: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	90,  // 329: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	96,  // 330: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	291, // 331: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	98,  // 332: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	251, // 333: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	107, // 334: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	252, // 335: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	253, // 336: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	254, // 337: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	107, // 338: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	99,  // 339: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	101, // 340: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	102, // 341: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	102, // 342: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	102, // 343: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	102, // 344: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	255, // 345: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	256, // 346: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	105, // 347: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	293, // 348: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 349: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	107, // 350: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	90,  // 351: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	291, // 352: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	112, // 353: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	111, // 354: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 355: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	295, // 356: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	123, // 357: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	122, // 358: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	101, // 359: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	296, // 360: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	120, // 361: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	119, // 362: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	117, // 363: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	118, // 364: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 365: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	123, // 366: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	132, // 367: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	127, // 368: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	297, // 369: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	298, // 370: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	257, // 371: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	3,   // 372: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	132, // 373: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	292, // 374: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	294, // 375: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	291, // 376: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	292, // 377: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	153, // 378: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	293, // 379: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	154, // 380: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	159, // 381: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 382: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	167, // 383: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	166, // 384: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	228, // 385: ozone.om.ChangeIAM.revoked:type_name -> ozone.om.Suspect
+	166, // 386: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	172, // 387: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 388: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 389: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	173, // 390: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	204, // 391: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 392: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	180, // 393: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	177, // 394: ozone.om.ListAccidents.until:type_name -> ozone.om.At
+	183, // 395: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	181, // 396: ozone.om.AccidentList.open:type_name -> ozone.om.Series
+	183, // 397: ozone.om.Series.whole:type_name -> ozone.om.Accident
+	182, // 398: ozone.om.Series.deletions:type_name -> ozone.om.Burst
+	182, // 399: ozone.om.Series.overwrites:type_name -> ozone.om.Burst
+	183, // 400: ozone.om.Burst.found:type_name -> ozone.om.Accident
+	183, // 401: ozone.om.Burst.waiting:type_name -> ozone.om.Accident
+	14,  // 402: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
+	14,  // 403: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	177, // 404: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	177, // 405: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	189, // 406: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	188, // 407: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	190, // 408: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 409: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	279, // 410: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	190, // 411: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 412: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	190, // 413: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	279, // 414: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 415: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 416: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	177, // 417: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 418: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 419: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 420: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 421: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	203, // 422: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	214, // 423: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 424: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 425: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	177, // 426: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	207, // 427: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 428: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 429: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 430: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	177, // 431: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 432: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	209, // 433: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	209, // 434: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 435: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 436: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	241, // 437: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	286, // 438: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	214, // 439: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	215, // 440: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	223, // 441: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 442: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	177, // 443: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	177, // 444: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	258, // 445: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	259, // 446: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	214, // 447: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 448: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 449: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	260, // 450: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 451: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	261, // 452: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	166, // 453: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	166, // 454: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	228, // 455: ozone.om.IAMChange.revoked:type_name -> ozone.om.Suspect
+	216, // 456: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	27,  // 457: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	262, // 458: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	214, // 459: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	226, // 460: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 461: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	228, // 462: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	231, // 463: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	14,  // 464: ozone.om.CloseOpenings.ref:type_name -> ozone.om.BucketRef
+	228, // 465: ozone.om.CloseOpenings.suspects:type_name -> ozone.om.Suspect
+	231, // 466: ozone.om.CloseOpenings.versions:type_name -> ozone.om.OpenVersion
+	14,  // 467: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	204, // 468: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 469: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	236, // 470: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	236, // 471: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	299, // 472: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 473: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 474: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	106, // 475: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	102, // 476: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	279, // 477: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	214, // 478: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	219, // 479: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	219, // 480: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	300, // 481: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	300, // 482: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 483: ozone.om.operation:type_name -> ozone.om.Operation
+	484, // [484:484] is the sub-list for method output_type
+	484, // [484:484] is the sub-list for method input_type
+	483, // [483:484] is the sub-list for extension type_name
+	481, // [481:483] is the sub-list for extension extendee
+	0,   // [0:481] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -25288,6 +25618,7 @@ func file_ompb_om_proto_init() {
 		(*Request_ResealSecrets)(nil),
 		(*Request_ReplaceSecrets)(nil),
 		(*Request_PlanUndo)(nil),
+		(*Request_FindUndoPlace)(nil),
 		(*Request_ListAccidents)(nil),
 		(*Request_RestoreKeys)(nil),
 		(*Request_PurgeHistory)(nil),
@@ -25355,6 +25686,7 @@ func file_ompb_om_proto_init() {
 		(*Response_Unsent)(nil),
 		(*Response_Adoption)(nil),
 		(*Response_UndoPlan)(nil),
+		(*Response_UndoPlace)(nil),
 		(*Response_Accidents)(nil),
 		(*Response_Restores)(nil),
 		(*Response_Dropped)(nil),
@@ -25412,21 +25744,21 @@ func file_ompb_om_proto_init() {
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[206].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[210].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[210].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[226].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[214].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[230].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   254,
+			NumMessages:   258,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -3,7 +3,6 @@ package history
 import (
 	"cmp"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -20,12 +19,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// accident is an entry of the response to ListAccidents. The last five fields are the parameters of its undo.
+// accident is an entry of the response to ListAccidents. The last three fields are the parameters of its undo.
 type accident struct {
-	Description           string
-	Began                 time.Time
-	At, Until, By, Prefix string
-	Scope                 client.AccidentScope
+	Description   string
+	Began         time.Time
+	IsPart        bool
+	At, Until, By string
 }
 
 // ListAccidents handles GET ?ozone-accidents: who has deleted or overwritten what below the prefix, the latest first.
@@ -41,8 +40,7 @@ func (s *Service) ListAccidents(w http.ResponseWriter, r *request.Request, on *r
 	}
 	list := []accident{}
 	for _, a := range found {
-		u := a.Undo
-		list = append(list, accident{a.Description, a.Began, u.At.String(), u.Until.String(), u.By, u.Prefix, u.Scope})
+		list = append(list, accident{a.Description, a.Began, a.IsPart, a.At.String(), a.Until.String(), a.By})
 	}
 	return request.WriteJSON(w, list)
 }
@@ -142,9 +140,6 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 		s.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: o.At})); err != nil {
 		return o, sel, err
 	}
-	if o.Scope, err = s.readScope(r, on, o.At); err != nil {
-		return o, sel, err
-	}
 	if q.Has("deleted") {
 		deleted, err := s.findDeleted(r, q.Get("deleted"))
 		if err == nil {
@@ -159,20 +154,6 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 		err = request.ReadJSON(r, &sel)
 	}
 	return o, sel, err
-}
-
-// readScope reads the optional parameter "scope", which is in JSON. The caller must be allowed to list its folder.
-func (s *Service) readScope(r *request.Request, on *request.Resource,
-	at client.Moment) (scope client.AccidentScope, err error) {
-	if !r.Query.Has("scope") {
-		return scope, nil
-	}
-	if json.Unmarshal([]byte(r.Query.Get("scope")), &scope) != nil {
-		return scope, s3err.InvalidRequest.With("The scope of an undo must come from the list of accidents.")
-	}
-	listing := *r
-	listing.Query = url.Values{"prefix": {scope.Folder}}
-	return scope, s.Access.Allow(&listing, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: at})
 }
 
 // allowStep decides whether the caller may read the version that a step brings back, and could write it with its

@@ -20,4 +20,4 @@ empty_with_one_request() {
 	s3 s3api delete-objects --bucket "$BUCKET" --delete file://objects.json
 }
 
-undo_first_suggestion() { printf '1\nyes\nroutine\n' | env $OPERATOR_ENV $OZONE undo "$BUCKET"; }
+undo_first_suggestion() { printf '1\nyes\n' | env $OPERATOR_ENV $OZONE undo "$BUCKET"; }

@@ -106,7 +106,7 @@ func TestUndoDoesNotReopenWhatWasRevoked(t *testing.T) {
 	a.need(a.send(thief, "DELETE /covered?policy", "")) // the revocation finds this bucket closed
 	w.ozone("admin revoke app -y"+since, "", 0)
 	for bucket, probe := range probes {
-		w.ozone("undo "+bucket+" --at open --exact --yes", "", 0, "stays: a revocation")
+		w.ozone("undo "+bucket+" --at open --settings --exact --yes", "", 0, "stays: a revocation")
 		if _, ok := a.send(signer{}, probe, ""); ok {
 			t.Errorf("the undo has opened %s again", bucket)
 		}
@@ -116,7 +116,7 @@ func TestUndoDoesNotReopenWhatWasRevoked(t *testing.T) {
 	w.ozone("sh snapshot create /s3v/photos shared", "", 0)
 	a.need(a.send(a.root, "DELETE /photos?policy", ""))
 	w.ozone("admin revoke app"+since, "", 0, "Nothing was changed")
-	w.ozone("undo photos --at shared --exact --yes", "", 0, "is taken back")
+	w.ozone("undo photos --at shared --settings --exact --yes", "", 0, "is taken back")
 }
 
 func TestRevokeClosesUnfinishedUploads(t *testing.T) {

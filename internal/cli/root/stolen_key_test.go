@@ -3,7 +3,6 @@ package root
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -125,25 +124,26 @@ func TestUndoTakesBackSettings(t *testing.T) {
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.set("thief", policyChange(""), policyChange("public"), client.BucketChange{NoPublicAccessBlock: true},
 		client.BucketChange{ACL: &client.ACL{}}, client.BucketChange{Encryption: &client.DefaultEncryption{Algorithm: "AES256"}})
-	w.ozone("undo photos", "1\nno\n", 255, "thief changed settings: policy, ACL", "by thief, would be taken back")
-	for _, flag := range []string{"--keep-settings", "--prefix a", "--by alice"} {
+	w.ozone("undo photos", "", 0, "thief changed settings: policy, ACL")
+	w.ozone("undo photos --at before --settings", "no\n", 255, "by thief, would be taken back")
+	for _, flag := range []string{"", "--exact", "--settings --by alice"} {
 		w.ozone("undo photos --at before -y "+flag, "", 0, "by thief, stays")
 	}
-	w.ozone("undo photos --at 1h -y", "", 0, "did not exist")
+	w.ozone("undo photos --at 1h --settings -y", "", 0, "did not exist")
 	w.wantPolicy("public")
 
-	out := w.ozone("undo photos", "1\nyes\n", 0, "by thief, is taken back")
+	out := w.ozone("undo photos --at before --by thief --settings", "yes\n", 0, "by thief, is taken back")
 	w.wantPolicy("good")
-	w.ozone("undo photos --at before -y", "", 0, "Nothing to undo")
+	w.ozone("undo photos --at before --settings -y", "", 0, "Nothing to undo")
 	_, back, _ := strings.Cut(strings.ReplaceAll(out, "'", ""), "undo back: ozone ")
 	w.ozone(back, "yes\n", 0)
 	w.wantPolicy("public")
 
 	w.set("", policyChange("worse"))
 	w.ozone("sh bucket setquota s3v/photos --space-quota 1GB", "", 0)
-	w.ozone("undo photos --at before --by thief -y", "", 0, "anonymous, stays: several users")
-	w.ozone("undo photos --at before -y", "", 0, `Setting "quota"`)
-	w.ozone("undo photos --at before -y", "", 0, "Nothing to undo")
+	w.ozone("undo photos --at before --settings --by thief -y", "", 0, "anonymous, stays: it was changed again")
+	w.ozone("undo photos --at before --settings -y", "", 0, `Setting "quota"`)
+	w.ozone("undo photos --at before --settings -y", "", 0, "Nothing to undo")
 	w.wantPolicy("good")
 }
 
@@ -158,13 +158,13 @@ func TestUndoTakesBackReplication(t *testing.T) {
 	mirror := replicate("alice", "mirror")
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	replicate("thief", "loot")
-	w.ozone("undo photos --at before -y", "", 0, "replication rules", "replication targets")
-	w.ozone("undo photos --at before -y", "", 0, "Nothing to undo")
+	w.ozone("undo photos --at before --settings -y", "", 0, "replication rules", "replication targets")
+	w.ozone("undo photos --at before --settings -y", "", 0, "Nothing to undo")
 
 	// The rules of the thief end even if the earlier ones cannot come back.
 	replicate("thief", "loot")
 	w.must(nil, w.c.RemoveTarget(w.as("thief"), w.ref, mirror))
-	w.ozone("undo photos --at before -y", "", 255, "add http://127.0.0.1:1/mirror again")
+	w.ozone("undo photos --at before --settings -y", "", 255, "add http://127.0.0.1:1/mirror again")
 	if left, err := w.c.ListTargets(t.Context(), w.ref); err != nil || len(left) > 0 {
 		t.Errorf("%v, %v", left, err)
 	}
@@ -173,10 +173,11 @@ func TestUndoTakesBackReplication(t *testing.T) {
 func TestUndeleteNamesChangedSettings(t *testing.T) {
 	w := newTheft(t)
 	w.put("alice", "a")
+	before := nextSecond(t).UTC().Format(time.RFC3339)
 	w.set("thief", policyChange("public"))
 	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
 	w.ozone("sh bucket undelete s3v/photos", "", 0, "thief changed settings: policy")
-	w.ozone("undo photos --by thief -y", "1\n", 0)
+	w.ozone("undo photos --by thief -y --settings --at "+before, "", 0)
 	w.wantPolicy("")
 }
 
@@ -192,12 +193,12 @@ func (w *theft) lockEverything() {
 func TestExactUndoTakesBackObjectLock(t *testing.T) {
 	w := newTheft(t)
 	w.lockEverything()
-	w.ozone("undo photos --at before --keep-settings -y", "", 0, "Restored 1 key")
+	w.ozone("undo photos --at before -y", "", 0, "Restored 1 key")
 	w.wantLocks("a", 0, false)
-	w.ozone("undo photos --at before -y", "", 0, "only --exact turns it off")
-	w.ozone("undo photos --at before --exact -y", "", 255, "it stays on", "ozone admin locks release ACCESS-KEY")
+	w.ozone("undo photos --at before --settings -y", "", 0, "only --exact turns it off")
+	w.ozone("undo photos --at before --settings --exact -y", "", 255, "it stays on", "ozone admin locks release ACCESS-KEY")
 	w.ozone("admin locks release thief-key -y", "", 0, "3 versions") // with the copy that the undo has made
-	w.ozone("undo photos --at before --exact -y", "", 0)
+	w.ozone("undo photos --at before --settings --exact -y", "", 0)
 	if b, err := w.c.GetBucket(t.Context(), w.ref, ""); err != nil || b.ObjectLock != nil || b.Versioning != "Suspended" {
 		t.Errorf("%+v, %v", b, err)
 	}
@@ -209,7 +210,7 @@ func TestRegulatedStoreReleasesNothing(t *testing.T) {
 	w := newTheft(t, ozonetest.Set("mini.om.lock.release", "false"))
 	w.lockEverything()
 	w.ozone("admin locks release thief -y", "", 255, "mini.om.lock.release")
-	w.ozone("undo photos --at before --exact -y", "", 255, "mini.om.lock.release", "Restored 1 key")
+	w.ozone("undo photos --at before --settings --exact -y", "", 255, "mini.om.lock.release", "Restored 1 key")
 	w.wantLocks("a", 0, false)
 	w.ozone("sh snapshot delete s3v/photos before", "", 0)
 	w.ozone("sh bucket delete -r -y s3v/photos", "", 255, "KEY_LOCKED")
@@ -247,7 +248,7 @@ func TestReleaseLeavesTheLocksOfOthers(t *testing.T) {
 }
 
 func TestReleaseAndUndoWorkInEitherOrder(t *testing.T) {
-	const release, undo = "admin locks release thief-key -y", "undo photos --at before --exact -y"
+	const release, undo = "admin locks release thief-key -y", "undo photos --at before --settings --exact -y"
 	for _, commands := range [][]string{{release, undo}, {undo, release}} {
 		w := newTheft(t)
 		w.enableLocks("alice")
@@ -287,9 +288,9 @@ func TestObjectLockStaysOnForLocksInTheHistory(t *testing.T) {
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.hideLock("a")
 	w.ozone("admin locks list", "", 0, "thief-key, and 1 in the history")
-	w.ozone("undo photos --at before --exact -y", "", 255, "it stays on", "Restored 1 key")
+	w.ozone("undo photos --at before --settings --exact -y", "", 255, "it stays on", "Restored 1 key")
 	w.ozone("admin locks release thief-key -y", "", 0)
-	w.ozone("undo photos --at before --exact -y", "", 0)
+	w.ozone("undo photos --at before --settings --exact -y", "", 0)
 	w.put("alice", "a")
 }
 
@@ -310,7 +311,7 @@ func TestOnlyWhatIsNamedIsReleased(t *testing.T) {
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.lockByDefault("alice", 30)
 	w.lock("alice", "a", client.LockChange{LegalHold: true})
-	w.ozone("undo photos --at before --exact -y", "", 0)
+	w.ozone("undo photos --at before --settings --exact -y", "", 0)
 	w.ozone("admin locks release alice -y", "", 0, "Nothing to release")
 	w.ozone("admin locks release --user alice-key -y", "", 0, "Nothing to release")
 	w.wantLocks("a", 0, true)
@@ -346,7 +347,7 @@ func TestUndoNamesSuspendedVersioning(t *testing.T) {
 	w := newTheft(t)
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.set("thief", client.BucketChange{Versioning: "Suspended"})
-	w.ozone("undo photos --at before --exact -y", "", 0, "by thief, stays: it is suspended")
+	w.ozone("undo photos --at before --settings --exact -y", "", 0, "by thief, stays: it is suspended")
 }
 
 func TestUndoDoesNotFillASwappedBucket(t *testing.T) {
@@ -449,41 +450,4 @@ func TestMergeAsksBeforeItUsesOtherSettings(t *testing.T) {
 	w.ozone("sh bucket undelete s3v/photos --merge", "", 255,
 		"other settings", "nothing was changed", "--as photos-old")
 	w.ozone("sh bucket undelete s3v/photos --merge", "yes\n", 0, "Restored 1 key")
-}
-
-func TestUndoOfOneLineWarnsOfTheRestOfAWipe(t *testing.T) {
-	w, warning := newTheft(t), "only a part of the damage"
-	w.put("alice", "a/1")
-	w.erase("a/1")
-	if out := w.ozone("undo photos --dry-run", "1\n", 0); strings.Contains(out, warning) {
-		t.Errorf("a needless warning: %s", out)
-	}
-	w.put("alice", "b/1")
-	w.erase("b/1")
-	w.ozone("undo photos -y", "1\n", 255, "Restored 1 key", warning, "repeat the command")
-	w.ozone("undo photos", "1\nyes\n", 255, warning)
-	w.ozone("undo photos --exact -y", "1\n", 255, warning)
-	w.ozone("undo photos", "1\nroutine\n", 0)
-	w.ozone("undo photos -y", "2\n", 0, "Restored 1 key")
-}
-
-func TestUndoFindsThePartOfAWipeThatAFullListHides(t *testing.T) {
-	w := newTheft(t)
-	w.ozone("sh snapshot create s3v/photos before", "", 0)
-	w.addLine("thief", "hidden")
-	w.fillList()
-	w.addLine("thief", "c", "d")
-	w.ozone("undo photos -y", "1\n", 255, "Restored 2 keys", "only a part of the damage")
-	w.addLine("thief", "e", "f")
-	w.ozone("undo photos -y --at before --by thief", "", 0, "Restored 3 keys")
-	w.ozone("undo photos -y", "1\n", 0)
-
-	// A key that the application rewrites is no further damage. Without the snapshots, the history would keep an
-	// overwrite only if a new second had begun.
-	for i := range 2 {
-		w.put("app", "manifest")
-		w.ozone(fmt.Sprint("sh snapshot create s3v/photos rewritten", i), "", 0)
-	}
-	w.addLine("app", "manifest", "segment")
-	w.ozone("undo photos -y", "1\n", 0, "Restored 2 keys")
 }

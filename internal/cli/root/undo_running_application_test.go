@@ -1,8 +1,6 @@
 package root
 
 import (
-	"regexp"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -12,17 +10,13 @@ import (
 )
 
 // An application finds its bucket empty, and writes a new manifest.
-func TestUndoFailsForAKeyThatAnotherUserHasWrittenSince(t *testing.T) {
+func TestUndoNamesAKeyThatWasWrittenAfterItsPeriod(t *testing.T) {
 	w := newTheft(t)
 	w.putAll("app", "manifest", "segment")
 	w.deleteAll("thief", "manifest", "segment")
 	w.put("app", "manifest")
-	out := w.ozone("undo photos -y", "1\n", 255, "Restored 1 key", "since: manifest.")
-	advice := regexp.MustCompile(`stop those clients and run: ozone (.*)`).FindStringSubmatch(out)
-	if advice == nil {
-		t.Fatal(out)
-	}
-	w.ozone(strings.ReplaceAll(advice[1], "'", ""), "yes\n", 0, "Restored 1 key")
+	out := w.ozone("undo photos -y", "1\n", 0, "Restored 1 key", "after the period: manifest.")
+	w.follow(out, "To revert the later changes too", "Restored 1 key")
 	w.ozone("undo photos -y --by thief", "1\n", 0)
 }
 
@@ -43,12 +37,8 @@ func TestReversalNamesTheKeysThatWereWrittenAfterTheUndo(t *testing.T) {
 	w.putAll("app", "manifest", "segment")
 	w.deleteAll("thief", "manifest", "segment")
 	out := w.ozone("undo photos -y", "1\n", 0, "Restored 2 keys")
-	reversal := regexp.MustCompile(`To take this undo back: ozone (.*)`).FindStringSubmatch(out)
-	if reversal == nil {
-		t.Fatal(out)
-	}
 	w.put("app", "manifest")
-	w.ozone(strings.ReplaceAll(reversal[1], "'", "")+" -y", "", 0, "Deleted 1 key", "chosen changes: manifest.")
+	w.follow(out, "To take this undo back", "Deleted 1 key", "after the period: manifest.")
 }
 
 func TestUndoFailsForAKeyThatIsWrittenMeanwhile(t *testing.T) {
@@ -65,5 +55,5 @@ func TestUndoFailsForAKeyThatIsWrittenMeanwhile(t *testing.T) {
 	w.ozone("sh bucket create s3v/photos", "", 0)
 	w.addLine("app", "manifest", "segment")
 	w.ozone("undo photos -y", "1\n", 255, "Restored 1 key", "such as manifest", "stop those clients")
-	w.ozone("undo photos -y", "1\n", 0, "Restored 1 key")
+	w.follow(w.ozone("undo photos -y", "1\n", 0), "To revert the later changes too", "Restored 1 key")
 }

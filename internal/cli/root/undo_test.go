@@ -100,9 +100,9 @@ func TestUndoAsks(t *testing.T) {
 	}
 	ozone("undo photos", "3\n", 255, "answer with a number")
 	ozone("undo photos/holiday", "1\nno\n", 255, "holiday/beach", "Would restore 2 keys", "nothing was changed")
-	ozone("undo photos --exact", "2\nno\n", 255, "all that backup has deleted", "in the whole bucket, from then until now")
-	ozone("undo photos/holiday --exact", "1\nno\n", 255, "in all of holiday/")
-	ozone("undo photos --at 5m --dry-run", "", 0, "so only a later one helps: notes", "Would restore 2 keys")
+	ozone("undo photos --exact", "2\nno\n", 255, "--until @", "--exact", "Would restore 1 key")
+	ozone("undo photos/holiday --exact", "1\nno\n", 255, "--prefix", "--exact")
+	ozone("undo photos --at 5m --dry-run", "", 0, "overwritten in the period: notes", "Would restore 2 keys")
 	ozone("undo photos --at 5m --prefix notes", "", 0, "backup overwrote notes")
 	ozone("undo photos --at 5m --exact -y", "", 255, "exists only since")
 	out := ozone("undo s3://photos", "1\nyes\n", 0, "Restored 2 keys", "To take this undo back: ozone undo /s3v/photos --at @")
@@ -160,19 +160,6 @@ func TestUndeleteLeavesOutLockFiles(t *testing.T) {
 	ozone("sh key cat vol1/photos/locks/1", "", 0, "held")
 }
 
-// A sync from the wrong folder overwrites one object, and deletes the others.
-func TestUndoOfASyncNamesItsOnlyOverwrite(t *testing.T) {
-	ozone := undoCommands(t)
-	for i := range 10 {
-		ozone(fmt.Sprintf("sh key put vol1/photos/old/%d -", i), "good", 0, "")
-	}
-	ozone("sh key put vol1/photos/index.html -", "good", 0, "")
-	nextSecond(t)
-	ozone("sh key put vol1/photos/index.html -", "wrong", 0, "")
-	ozone("fs -rm -r /vol1/photos/old", "", 0, "")
-	ozone("undo /vol1/photos -y", "1\n", 255, "only a part of the damage")
-}
-
 // nextSecond waits until the next second has begun, and returns it. An undo names whole seconds.
 func nextSecond(t *testing.T) time.Time {
 	next := time.Now().Truncate(time.Second).Add(time.Second)
@@ -194,7 +181,7 @@ func TestUndoInARecreatedBucket(t *testing.T) {
 
 	list := ozone("undo /vol1/photos", "1\nyes\n", 0, "Each key gets its last version")
 	ozone("sh key cat vol1/photos/notes", "", 0, "encrypted")
-	line := regexp.MustCompile(`(\d)  today .* overwrote notes`).FindStringSubmatch(list)
+	line := regexp.MustCompile(`(\d)  today .* overwrote 1`).FindStringSubmatch(list)
 	if line == nil {
 		t.Fatalf("the overwrite is not listed: %s", list)
 	}
@@ -242,14 +229,14 @@ func TestUndoRefusesAPolicyForAnEarlierName(t *testing.T) {
 	w.set("alice", policyChange(fmt.Sprintf(deny, "photos")))
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.set("alice", policyChange(""))
-	w.ozone("undo photos --at before -y", "", 0, "is taken back")
+	w.ozone("undo photos --at before -y --settings", "", 0, "is taken back")
 	w.set("alice", policyChange(""), client.BucketChange{S3Name: "pictures"})
 	w.ref = client.S3Bucket("pictures")
 	w.set("alice", policyChange(fmt.Sprintf(deny, "pictures")))
 	for _, flag := range []string{"--dry-run", "-y"} {
-		w.ozone("undo pictures --at before "+flag, "", 255, `refers to the name "photos"`, "--keep-settings")
+		w.ozone("undo pictures --at before --settings "+flag, "", 255, `refers to the name "photos"`, "leave out --settings")
 	}
-	w.ozone("undo pictures --at before -y --keep-settings", "", 0)
+	w.ozone("undo pictures --at before -y", "", 0)
 	w.wantPolicy(fmt.Sprintf(deny, "pictures"))
 }
 

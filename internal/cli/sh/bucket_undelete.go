@@ -104,6 +104,9 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	if _, ok := u.bucket.Documents[client.DocumentPolicy]; ok && u.bucket.Name != deleted.Name {
 		fmt.Fprintln(u.s.Out, "Its policy has the old name, so it neither allows nor denies anything: write it again.")
 	}
+	if err := u.describeUndeletedSettings(ctx); err != nil {
+		return err
+	}
 	u.options.At = cmp.Or(u.options.At, u.bucket.History.Full)
 	u.options.DeletedBy = deleted.History.DeletedBy
 	if u.options.At.IsZero() {

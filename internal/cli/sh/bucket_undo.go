@@ -1,11 +1,9 @@
 package sh
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -16,15 +14,14 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 )
 
-const undoHelp = `New objects stay, and deleted lock files are not restored. --exact returns
-the bucket to exactly the objects that it had at that time. Tags and ACLs of objects are not
-reverted. An undo prints the command that reverses it. If an undo is interrupted, run it again.
+const undoHelp = `The place is a bucket, a folder or one object. The period begins at --at, and ends at --until
+or now. Changes after the period stay. For one object without --at, its last content comes back.
 
-The settings of the bucket, such as its policy, are reverted too. --exact also turns off versioning
-and object lock if they are new. For the locks of a stolen key, run "ozone admin locks release" first.
+New objects stay unless you add --exact, and the bucket's settings stay unless you add --settings.
+Tags and ACLs of objects are never reverted. An undo prints the command that reverses it. If an
+undo is interrupted, run it again.
 
 ` + momentHelp
 
@@ -32,13 +29,14 @@ and object lock if they are new. For the locks of a stolen key, run "ozone admin
 func NewUndoCommand(s *cli.Session) *cobra.Command {
 	u := &undo{s: s, command: "ozone undo", asks: true}
 	cmd := u.define(&cobra.Command{
-		Use:   "undo <bucket>",
+		Use:   "undo <bucket>[/<folder-or-object>]",
 		Short: "Show what was deleted or overwritten in a bucket, and bring it back",
-		Long: `List who has deleted or overwritten what in a bucket, and restore the soft-deleted objects after
-a preview. With --at, undo all changes after a point in time.
+		Long: `Restore the objects that were deleted or overwritten in a place and a period, after a preview.
+Without --at, list who has changed what; a line of that list fills in the period and the user.
 
 ` + undoHelp + `
 
+  ozone undo photos/hello.txt
   ozone undo photos
   ozone undo s3://photos/holiday/ --at 15m
   ozone undo photos --at monday --exact`,
@@ -64,13 +62,14 @@ for scripts: it does not ask for confirmation.
 
 // undo is one run of an undo command.
 type undo struct {
-	s                         *cli.Session
-	command                   string
-	asks, yes, dryRun         bool
-	keepSettings, keepObjects bool
-	options                   client.UndoOptions
+	s                      *cli.Session
+	command                string
+	asks, yes, dryRun      bool
+	settings, keepSettings bool
+	options                client.UndoOptions
 
 	store  cli.Cluster
+	place  cli.URI
 	bucket client.Bucket
 }
 
@@ -78,46 +77,47 @@ type undo struct {
 func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f := cmd.Flags()
 	momentFlag(f, "at", &u.options.At, "a point in `time` before the changes to undo")
-	momentFlag(f, "until", &u.options.Until, "only keys that were changed before this `time`")
+	momentFlag(f, "until", &u.options.Until, "the end of the period: changes after this `time` stay")
 	f.StringVarP(&u.options.Prefix, "prefix", "p", "", "only keys that begin with this `prefix`")
 	f.StringVar(&u.options.By, "by", "", "only what this `user` has changed")
-	f.BoolVar(&u.options.Exact, "exact", false, "also delete the keys that were created since, and cut off appends")
+	f.BoolVar(&u.options.Exact, "exact", false, "also delete keys created in the period, and cut off appends")
 	f.BoolVar(&u.options.LockFiles, "all", false, "also bring back lock files")
-	f.BoolVar(&u.keepSettings, "keep-settings", false, "only name the changes of the bucket's settings")
+	f.BoolVar(&u.settings, "settings", false, "also revert the bucket's settings, such as its policy")
+	f.BoolVar(&u.keepSettings, "keep-settings", false, "accept the other settings of a bucket that was created again")
+	cmd.MarkFlagsMutuallyExclusive("settings", "keep-settings")
 	f.BoolVar(&u.dryRun, "dry-run", false, "list what would change, and change nothing")
 	cmd.RunE = u.s.OnURI(cli.ParseAnyPrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 		u.store = c
-		return u.run(ctx, a)
+		return u.run(ctx, a, f.Arg(0))
 	})
 	return cmd
 }
 
-func (u *undo) run(ctx context.Context, a cli.URI) error {
-	var err error
-	if u.bucket, err = u.store.GetBucket(ctx, a.BucketRef(), ""); errors.Is(err, ozerr.VolumeNotFound) {
-		// People write photos/holiday for s3://photos/holiday.
-		a = cli.URI{Volume: cli.S3Volume, Bucket: a.Volume, Key: strings.TrimSuffix(a.Bucket+"/"+a.Key, "/") + "/"}
-		u.bucket, err = u.store.GetBucket(ctx, a.BucketRef(), "")
+func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
+	if u.options.At.IsZero() && !u.options.Until.IsZero() {
+		return cli.Usagef("--until needs --at")
 	}
-	u.options.Prefix = a.Key + u.options.Prefix
+	err := u.findPlace(ctx, a, argument)
+	if err == nil && u.options.SingleKey && u.options.At.IsZero() {
+		err = u.selectLastLoss(ctx)
+	}
 	missing := errors.Is(err, ozerr.BucketNotFound)
 	switch {
 	case err != nil && !missing:
 		return err
-	case u.options.At.IsZero() && !u.options.Until.IsZero():
-		return cli.Usagef("--until needs --at")
 	case u.options.At.IsZero():
-		return u.choose(ctx, a, err)
+		return u.choose(ctx, err)
 	case missing:
 		return ozerr.Wrap(ozerr.BucketNotFound, err, `use "ozone sh bucket undelete" for a deleted bucket`)
 	}
-	if err := u.resolveSnapshot(ctx); err != nil {
+	if err := cmp.Or(u.resolveSnapshot(ctx, "--at", &u.options.At),
+		u.resolveSnapshot(ctx, "--until", &u.options.Until)); err != nil {
 		return err
 	}
 	if err = u.confirmAndRestore(ctx); err != nil && !errors.Is(err, ozerr.HistoryExpired) {
 		return err
 	}
-	return cmp.Or(u.checkSameBucket(ctx, a.BucketRef()), err)
+	return cmp.Or(u.checkSameBucket(ctx, u.place.BucketRef()), err)
 }
 
 // checkSameBucket returns an error if the name has belonged to another bucket since the moment. The undo has not
@@ -138,9 +138,9 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 		`"ozone sh bucket undelete %[1]s --at %[2]s" instead`, bucketPath(u.bucket), u.options.At)
 }
 
-// resolveSnapshot checks the snapshot that --at names. If there is none, a duration such as 5m means "5m ago".
-func (u *undo) resolveSnapshot(ctx context.Context) error {
-	name := u.options.At.Snapshot
+// resolveSnapshot checks the snapshot that a flag names. If there is none, a duration such as 5m means "5m ago".
+func (u *undo) resolveSnapshot(ctx context.Context, flag string, moment *client.Moment) error {
+	name := moment.Snapshot
 	if name == "" {
 		return nil
 	}
@@ -151,10 +151,10 @@ func (u *undo) resolveSnapshot(ctx context.Context) error {
 	span, err := conf.ParseDuration(name)
 	if err != nil {
 		return ozerr.New(ozerr.SnapshotNotFound,
-			`--at needs a time such as 10:05 or "15m ago", or a snapshot: bucket %s has no snapshot %q`,
-			u.bucket.Name, name)
+			`%s needs a time such as 10:05 or "15m ago", or a snapshot: bucket %s has no snapshot %q`,
+			flag, u.bucket.Name, name)
 	}
-	u.options.At = client.Moment{Time: time.Now().Add(-span).Truncate(time.Second)}
+	*moment = client.Moment{Time: time.Now().Add(-span).Truncate(time.Second)}
 	return nil
 }
 
@@ -169,31 +169,14 @@ func (u *undo) confirmAndRestore(ctx context.Context) error {
 	if u.asks && !u.yes {
 		preview := u.preview(ctx, previewed)
 		if preview.err != nil || preview.changes() == 0 {
-			return u.conclude(ctx, preview)
+			return u.report(ctx, preview)
 		}
 		_ = u.report(ctx, preview) // the undo restores what it can, and then returns the same error
 		if err := u.confirm(); err != nil {
 			return err
 		}
 	}
-	return u.conclude(ctx, u.restore(ctx))
-}
-
-// conclude reports the last outcome. If the chosen line may be only a part of a wipe, the undo succeeds only if the
-// user says that the rest was routine work.
-func (u *undo) conclude(ctx context.Context, o *outcome) error {
-	if err := u.report(ctx, o); err != nil || !o.warnings.Has(undowarning.Adjacent) {
-		return err
-	}
-	if u.asks && !u.yes {
-		fmt.Fprint(u.s.Out, "Enter 'routine' if those other changes were intended: ")
-		if answer, _ := bufio.NewReader(u.s.In).ReadString('\n'); strings.TrimSpace(answer) == "routine" {
-			return nil
-		}
-		fmt.Fprintln(u.s.Out)
-	}
-	return ozerr.New(ozerr.InvalidBucketState, "this line is undone, but the adjacent changes of %s are not: "+
-		"repeat the command for their lines, or use --at and --by", cli.OneLine(u.options.By))
+	return u.report(ctx, u.restore(ctx))
 }
 
 func (u *undo) confirm() error {
@@ -206,10 +189,14 @@ func (u *undo) confirm() error {
 
 // commandLine returns the command for an undo of the bucket with these options.
 func (u *undo) commandLine(o client.UndoOptions) string {
-	if o.DeletedID != 0 || o.Scope.OnlyDeleted { // no flag expresses these
+	if o.DeletedID != 0 { // no flag expresses this
 		return "the same command"
 	}
-	words := []string{cmp.Or(u.command, "ozone sh bucket undo"), bucketPath(u.bucket), "--at", o.At.String()}
+	place := bucketPath(u.bucket)
+	if o.SingleKey {
+		place, o.Prefix = cli.ShellQuote(place+"/"+o.Prefix), ""
+	}
+	words := []string{cmp.Or(u.command, "ozone sh bucket undo"), place, "--at", o.At.String()}
 	if !o.Until.IsZero() {
 		words = append(words, "--until", o.Until.String())
 	}
@@ -224,8 +211,8 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	if o.LockFiles {
 		words = append(words, "--all")
 	}
-	if u.keepSettings {
-		words = append(words, "--keep-settings")
+	if u.settings {
+		words = append(words, "--settings")
 	}
 	return strings.Join(words, " ")
 }

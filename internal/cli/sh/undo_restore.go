@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -80,12 +79,6 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 		if result.err = cmp.Or(running.Wait(), err); result.err != nil {
 			return result
 		}
-		if u.keepObjects { // of the objects, only those matter that the user's lifecycle rules may have deleted
-			plan.Steps = nil
-			plan.Warnings = slices.DeleteFunc(plan.Warnings, func(w undowarning.Warning) bool {
-				return w.Kind != undowarning.Expired
-			})
-		}
 		o.After = plan.Next
 		result.warnings.Add(plan.Warnings...)
 		running.Go(func() error { return f(result, plan.Steps) })
@@ -104,7 +97,7 @@ func (u *undo) preview(ctx context.Context, limit int) *outcome {
 			step := &steps[i]
 			if listed++; limit < 0 || listed <= limit {
 				fmt.Fprintf(u.s.Out, "  %-11s  %s  %s  %s\n", step.Change(), dayAndTime(step.Changed, now),
-					cli.OneLine(cmp.Or(step.ChangedBy, "-")), cli.OneLine(step.Version.Key))
+					cli.OneLine(step.ChangedBy), cli.OneLine(step.Version.Key))
 			}
 			o.count(step, step.Refusal)
 		}
@@ -155,6 +148,8 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	u.printWarnings(o.warnings)
 	if !found && !o.warnings.Has(undowarning.Taken) {
 		o.err = u.hint(ctx)
+	} else if o.err == nil && (o.preview || u.yes || !u.asks) { // the user sees it only once
+		o.err = u.mentionEarlierChanges(ctx)
 	}
 	return u.verdict(o)
 }
@@ -177,7 +172,8 @@ func (u *undo) verdict(o *outcome) error {
 	case len(o.staleTargets) > 0:
 		return ozerr.New(ozerr.HistoryExpired, "deletions that were not sent to %s were dropped from the history for "+
 			"lack of space", strings.Join(o.staleTargets, " and "))
-	case o.warnings.Has(undowarning.Incomplete), o.warnings.Has(undowarning.LostVersions):
+	case o.warnings.Has(undowarning.Incomplete), o.warnings.Has(undowarning.LostVersions),
+		o.warnings.Has(undowarning.LostNewObjects):
 		return ozerr.New(ozerr.HistoryExpired, incompleteText)
 	case o.raced > 0 && !o.preview && u.options.DeletedID == 0:
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
@@ -222,7 +218,8 @@ func (u *undo) summarize(o *outcome) {
 		fmt.Fprintf(out, "Skipped %s that changed during the undo.\n", keyCount(o.raced))
 	}
 	if o.changes() > 0 && !o.preview && u.command != "" {
-		back := client.UndoOptions{At: o.before, Until: o.after, By: o.by, Prefix: u.options.Prefix, Exact: true}
+		back := client.UndoOptions{At: o.before, Until: o.after, By: o.by, Exact: true}
+		back.Prefix, back.SingleKey = u.options.Prefix, u.options.SingleKey
 		fmt.Fprintf(out, "To take this undo back: %s\n", u.commandLine(back))
 	}
 	if _, ok := u.bucket.Documents[client.DocumentLifecycle]; ok {

@@ -15,28 +15,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// whySettingsStay returns the reason why this undo only names the changes of settings, or "".
-func (u *undo) whySettingsStay() string {
-	switch {
-	case u.keepSettings:
-		return "--keep-settings is given"
-	case u.options.Prefix != "":
-		return "this undo is limited to a prefix"
-	}
-	return ""
-}
-
-// undoSettings takes back the changes of the bucket's settings, or previews that, and prints them. It comes before the
+// undoSettings prints the changes of the bucket's settings, and with --settings takes them back. It comes before the
 // objects, so that no policy, lifecycle rule or default retention of an attacker applies to these.
 func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 	if u.options.DeletedID != 0 {
 		return u.compareWithDeleted(ctx)
 	}
 	if u.command == "" || u.options.At.Emptied { // a deleted bucket is filled again
-		return u.nameSettings(ctx)
+		return nil
 	}
-	ref, stays := u.bucket.Ref(), u.whySettingsStay()
-	dryRun := o.preview || stays != ""
+	ref, dryRun := u.bucket.Ref(), o.preview || !u.settings
 	plan, err := u.store.UndoSettings(ctx, ref, u.options, dryRun)
 	if err != nil {
 		return err
@@ -48,7 +36,9 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 		}
 	}
 	for _, step := range plan.Steps {
-		step.Stays = cmp.Or(stays, step.Stays)
+		if !u.settings {
+			step.Stays = "only --settings reverts settings"
+		}
 		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
 			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
 			o.countSetting(step))
@@ -62,9 +52,9 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
 	}
 	if o.preview && o.settings > 0 && u.options.By == "" {
-		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by or --keep-settings.")
+		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by.")
 	}
-	if plan.KnownFromNs != 0 {
+	if plan.KnownFromNs != 0 && u.settings {
 		fmt.Fprintf(u.s.Out, "Changes of settings before %s are no longer known, and stay.\n",
 			dayAndTime(time.Unix(0, plan.KnownFromNs), time.Now()))
 	}
@@ -119,30 +109,32 @@ func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
 	return "is taken back"
 }
 
-// settingIncidents returns an incident for each user who has changed settings of the bucket, the latest first.
-func (u *undo) settingIncidents(ctx context.Context) (all []incident, err error) {
+// printSettingChanges prints who has changed settings of the bucket, and returns the names of those settings.
+func (u *undo) printSettingChanges(ctx context.Context) (names []string, err error) {
 	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, true)
 	for _, user := range slices.Backward(list.GetUsers()) {
-		if first := user.First; cmp.Or(u.options.By, first.User) == first.User {
-			all = append(all, incident{ofSettings: true, Accident: client.Accident{
-				Description: first.User + " changed settings: " + strings.Join(user.Settings, ", "),
-				Began:       time.Unix(0, first.DateNs),
-				Undo:        client.UndoOptions{At: client.Moment{Index: first.Index() - 1}, By: first.User},
-			}})
-		}
+		fmt.Fprintf(u.s.Out, "Since %s, %s changed settings: %s.\n",
+			dayAndTime(time.Unix(0, user.First.DateNs), time.Now()), cli.OneLine(user.First.User),
+			strings.Join(user.Settings, ", "))
+		names = append(names, user.Settings...)
 	}
-	return all, err
+	if len(names) > 0 {
+		fmt.Fprintln(u.s.Out, "An undo reverts settings only with --at and --settings.")
+	}
+	return names, err
 }
 
-// nameSettings prints who has changed settings of the bucket. An attacker may have done so before deleting it.
-func (u *undo) nameSettings(ctx context.Context) error {
-	all, err := u.settingIncidents(ctx)
-	for _, in := range all {
-		fmt.Fprintf(u.s.Out, "Since %s, %s. \"ozone undo\" can take that back.\n", dayAndTime(in.Began, time.Now()),
-			cli.OneLine(in.Description))
-	}
-	if len(all) > 0 {
+// describeUndeletedSettings names the recent settings of a bucket that is back, which an attacker may have made, and
+// the replication that is not back.
+func (u *undo) describeUndeletedSettings(ctx context.Context) error {
+	changed, err := u.printSettingChanges(ctx)
+	isBack := func(name string) bool { return name != bucketsetting.Targets && name != bucketsetting.Rules }
+	if slices.ContainsFunc(changed, isBack) {
 		fmt.Fprintln(u.s.Out, "Check those settings now: they apply again, and may open the objects to others.")
+	}
+	if slices.Contains(changed, bucketsetting.Targets) {
+		fmt.Fprintf(u.s.Out, "The bucket is no longer replicated, because the history keeps no secrets. "+
+			"To replicate it again: ozone replicate add %s URL\n", u.bucket.Name)
 	}
 	if u.bucket.ObjectLock != nil {
 		fmt.Fprintln(u.s.Out, locksHint)

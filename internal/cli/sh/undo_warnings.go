@@ -32,26 +32,20 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return " Use --at without --by for that."
 	case undowarning.OfOthers:
 		return " If a thief may have used those names, preview the undo with --at and without --by."
-	case undowarning.ChangedSince:
+	case undowarning.ChangedSince, undowarning.KeepsLater:
 		return u.adviceForChangedKeys(w)
-	case undowarning.RestoredEarlier:
-		later := client.UndoOptions{At: u.options.At, By: u.options.By, Prefix: u.options.Prefix}
-		return "\nTo return to just before this change instead: " + u.commandForObjects(later)
-	case undowarning.ReplacesLater:
-		return "\nIf an application needs those later writes, take the undo back for its keys: " +
-			"add --prefix KEY to the command that the finished undo prints."
+	case undowarning.Filled:
+		return " --exact empties them."
 	case undowarning.Uncovered:
 		return "\nTo delete them again, use --exact and --at with a time before the markers were erased."
 	case undowarning.Superseded:
 		return " If you need them, undo that deletion, and then repeat this undo."
 	case undowarning.Newer:
-		return fmt.Sprintf(` If they are damaged, choose their line in "ozone undo %s".`, bucketPath(u.bucket))
+		return fmt.Sprintf(` If they are damaged, use a later --at, or "ozone undo %s/KEY".`, bucketPath(u.bucket))
 	case undowarning.Expired:
 		ofAll := u.options
-		ofAll.By, ofAll.Exact, ofAll.Scope = "", false, client.AccidentScope{}
+		ofAll.By, ofAll.Exact = "", false
 		return "\nTo restore them, and what other users have deleted or overwritten: " + u.commandLine(ofAll)
-	case undowarning.Adjacent:
-		return " Unless that was routine work, undo those lines too, or all of them with --at and --by."
 	case undowarning.Uploads:
 		return ` "ozone mc rm --incomplete" aborts them.`
 	case undowarning.LostDeletions:
@@ -60,20 +54,15 @@ func (u *undo) advice(w undowarning.Warning) string {
 	return ""
 }
 
-// adviceForChangedKeys names the narrowest undo for all users that reaches the keys of a warning.
+// adviceForChangedKeys names the narrowest undo that also reverts the later changes to the keys of a warning.
 func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
-	ofAll := client.UndoOptions{At: u.options.At, Until: u.options.Until, Prefix: u.options.Prefix}
-	caution := "\nRead its preview: it reverts the changes of all users in that period, unless --prefix selects a key."
+	ofAll := client.UndoOptions{At: u.options.At, Prefix: u.options.Prefix, Exact: u.options.Exact}
+	caution := "\nRead its preview: it reverts the changes of all users until now, also to other keys."
 	if w.Count == 1 && cli.OneLine(w.First) == w.First {
-		ofAll.Prefix, caution = w.First, "\nRead its preview: the prefix also selects longer keys that begin with it."
+		ofAll.Prefix, ofAll.SingleKey, caution = w.First, true, ""
 	}
-	return "\nIf you need the earlier objects, stop those clients and run: " + u.commandForObjects(ofAll) + caution
-}
-
-// commandForObjects returns the command for an undo that shows a preview, and leaves the bucket's settings alone.
-func (u *undo) commandForObjects(o client.UndoOptions) string {
-	other := undo{command: "ozone undo", bucket: u.bucket, keepSettings: true}
-	return other.commandLine(o)
+	withPreview := undo{command: "ozone undo", bucket: u.bucket}
+	return "\nTo revert the later changes too: " + withPreview.commandLine(ofAll) + caution
 }
 
 // adviceForLockFiles names a command for those who cannot simply repeat theirs with --all, as after an undelete.

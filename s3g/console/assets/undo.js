@@ -28,17 +28,17 @@ export const localValue = ms => new Date(ms - new Date(ms).getTimezoneOffset() *
 /** Returns who has deleted or replaced what in a folder, the latest first. Each entry has the options of its undo. */
 export async function accidentsOf(s3, bucket, prefix) {
   const all = await s3.json({ bucket, query: { 'ozone-accidents': '', prefix } }).catch(() => []);
-  return all.map(a => ({
-    text: a.Description, began: a.Began, at: a.At, until: a.Until, by: a.By, prefix: a.Prefix, scope: a.Scope,
+  return all.map((a, i) => ({
+    text: a.Description + (a.IsPart ? ', as part of a longer series' : ''), began: a.Began, at: a.At, until: a.Until, by: a.By, prefix,
+    earlier: all.slice(i + 1).find(other => other.By === a.By && other.At !== a.At && !other.IsPart)?.Began,
   }));
 }
 
 /** Yields the pages of an undo, or of its preview. selection has the keys to undo (Only), or to leave (Skip). */
-async function* pages(s3, bucket, { at, until = '', by = '', prefix = '', scope, deleted, deletedBy, exact, all, trusted, selection, preview, signal }) {
+async function* pages(s3, bucket, { at, until = '', by = '', prefix = '', deleted, deletedBy, exact, all, trusted, selection, preview, signal }) {
   const flags = { ...deleted && { deleted }, ...exact && { exact: '' }, ...all && { all: '' }, ...trusted && { 'keep-settings': '' }, ...preview && { 'dry-run': '' } };
   for (let after = ''; ;) {
     const query = { 'ozone-undo': at, until, by, prefix, after, ...flags, ...deletedBy && { 'deleted-by': deletedBy } };
-    if (scope) query.scope = JSON.stringify(scope);
     const page = await (await s3.send('POST', { bucket, query, body: selection ? JSON.stringify(selection) : '', signal })).json();
     yield page;
     if (!(after = page.Next)) return;
@@ -58,7 +58,7 @@ const skipped = changes => changes.length > 0 &&
 const bucketChanges = (page, { deleted }) => [
   page.Replaced && 'An earlier bucket with this name was deleted since. To get its objects, restore it under “Deleted buckets”',
   page.Settings && (deleted ? `The deleted bucket has had other settings: ${page.Settings.join(', ')}`
-    : `These settings have changed, and are not undone: ${page.Settings.join(', ')}. An administrator can take them back with “ozone undo”`),
+    : `These settings have changed, and are not undone: ${page.Settings.join(', ')}. An administrator can take them back with “ozone undo --settings”`),
 ].filter(Boolean);
 
 /** Adds the warnings of a page to those of the earlier pages, a map by their kind. */
@@ -114,7 +114,7 @@ function previewList({ changes, more, warnings }, enable) {
   const row = c => {
     const first = !boxes.has(c.Key); // the versions of a key come back together
     if (first) boxes.set(c.Key, h('input', { type: 'checkbox', checked: true }));
-    return first && h('li', {}, choice(boxes.get(c.Key), shortName(c.Key), [`${c.Change} by ${c.User || 'anonymous'}, `, time(c.Time, 'medium')]));
+    return first && h('li', {}, choice(boxes.get(c.Key), shortName(c.Key), [`${c.Change} by ${c.User}, `, time(c.Time, 'medium')]));
   };
   const update = event => {
     event?.stopPropagation(); // the preview stays
@@ -170,15 +170,14 @@ export async function undoDialog(app, bucket, prefix, given) {
   const allChoice = choice(all, 'Also bring back lock files'), found = h('div', { class: 'collection', role: 'status' });
   const trusted = h('input', { type: 'checkbox', onchange: event => event.stopPropagation() }); // the preview stays
   const trustChoice = choice(trusted, 'I trust the present settings of this bucket');
-  // A ransom note is written after the last overwrite, so an exact undo of an accident has no end.
-  const options = () => ({ ...choices.read(), exact: exact.checked, all: all.checked, ...exact.checked && !given?.exact && { until: '' } });
+  const options = () => ({ ...choices.read(), exact: exact.checked, all: all.checked });
   let reading, shown;
   const dialog = ask({
     title: 'Undo changes', action: 'Restore', wide: true,
     content: [
       h('p', {}, given?.text ? `This undoes: ${given.text}.` : ['Objects in ', h('bdi', {}, `${bucket}/${prefix}`), ' that were deleted or replaced ',
         !given ? '' : isTime(given.at) ? ['since ', time(given.at, 'medium'), ' '] : `since the snapshot ${given.at} `, 'come back.']),
-      choices.elements, !given?.deleted && !given?.exact && choice(exact, 'Also delete objects that were created since, and cut off appends'), allChoice, found, trustChoice,
+      choices.elements, !given?.deleted && !given?.exact && choice(exact, 'Also delete objects that were created in that period, and cut off appends'), allChoice, found, trustChoice,
     ],
     async submit(progress) {
       await undo(app, bucket, { ...options(), trusted: trusted.checked, selection: shown.selection() }, progress);
@@ -196,6 +195,8 @@ export async function undoDialog(app, bucket, prefix, given) {
     trustChoice.hidden = !(given?.deleted && result.otherSettings);
     shown = result.error ? { elements: [problem(result.error)] } : previewList(result, any => { button.disabled = !any; });
     found.replaceChildren(...shown.elements);
+    const { by, earlier } = options();
+    if (earlier) found.append(h('p', { class: 'dim' }, `Earlier changes by ${by} stay. To include them, also undo the entry of `, time(earlier, 'medium'), '.'));
   };
   allChoice.hidden = trustChoice.hidden = true;
   dialog.addEventListener('change', update);
@@ -228,7 +229,7 @@ async function undelete(app, { Name: bucket, ID: id, Full: full, DeletedBy: dele
   }
   ask({
     title: `Restore ${bucket}?`, action: 'Restore bucket',
-    content: h('p', {}, 'The bucket comes back with its settings, its access rights and the objects that were deleted with it.'),
+    content: h('p', {}, 'The bucket comes back with its settings, its access rights and the objects that were deleted with it. If the bucket was replicated, set up the replication again.'),
     async submit(progress) {
       const { Full: at } = await (await app.s3.send('POST', { bucket, query: { 'ozone-undelete': id }, body: '' })).json();
       if (at) await guard(() => undo(app, bucket, { at, prefix: '', deletedBy }, progress));

@@ -1,0 +1,75 @@
+package undoplan
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// FillsNewFile reports whether r has overwritten an empty object v that the same user had just written. Mounts such as
+// goofys store an empty object when a file is opened, and the content when the file is closed.
+func FillsNewFile(r *ompb.Removal, v *ompb.KeyInfo) bool {
+	return v != nil && r.GetOverwritten() && v.Size == 0 && !r.ByUndo && r.User == v.MadeCurrentBy() &&
+		time.Duration(r.TimeNs-v.WrittenNs) < time.Minute
+}
+
+func (p Period) isUnfilled() bool { return FillsNewFile(p.Removal, p.Version) }
+
+// endOfLastWrite returns Undo.Until, or the end of a write to the key that was still going on then. Such a write has
+// several steps if it fills a new file, or if it rewrites the key within a second, which the history does not record.
+func (p *planner) endOfLastWrite() uint64 {
+	if p.Until == present {
+		return present
+	}
+	until, next := p.Until, p.periodAfter(p.Until)
+	if earlier := len(p.Removed) - len(p.removedFrom(Position{Index: until + 1})); earlier > 0 && next.Version != nil {
+		r := p.Period(p.Removed[earlier-1]).Removal
+		if r.GetOverwritten() && !r.ByUndo && time.Duration(next.Version.WrittenNs-r.TimeNs).Abs() < time.Second {
+			until = max(until, next.Version.CurrentSince)
+		}
+	}
+	if next.isUnfilled() && next.Version.CurrentSince <= until {
+		return next.End.Index
+	}
+	return until
+}
+
+// hasChangedAfterPeriod reports whether the key shows something else than at Undo.Until. Later changes that have been
+// undone therefore do not count, and several periods can be undone from the latest to the earliest.
+func (p *planner) hasChangedAfterPeriod() bool {
+	if p.Until == present {
+		return false
+	}
+	then := p.periodAt(p.Until)
+	if then.Version == nil {
+		return p.Current != nil
+	}
+	appended, _ := p.appendAfter(then, p.Until, "")
+	return !p.Current.SameObject(then.Version) || appended != 0
+}
+
+// BeforeLastLoss returns the raft index before a key last lost its content to a user, or 0 if the history has no such
+// change. The user "" stands for all users. The key needs all its removals.
+func BeforeLastLoss(key Key, user string) (index uint64) {
+	selection := Undo{By: user}
+	for _, end := range slices.Backward(key.Removed) {
+		period := key.Period(end)
+		v, r := period.Version, period.Removal
+		switch {
+		case period.isEmpty(), period.isUnfilled(), r.GetRetagged(), !selection.selects(r.GetUser()):
+		case r.GetByUndo() && key.Current != nil: // a repeated undo must not bring the damage back
+		case r.GetErased() && !v.ByUndo && v.AddedIndex < v.CurrentSince && key.lostVersionAt(v.CurrentSince):
+			index = end.Index - 1 // the erasure of a newer version has uncovered this one
+		default:
+			return end.Index - 1
+		}
+	}
+	return index
+}
+
+// lostVersionAt reports whether the current version was deleted by its id at a raft index.
+func (k *Key) lostVersionAt(index uint64) bool {
+	period := k.periodAfter(index - 1)
+	return period.End.Index == index && period.Removal.GetErased()
+}
