@@ -23,7 +23,7 @@ func undoAfterGoofys(t *testing.T, c *containers) {
 			t.Fatalf("%s: %v\n%s", commands, err, out)
 		}
 	}
-	onMount(`cp -r ../datanode "$0"`)
+	onMount(`cp -r --sparse=never ../datanode "$0"`) // goofys crashes if cp makes holes
 	before := nextSecond()
 	onMount(`for file in "$0"/datanode/*.go; do echo wrong >"$file"; done; rm -r "$0/datanode/store"`)
 	code, output, err := c.om.Exec(t.Context(), []string{"ozone", "undo", "source", "--at", before, "--by", "anonymous", "-y"})
