@@ -71,6 +71,9 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	if !s.isOpen() {
 		return s.member.EarlyResponse(req)
 	}
+	if req.HasRetiredField() {
+		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
+	}
 	switch op := req.Op.(type) {
 	case nil:
 		return nil, ozerr.New(ozerr.InvalidRequest,

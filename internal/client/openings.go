@@ -26,49 +26,26 @@ func (c *Client) VisitIAMHistory(ctx context.Context, since time.Time,
 	}
 }
 
-// RevertIAM is ChangeIAM for taking back the changes of a thief. om writes an audit record.
-func (c *Client) RevertIAM(ctx context.Context, ifVersion uint64, documents []IAMDocument) (uint64, error) {
+// DisableInIAM is ChangeIAM for a revocation. om writes an audit record.
+func (c *Client) DisableInIAM(ctx context.Context, ifVersion uint64, documents []IAMDocument) (uint64, error) {
 	req := ompb.New(&ompb.ChangeIAM{IfVersion: ifVersion, Documents: mapSlice(documents, iamDocumentTo)})
 	req.UndoesSetting = true
 	resp, err := c.submitOnce(ctx, req)
 	return resp.GetIam().GetVersion(), err
 }
 
-// RecordRevocation adds to the history of IAM that the changes of suspects until now have been taken back.
-func (c *Client) RecordRevocation(ctx context.Context, suspects ompb.Suspects) error {
-	_, err := c.submitOnce(ctx, ompb.New(&ompb.ChangeIAM{Revoked: suspects}))
-	return err
-}
-
-// CloseOptions select the changes that CloseOpenings takes back.
-type CloseOptions struct {
-	Suspects  ompb.Suspects
-	DeletedID uint64 // the id of the bucket, if it is deleted
-	DryRun    bool
-}
-
-// CloseOpenings takes back what suspects have changed about the access to a bucket and to its versions, and calls done
-// for each page. No policy is checked, so gateways must not offer this operation. The call can be repeated.
-func (c *Client) CloseOpenings(ctx context.Context, ref BucketRef, o CloseOptions, done func(*ompb.Openings)) error {
-	for from := []byte(nil); ; {
-		resp, err := c.submit(ctx, ompb.New(&ompb.ListOpenings{
-			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Suspects: o.Suspects, From: from,
-		}))
+// VisitOpenings calls visit for each page of what suspects have changed in a bucket. It sets the bucket and the
+// position in the query. No policy is checked, so gateways must not offer this operation.
+func (c *Client) VisitOpenings(ctx context.Context, ref BucketRef, query *ompb.ListOpenings,
+	visit func(*ompb.Openings)) error {
+	for query.Ref, query.From = bucketRefTo(ref), nil; ; {
+		resp, err := c.submit(ctx, ompb.New(query))
 		if err != nil {
 			return err
 		}
-		page := resp.GetOpenings()
-		if !o.DryRun && len(page.Settings)+len(page.Versions) > 0 {
-			req := ompb.New(&ompb.CloseOpenings{
-				Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Suspects: o.Suspects, Versions: page.Versions,
-			})
-			req.UndoesSetting = true
-			if _, err := c.submitOnce(ctx, req); err != nil {
-				return err
-			}
-		}
-		done(page)
-		if from = page.Next; len(from) == 0 {
+		visit(resp.GetOpenings())
+		query.From = resp.GetOpenings().GetNext()
+		if len(query.From) == 0 {
 			return nil
 		}
 	}

@@ -144,9 +144,7 @@ func (p *pass) settingChange(row, value []byte) error {
 		return err
 	}
 	complete := change.Before.GetValue() != nil || (id == 0 && change.Iam != nil) || string(name) == "creation"
-	if strings.HasPrefix(string(name), "revoked ") { // such a row has a period in place of a value
-		complete = len(change.RevokedFrom) == positionSize && slices.Compare(change.RevokedFrom, position) < 0
-	}
+	complete = complete || strings.HasPrefix(string(name), "revoked ") // of 1.0.0-rc.2; unused until the row expires
 	if !complete || !slices.Equal(change.By.GetPosition(), position) {
 		p.invalid(p.names.bucket(id), "a change of the setting %q has no earlier value, or is in another row", name)
 	}

@@ -30,7 +30,7 @@ func damage(err error) error {
 	var errno syscall.Errno
 	switch {
 	case err == nil, errors.Is(err, ErrDamaged), errors.Is(err, table.ErrLocked), errors.Is(err, dirlock.ErrInUse),
-		errors.Is(err, errTooOld):
+		errors.Is(err, errTooOld), errors.Is(err, errRetired):
 		return err
 	case errors.As(err, &errno) && errno != syscall.ENOENT, isEnvironmentError(err):
 		return err

@@ -101,6 +101,9 @@ func decodeRequests(release ompb.Release, level uint32, bodies [][]byte) ([]*omp
 		if err := proto.Unmarshal(body, reqs[i]); err != nil {
 			return nil, fmt.Errorf("%w: %w", errEntry, err)
 		}
+		if reqs[i].HasRetiredField() {
+			return nil, errRetired
+		}
 		if level < release.Level() {
 			release.ClearAbove(reqs[i].ProtoReflect(), level)
 		}

@@ -32,7 +32,7 @@ const maxTxnBytes = 2 << 20
 
 // fsm applies committed entries to the table. raft calls ApplyBatch, Snapshot and Restore from
 // one goroutine. raft accepts no error here, and an om that skips an entry would differ from the
-// others. So damage halts the fsm, and other storage errors panic.
+// others. So damage or a retired request halts the fsm, and other storage errors panic.
 type fsm struct {
 	dir     string
 	opts    table.Options
@@ -142,7 +142,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		out, err := f.applyEntries(logs)
 		if err == nil {
 			return out
-		} else if !errors.Is(err, table.ErrCorrupt) {
+		} else if !errors.Is(err, table.ErrCorrupt) && !errors.Is(err, errRetired) {
 			panic(err)
 		}
 		f.halted.Store(true)
@@ -172,7 +172,12 @@ func (f *fsm) applyEntries(logs []*raft.Log) ([]any, error) {
 		if tx == nil {
 			tx = f.db.Update()
 		}
-		out[i], last = f.applyEntry(tx, l), l
+		responses, err := f.applyEntry(tx, l)
+		if err != nil {
+			tx.Discard()
+			return nil, err
+		}
+		out[i], last = responses, l
 		if l.Index%sumInterval == 0 {
 			if err := f.commit(tx, last); err != nil {
 				return nil, err
@@ -187,11 +192,11 @@ func (f *fsm) applyEntries(logs []*raft.Log) ([]any, error) {
 	return out, nil
 }
 
-func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) []*ompb.Response {
+func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) ([]*ompb.Response, error) {
 	if l.Type == raft.LogConfiguration {
 		row := binary.BigEndian.AppendUint64(nil, l.Index)
 		tx.SetMeta(metaConfiguration, append(row, l.Data...))
-		return nil
+		return nil, nil
 	}
 	var out []*ompb.Response
 	err := eachRequest(tx, f.release, l.Data, func(req *ompb.Request) {
@@ -200,13 +205,15 @@ func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) []*ompb.Response {
 		f.lastTime.Store(req.TimeNs)
 		f.earliest.Store(cmp.Or(req.EarliestNs, req.TimeNs))
 	})
-	if err != nil {
+	if errors.Is(err, errRetired) {
+		return nil, err
+	} else if err != nil {
 		panic(fmt.Errorf("raftnode: entry %d: %w", l.Index, err))
 	}
 	f.requests.Add(uint64(len(out)))
 	f.level.Store(state.FeatureLevel(tx))
 	f.joined(tx)
-	return out
+	return out, nil
 }
 
 // recovered records a recovery, unless a later one is known.

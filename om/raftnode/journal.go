@@ -107,9 +107,13 @@ func (n *Node) openJournal() (m storedState, err error) {
 			"if the disks were put back to an earlier time on purpose, delete that folder", last, n.cfg.Dir, newest)
 		return m, errors.Join(err, n.Refuse(err))
 	}
+	appliedBefore := n.fsm.applied.get()
 	term, err := n.replayJournal(last)
 	if err != nil {
 		return m, err
+	}
+	if err := n.dropRetiredRequests(base, appliedBefore); err != nil {
+		n.log.Error().Err(err).Msg("could not check the journal of an earlier version, will retry at the next start")
 	}
 	n.baseDue = make(chan struct{}, 1)
 	log := journalLog{raft.NewInmemStore(), n.cfg.Journal, n.baseDue, &n.logBytes}

@@ -104,11 +104,6 @@ func (t *trial) expectOfKeys(req *ompb.Request, resp *ompb.Response) {
 				t.expectDeletion(req, op.DeleteKeys.Keys[i], result)
 			}
 		}
-	case *ompb.Request_CloseOpenings:
-		open := op.CloseOpenings.Versions[0]
-		v := t.changedVersion(op.CloseOpenings.Ref, open.Key, open.VersionId)
-		v.Meta = cmp.Or(v.Meta, &ompb.KeyMeta{})
-		v.Acl, v.Meta.Tags = v.LabelChanges[0].Before.Acl, v.LabelChanges[0].Before.Tags
 	case *ompb.Request_ReplaceLocks:
 		for _, r := range op.ReplaceLocks.Versions {
 			if v := t.changedVersion(op.ReplaceLocks.Ref, r.Key, r.VersionId); len(r.Left) < len(r.Found) {

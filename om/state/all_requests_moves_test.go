@@ -31,7 +31,6 @@ func allMoves() []move {
 		{(*trial).setObjectACL, 1, true},
 		{(*trial).lockObject, 4, true},
 		{(*trial).releaseLocks, 2, false},
-		{(*trial).closeOpening, 3, false},
 		{(*trial).continueUpload, 3, true},
 		{(*trial).releaseBlocks, 1, true},
 		{(*trial).forgetDeletedBlocks, 1, true},
@@ -213,18 +212,6 @@ func (t *trial) releaseLocks() {
 		t.send(ompb.New(&ompb.ReplaceLocks{Ref: at.ref(), Versions: []*ompb.ReplaceLocks_Version{
 			{Key: at.key, VersionId: versionName(v.KeyInfo), Found: v.LockChanges, Left: left},
 		}}))
-	}
-}
-
-// closeOpening takes back all recorded changes of the labels of a version.
-func (t *trial) closeOpening() {
-	at := t.target()
-	v := oneOf(t, at.versions[at.key]...)
-	if v != nil && len(v.LabelChanges) > 0 && !slices.ContainsFunc(v.LabelChanges, (*ompb.LabelChange).GetMerged) {
-		t.send(ompb.New(&ompb.CloseOpenings{
-			Ref: at.ref(), Suspects: []*ompb.Suspect{{User: "role"}, {User: "alice"}, {User: "mallory"}},
-			Versions: []*ompb.OpenVersion{{Key: at.key, VersionId: versionName(v.KeyInfo)}},
-		}))
 	}
 }
 

@@ -11,7 +11,6 @@ type cause struct {
 	undo       bool // the change restores earlier data, and must not lose any current data
 	inherits   bool // the change only stores a version that clients of a fork already see
 	releases   bool // the change may weaken any retention
-	closes     bool // the change takes back changes of labels, and brings its own list of those that remain
 	discards   bool // the content of the removed versions is gone, so neither locks nor the history keep them
 }
 
@@ -26,7 +25,6 @@ var (
 	byAdminUndo = cause{replicates: true, undo: true}
 	byFork      = cause{inherits: true}
 	byExclusion = cause{discards: true}
-	byClosing   = cause{replicates: true, closes: true}
 	byRelease   = cause{releases: true} // not replicated, because a target would refuse the change
 )
 

@@ -54,7 +54,6 @@ var changes = newHandlers(
 	inBucket((*call).lockSnapshot),
 	handle((*call).forkBucket),
 	handle((*call).copyFork),
-	handle((*call).closeOpenings),
 
 	// Users
 	handle((*call).setUser),

@@ -24,12 +24,8 @@ const (
 // userDocument is the start of the names of users' documents.
 const userDocument = "user/"
 
-// changeIAM replaces and deletes documents, if IAM is still at the expected version, or records a revocation.
+// changeIAM replaces and deletes documents, if IAM is still at the expected version.
 func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
-	if len(r.Revoked) > 0 {
-		c.noteIAMChange(&ompb.IAMChange{Revoked: r.Revoked})
-		return nil, nil
-	}
 	if head := table.IAMHead.GetOrEmpty(c.tx, nil); head.Version != r.IfVersion {
 		return nil, ozerr.New(ozerr.PreconditionFailed, "IAM is at version %d, not %d", head.Version, r.IfVersion)
 	}

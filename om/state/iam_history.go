@@ -18,7 +18,7 @@ func iamHistoryRows() []byte { return table.VersionsKey(0, "IAM") }
 
 // noteDocuments records that the request is about to store or delete documents. A change without a signer, such as the
 // last use of a key, matters only if it removes keys: the history must still say whose keys those were. The changes
-// of a revocation are recorded too, because they may restore the values of a thief who was not yet suspected.
+// of a revocation are recorded too.
 func (c *call) noteDocuments(documents ...*ompb.IAMDocument) {
 	for _, d := range documents {
 		old := table.IAM.Get(c.tx, []byte(d.Name))

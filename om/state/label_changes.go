@@ -6,12 +6,10 @@
 package state
 
 import (
-	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -25,7 +23,7 @@ func labelsOf(v *ompb.KeyInfo) *ompb.Labels { return &ompb.Labels{Acl: v.Acl, Ta
 // noteLabels records in the new version of an edit who has chosen its labels.
 func (c *call) noteLabels(why cause, e *edit) {
 	switch v := e.new; {
-	case v == nil || why.inherits || why.closes:
+	case v == nil || why.inherits:
 	case e.inPlace():
 		c.addLabelChange(v, labelsOf(e.old), nil)
 	case v.Acl == nil && len(v.Meta.GetTags()) == 0:
@@ -70,63 +68,4 @@ func isSuspectChange(change *ompb.LabelChange, suspects ompb.Suspects) bool {
 		})
 	}
 	return slices.ContainsFunc(change.By, suspects.Include)
-}
-
-// revertLabels gives v the labels that it would have without the suspects, and reports whether these labels differ.
-func revertLabels(v *ompb.KeyInfo, suspects ompb.Suspects) bool {
-	if len(v.LabelChanges) == 0 {
-		return false
-	}
-	var left []*ompb.LabelChange
-	good := v.LabelChanges[0].Before
-	for i, change := range v.LabelChanges {
-		after := labelsOf(v)
-		if i+1 < len(v.LabelChanges) {
-			after = v.LabelChanges[i+1].Before
-		}
-		if !isSuspectChange(change, suspects) {
-			left = append(left, &ompb.LabelChange{By: change.By, Before: good, Merged: change.Merged})
-			good = repeatLabelChange(v.Owner, good, change.Before, after)
-		} else if change.Merged && !proto.Equal(change.Before.Acl, after.Acl) {
-			good = &ompb.Labels{Tags: good.Tags} // one of the merged changes may rightly have made v private
-		}
-	}
-	if proto.Equal(good, labelsOf(v)) {
-		return false
-	}
-	if v.Meta == nil {
-		v.Meta = &ompb.KeyMeta{}
-	}
-	v.Acl, v.Meta.Tags, v.LabelChanges = good.Acl, good.Tags, left
-	return true
-}
-
-// repeatLabelChange returns good with the differences between before and after. So a user who has read the labels and
-// added to them does not confirm what a suspect had put there.
-func repeatLabelChange(owner string, good, before, after *ompb.Labels) *ompb.Labels {
-	next := &ompb.Labels{Acl: good.Acl, Tags: map[string]string{}}
-	maps.Copy(next.Tags, good.Tags)
-	for name := range before.Tags {
-		if _, stays := after.Tags[name]; !stays {
-			delete(next.Tags, name)
-		}
-	}
-	for name, value := range after.Tags {
-		if old, existed := before.Tags[name]; !existed || old != value {
-			next.Tags[name] = value
-		}
-	}
-	if proto.Equal(before.Acl, after.Acl) {
-		return next
-	}
-	if next.Acl = proto.CloneOf(after.Acl); next.Acl != nil {
-		next.Acl.Grants = slices.DeleteFunc(next.Acl.Grants, func(g *ompb.Grant) bool {
-			return hasGrant(before.Acl, g) && !hasGrant(good.Acl, g) && g.Id != identity.CanonicalID(owner)
-		})
-	}
-	return next
-}
-
-func hasGrant(acl *ompb.ACL, g *ompb.Grant) bool {
-	return slices.ContainsFunc(acl.GetGrants(), func(other *ompb.Grant) bool { return proto.Equal(g, other) })
 }

@@ -1,11 +1,12 @@
 package state
 
 import (
-	"cmp"
-	"slices"
+	"crypto/sha256"
+	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -13,25 +14,6 @@ import (
 
 // creation is the name under which the history of settings has the creator of a bucket.
 const creation = "creation"
-
-// accessSettings returns the settings that can give access to a bucket, or send something about its objects elsewhere.
-func accessSettings() []string {
-	return []string{
-		"policy", bucketsetting.ACL, bucketsetting.PublicAccessBlock, bucketsetting.Ownership,
-		"cors", "website", "notification", "logging", "tagging",
-	}
-}
-
-// revocableSettings adds the settings with which a thief can go on harming objects without any access.
-func revocableSettings() []string { return append(accessSettings(), protectionSettings()...) }
-
-// protectionSettings returns the settings that decide how, and for how long, objects are kept.
-func protectionSettings() []string {
-	return []string{
-		"lifecycle", bucketsetting.Versioning, bucketsetting.ObjectLock, bucketsetting.Encryption,
-		bucketsetting.Redundancy, bucketsetting.Quota, // the quota decides when history is evicted
-	}
-}
 
 func (c *call) noteCreator(b *ompb.BucketInfo) {
 	if c.req.HasSigner() && c.recordsAuthors() {
@@ -41,129 +23,78 @@ func (c *call) noteCreator(b *ompb.BucketInfo) {
 	}
 }
 
-// creator returns who has created b, or nil if the history does not say.
-func (c *call) creator(b *ompb.BucketInfo) *ompb.Author {
-	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(b.Id, creation), nil) {
-		return change.By
-	}
-	return nil
-}
-
 func (c *call) isCreatedBy(b *ompb.BucketInfo, suspects ompb.Suspects) bool {
-	by := c.creator(b)
-	return by != nil && suspects.Include(by)
+	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(b.Id, creation), nil) {
+		return suspects.Include(change.By)
+	}
+	return false
 }
 
-// keepsFirstValue reports whether a bucket that a suspect has created keeps the value that a setting has had then.
-func keepsFirstValue(name string) bool {
-	return name == bucketsetting.Ownership || slices.Contains(protectionSettings(), name)
+// openingsOfBucket returns the first page of ListOpenings.
+func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
+	page, h := &ompb.Openings{Created: c.isCreatedBy(b, suspects), Next: []byte{uploadsTable}}, c.history(b)
+	page.Expires = page.Created && h.ExpiresNs != 0 && h.Snapshots == h.ExpiringSnapshots
+	for _, name := range bucketsetting.Names() {
+		if open := c.openSetting(b, name, suspects); open.Items != nil {
+			page.Settings = append(page.Settings, open)
+		}
+	}
+	for _, s := range Snapshots(c.tx, b.Id) {
+		if s.ExpiresNs != 0 && (s.DeletedBy == nil || suspects.Include(s.DeletedBy)) {
+			page.DeletedSnapshots = append(page.DeletedSnapshots, s.Name)
+		}
+	}
+	return page
 }
 
-// settingWithout returns the value that a setting would have without the suspects. Another user's change of a suspect's
-// value does not count either, because the new value may contain the old one.
-func (c *call) settingWithout(b *ompb.BucketInfo, name string, suspects ompb.Suspects) *ompb.Setting {
-	var good *ompb.Setting // nil: the value that the setting has at this point of the history
-	if !keepsFirstValue(name) && c.isCreatedBy(b, suspects) {
-		good = Setting(c.tx, &ompb.BucketInfo{}, name)
+// openSetting follows the history of a setting.
+func (c *call) openSetting(b *ompb.BucketInfo, name string, suspects ompb.Suspects) *ompb.OpenSetting {
+	open := &ompb.OpenSetting{Name: name, Present: Setting(c.tx, b, name)}
+	var ledger blame.Ledger
+	var items []blame.Item
+	// A row has the value before its change, so the result of a change is known only at the next row.
+	bySuspect, byUndo := (name == bucketsetting.ACL || name == "tagging") && c.isCreatedBy(b, suspects), false
+	advance := func(to *ompb.Setting) {
+		next := settingItems(b, name, to)
+		if !byUndo {
+			ledger.Note(items, next, bySuspect)
+		}
+		items = next
 	}
 	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(b.Id, name), nil) {
-		switch {
-		case change.ByUndo: // an undo may restore a suspect's value
-		case suspects.Include(change.By):
-			good = cmp.Or(good, change.Before)
-		case proto.Equal(good, change.Before):
-			good = nil
+		advance(change.Before)
+		if suspects.Include(change.By) && !change.ByUndo && !bySuspect {
+			open.Before = change.Before
 		}
+		bySuspect, byUndo = suspects.Include(change.By), change.ByUndo
 	}
-	return cmp.Or(good, Setting(c.tx, b, name))
+	advance(open.Present)
+	open.Items = changedItems(&ledger, items)
+	return open
 }
 
-// closedSetting is like settingWithout, but leaves versioning and object lock on, because versions may rely on them.
-func (c *call) closedSetting(b *ompb.BucketInfo, name string, suspects ompb.Suspects) *ompb.Setting {
-	good := c.settingWithout(b, name, suspects)
-	switch {
-	case name == bucketsetting.Versioning && good.GetProperty().GetVersioning() != enabled,
-		name == bucketsetting.ObjectLock && b.ObjectLock == nil:
-		return Setting(c.tx, b, name)
-	case good.GetProperty().GetNoObjectLock():
-		return Setting(c.tx, &ompb.BucketInfo{ObjectLock: &ompb.ObjectLock{}}, name)
+// settingItems splits the value of a setting into the parts that are listed separately.
+func settingItems(b *ompb.BucketInfo, name string, value *ompb.Setting) (items []blame.Item) {
+	switch document := value.GetProperty().GetDocument(); {
+	case name == "policy":
+		return blame.Statements(string(document.GetContent()))
+	case name == bucketsetting.ACL:
+		return grantItems(b, b.Owner, value.GetProperty().GetAcl())
+	case name == bucketsetting.Targets:
+		for _, t := range value.GetTargets().GetTargets() {
+			items = append(items, blame.Item{Value: t.Address.Url + "/" + t.Address.Bucket})
+		}
+	case name == bucketsetting.Rules:
+		for _, rule := range value.GetRules().GetRules() {
+			items = append(items, blame.Item{Value: fingerprint(rule)})
+		}
+	case document == nil || len(document.Content) > 0:
+		items = append(items, blame.Item{Value: fingerprint(value), IsDocument: document != nil, IsSingle: true})
 	}
-	return good
+	return items
 }
 
-// openSettings returns the names of the settings that closeSettings would change.
-func (c *call) openSettings(b *ompb.BucketInfo, suspects ompb.Suspects) (names []string) {
-	for _, name := range revocableSettings() {
-		if !proto.Equal(Setting(c.tx, b, name), c.closedSetting(b, name, suspects)) {
-			names = append(names, name)
-		}
-	}
-	for _, step := range c.stepsToCloseReplication(b, suspects) {
-		if step.GetRemove() {
-			address := targetWithID(c.targets(b.Id), step.Target).Address
-			names = append(names, "replication to "+address.Url+"/"+address.Bucket)
-		} else if len(step.GetRules().GetRules()) == 0 {
-			names = append(names, bucketsetting.Rules+" (none remain)")
-		} else {
-			names = append(names, bucketsetting.Rules)
-		}
-	}
-	return names
-}
-
-// closeSettings also changes a deleted bucket, which would otherwise be open again after an undelete.
-func (c *call) closeSettings(b *ompb.BucketInfo, deleted bool, suspects ompb.Suspects) (err error) {
-	record := c.watchSettings(b, revocableSettings()...)
-	for _, name := range revocableSettings() {
-		if good := c.closedSetting(b, name, suspects); !proto.Equal(good, Setting(c.tx, b, name)) {
-			err = cmp.Or(err, c.restoreSetting(b, good))
-		}
-	}
-	record()
-	if deleted {
-		h := c.history(b)
-		h.Deleted = b
-		c.putHistory(b.Id, h)
-		return err
-	}
-	c.putBucket(b)
-	for _, step := range c.stepsToCloseReplication(b, suspects) {
-		_, failed := c.changeTargets(b, step)
-		err = cmp.Or(err, failed)
-	}
-	return err
-}
-
-// restoreSetting gives b a property or a quota. The caller must store b.
-func (c *call) restoreSetting(b *ompb.BucketInfo, to *ompb.Setting) error {
-	quota := to.GetQuota()
-	if quota == nil {
-		return c.changeBucket(b, to.GetProperty())
-	}
-	u := c.usage(bucketUsage(b))
-	u.QuotaBytes, u.QuotaObjects = quota.GetBytes(), quota.GetObjects()
-	table.Usage.Put(c.tx, bucketUsage(b), u)
-	return nil
-}
-
-// stepsToCloseReplication removes the targets that suspects have added or redirected, and restores the rules. If the
-// earlier rules cannot work any more, the bucket is left without rules.
-func (c *call) stepsToCloseReplication(b *ompb.BucketInfo, suspects ompb.Suspects) (steps []*ompb.ChangeTargets) {
-	good, usable := c.settingWithout(b, bucketsetting.Targets, suspects).GetTargets(), map[uint64]bool{}
-	for _, t := range Setting(c.tx, b, bucketsetting.Targets).GetTargets().GetTargets() {
-		sameAddress := func(old *ompb.ReplicationTarget) bool { return proto.Equal(old.Address, t.Address) }
-		if slices.ContainsFunc(good.GetTargets(), sameAddress) {
-			usable[t.Id] = !targetWithID(c.targets(b.Id), t.Id).Address.Versions || b.Versioning == enabled
-		} else {
-			steps = append(steps, &ompb.ChangeTargets{Target: t.Id, Change: &ompb.ChangeTargets_Remove{Remove: true}})
-		}
-	}
-	rules := c.settingWithout(b, bucketsetting.Rules, suspects).GetRules()
-	if slices.ContainsFunc(rules.GetRules(), func(r *ompb.ReplicationRule) bool { return !usable[r.Target] }) {
-		rules = &ompb.ChangeTargets_Rules{}
-	}
-	if proto.Equal(rules, Setting(c.tx, b, bucketsetting.Rules).GetRules()) {
-		return steps
-	}
-	return slices.Insert(steps, 0, &ompb.ChangeTargets{Change: &ompb.ChangeTargets_Rules_{Rules: rules}})
+func fingerprint(m proto.Message) string {
+	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m) // the message comes from a row
+	return fmt.Sprintf("%x", sha256.Sum256(content))
 }

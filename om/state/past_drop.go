@@ -258,10 +258,3 @@ func (c *call) replacePastLocks(versions []*ompb.ReplaceLocks_Version) error {
 	}
 	return nil
 }
-
-// closePastVersion takes back the suspects' changes of labels in the history, so that no undo brings them back.
-func (c *call) closePastVersion(row []byte, suspects ompb.Suspects) {
-	if v := table.Past.Brief(c.tx, row); v != nil && revertLabels(v, suspects) {
-		table.Past.Change(c.tx, row, v)
-	}
-}

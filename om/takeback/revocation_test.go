@@ -10,16 +10,12 @@ import (
 )
 
 func TestRevocationIsAudited(t *testing.T) {
-	for want, req := range map[string]*ompb.Request{
-		`"names":["user/evil"]`: ompb.New(&ompb.ChangeIAM{Documents: []*ompb.IAMDocument{{Name: "user/evil"}}}),
-		`"resource":"photos"`:   ompb.New(&ompb.CloseOpenings{Ref: &ompb.BucketRef{Bucket: "photos"}}),
-	} {
-		var log strings.Builder
-		for _, req.UndoesSetting = range []bool{false, true} {
-			AuditRevocation(zerolog.New(&log).Level(zerolog.ErrorLevel), req, nil)
-		}
-		if strings.Count(log.String(), want) != 1 {
-			t.Errorf("want one record with %s: %s", want, &log)
-		}
+	req := ompb.New(&ompb.ChangeIAM{Documents: []*ompb.IAMDocument{{Name: "user/evil"}}})
+	var log strings.Builder
+	for _, req.UndoesSetting = range []bool{false, true} {
+		AuditRevocation(zerolog.New(&log).Level(zerolog.ErrorLevel), req, nil)
+	}
+	if want := `"names":["user/evil"]`; strings.Count(log.String(), want) != 1 {
+		t.Errorf("want one record with %s: %s", want, &log)
 	}
 }

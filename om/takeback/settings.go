@@ -147,14 +147,12 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
 	found, shared := false, false
-	var replacedAt []byte // the position of the change that has replaced s.to
 	for _, change := range changesOf(tx, p.bucket.Id, name, p.at) {
 		user := userOf(change.By)
 		ofUser := cmp.Or(p.request.By, user) == user
 		selected := ofUser && change.By.Index() <= p.until
 		if s.to == nil || (selected && !found) {
 			s.to, s.ChangedNs, s.Users, found = change.Before, change.By.DateNs, nil, selected
-			replacedAt = change.By.Position
 		}
 		s.Users, shared = addName(s.Users, user, usersOfAStep), shared || (found && !selected && !change.ByUndo)
 	}
@@ -165,8 +163,6 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 		s.Stays = "it is suspended, and cannot be turned off entirely"
 	case !found:
 		s.Stays = "only an undo without --by and --until takes it back"
-	case state.WasRevoked(tx, p.bucket.Id, name, replacedAt):
-		s.Stays = "a revocation has taken back the value of that time"
 	case shared:
 		s.Stays = "it was changed again, so only an undo without --by and --until takes it back"
 	case p.request.Exact:

@@ -1245,6 +1245,7 @@ type Heartbeat struct {
 	LedNs int64 `protobuf:"varint,172,opt,name=led_ns,json=ledNs,proto3" json:"led_ns,omitempty"`
 	// How long ago this datanode last had a current copy of om's metadata, if that is too long; else 0.
 	OldBackupNs int64              `protobuf:"varint,171,opt,name=old_backup_ns,json=oldBackupNs,proto3" json:"old_backup_ns,omitempty"`
+	Backup      *MetadataBackup    `protobuf:"bytes,551,opt,name=backup,proto3" json:"backup,omitempty"` // the newest one that this datanode keeps
 	Shards      []*ContainerReport `protobuf:"bytes,182,rep,name=shards,proto3" json:"shards,omitempty"` // like containers
 	// There may be incomplete replicas that neither this heartbeat nor an earlier one has reported.
 	Comparing     bool   `protobuf:"varint,183,opt,name=comparing,proto3" json:"comparing,omitempty"`
@@ -1431,6 +1432,13 @@ func (x *Heartbeat) GetOldBackupNs() int64 {
 		return x.OldBackupNs
 	}
 	return 0
+}
+
+func (x *Heartbeat) GetBackup() *MetadataBackup {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
 }
 
 func (x *Heartbeat) GetShards() []*ContainerReport {
@@ -2391,6 +2399,75 @@ func (x *CloseContainer) GetContainer() uint64 {
 	return 0
 }
 
+// MetadataBackup describes a datanode's backup of om's metadata.
+type MetadataBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Recovery      uint64                 `protobuf:"varint,1,opt,name=recovery,proto3" json:"recovery,omitempty"` // as in Heartbeat
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`       // of the last raft entry
+	TimeNs        int64                  `protobuf:"varint,3,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
+	Folder        string                 `protobuf:"bytes,4,opt,name=folder,proto3" json:"folder,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetadataBackup) Reset() {
+	*x = MetadataBackup{}
+	mi := &file_dnpb_datanode_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetadataBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetadataBackup) ProtoMessage() {}
+
+func (x *MetadataBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_dnpb_datanode_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetadataBackup.ProtoReflect.Descriptor instead.
+func (*MetadataBackup) Descriptor() ([]byte, []int) {
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *MetadataBackup) GetRecovery() uint64 {
+	if x != nil {
+		return x.Recovery
+	}
+	return 0
+}
+
+func (x *MetadataBackup) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *MetadataBackup) GetTimeNs() int64 {
+	if x != nil {
+		return x.TimeNs
+	}
+	return 0
+}
+
+func (x *MetadataBackup) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
 var File_dnpb_datanode_proto protoreflect.FileDescriptor
 
 const file_dnpb_datanode_proto_rawDesc = "" +
@@ -2491,7 +2568,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05shard\x18\t \x01(\rR\x05shard\x12\x1d\n" +
 	"\n" +
 	"dead_bytes\x18\n" +
-	" \x01(\x04R\tdeadBytes\"\xdc\a\n" +
+	" \x01(\x04R\tdeadBytes\"\x95\b\n" +
 	"\tHeartbeat\x12&\n" +
 	"\x04node\x18\x01 \x01(\v2\x12.ozone.common.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -2520,7 +2597,8 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\aboot_id\x18\xc8\x01 \x01(\tR\x06bootId\x12\"\n" +
 	"\facknowledged\x18n \x01(\x04R\facknowledged\x12\x16\n" +
 	"\x06led_ns\x18\xac\x01 \x01(\x03R\x05ledNs\x12#\n" +
-	"\rold_backup_ns\x18\xab\x01 \x01(\x03R\voldBackupNs\x128\n" +
+	"\rold_backup_ns\x18\xab\x01 \x01(\x03R\voldBackupNs\x127\n" +
+	"\x06backup\x18\xa7\x04 \x01(\v2\x1e.ozone.datanode.MetadataBackupR\x06backup\x128\n" +
 	"\x06shards\x18\xb6\x01 \x03(\v2\x1f.ozone.datanode.ContainerReportR\x06shards\x12\x1d\n" +
 	"\tcomparing\x18\xb7\x01 \x01(\bR\tcomparing\x12$\n" +
 	"\rreported_term\x18\xb8\x01 \x01(\x04R\freportedTerm\x12&\n" +
@@ -2599,7 +2677,12 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\fDeleteBlocks\x12-\n" +
 	"\x06blocks\x18\x01 \x03(\v2\x15.ozone.common.BlockIDR\x06blocks\".\n" +
 	"\x0eCloseContainer\x12\x1c\n" +
-	"\tcontainer\x18\x01 \x01(\x04R\tcontainer*u\n" +
+	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\"s\n" +
+	"\x0eMetadataBackup\x12\x1a\n" +
+	"\brecovery\x18\x01 \x01(\x04R\brecovery\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x17\n" +
+	"\atime_ns\x18\x03 \x01(\x03R\x06timeNs\x12\x16\n" +
+	"\x06folder\x18\x04 \x01(\tR\x06folder*u\n" +
 	"\x0eContainerState\x12\x1f\n" +
 	"\x1bCONTAINER_STATE_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04OPEN\x10\x01\x12\v\n" +
@@ -2622,7 +2705,7 @@ func file_dnpb_datanode_proto_rawDescGZIP() []byte {
 }
 
 var file_dnpb_datanode_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_dnpb_datanode_proto_goTypes = []any{
 	(ContainerState)(0),               // 0: ozone.datanode.ContainerState
 	(ListBlocksRequest_Inspection)(0), // 1: ozone.datanode.ListBlocksRequest.Inspection
@@ -2652,38 +2735,40 @@ var file_dnpb_datanode_proto_goTypes = []any{
 	(*DeleteContainer)(nil),           // 25: ozone.datanode.DeleteContainer
 	(*DeleteBlocks)(nil),              // 26: ozone.datanode.DeleteBlocks
 	(*CloseContainer)(nil),            // 27: ozone.datanode.CloseContainer
-	(*commonpb.BlockID)(nil),          // 28: ozone.common.BlockID
-	(*commonpb.Node)(nil),             // 29: ozone.common.Node
+	(*MetadataBackup)(nil),            // 28: ozone.datanode.MetadataBackup
+	(*commonpb.BlockID)(nil),          // 29: ozone.common.BlockID
+	(*commonpb.Node)(nil),             // 30: ozone.common.Node
 }
 var file_dnpb_datanode_proto_depIdxs = []int32{
-	28, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
-	28, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
+	29, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
+	29, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
 	6,  // 2: ozone.datanode.ReadResponse.location:type_name -> ozone.datanode.BlockLocation
 	7,  // 3: ozone.datanode.BlockLocation.pieces:type_name -> ozone.datanode.BlockPiece
 	1,  // 4: ozone.datanode.ListBlocksRequest.inspect:type_name -> ozone.datanode.ListBlocksRequest.Inspection
 	10, // 5: ozone.datanode.ListBlocksResponse.blocks:type_name -> ozone.datanode.StoredBlock
 	0,  // 6: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
-	29, // 7: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
+	30, // 7: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
 	15, // 8: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
 	19, // 9: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
 	17, // 10: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
 	18, // 11: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
-	15, // 12: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
-	28, // 13: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
-	23, // 14: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
-	21, // 15: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
-	28, // 16: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
-	26, // 17: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
-	27, // 18: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
-	24, // 19: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
-	25, // 20: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
-	29, // 21: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
-	28, // 22: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	28, // 12: ozone.datanode.Heartbeat.backup:type_name -> ozone.datanode.MetadataBackup
+	15, // 13: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
+	29, // 14: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
+	23, // 15: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
+	21, // 16: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
+	29, // 17: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
+	26, // 18: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
+	27, // 19: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
+	24, // 20: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
+	25, // 21: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
+	30, // 22: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
+	29, // 23: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_dnpb_datanode_proto_init() }
@@ -2703,7 +2788,7 @@ func file_dnpb_datanode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dnpb_datanode_proto_rawDesc), len(file_dnpb_datanode_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -321,7 +321,7 @@ type Request struct {
 	Actor string `protobuf:"bytes,240,opt,name=actor,proto3" json:"actor,omitempty"`
 	// The permanent access key that has signed the request of S3, or has begun its session; "": none.
 	AccessKey     string `protobuf:"bytes,810,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
-	UndoesSetting bool   `protobuf:"varint,811,opt,name=undoes_setting,json=undoesSetting,proto3" json:"undoes_setting,omitempty"` // the request is part of UndoSettings, or is CloseOpenings
+	UndoesSetting bool   `protobuf:"varint,811,opt,name=undoes_setting,json=undoesSetting,proto3" json:"undoes_setting,omitempty"` // the request is part of UndoSettings, or of a revocation
 	// The change was copied from another store, so it is not replicated.
 	Replica    bool `protobuf:"varint,205,opt,name=replica,proto3" json:"replica,omitempty"`
 	Replicated bool `protobuf:"varint,602,opt,name=replicated,proto3" json:"replicated,omitempty"` // that was by replication, and not by an import
@@ -445,7 +445,6 @@ type Request struct {
 	//	*Request_ReplaceLocks
 	//	*Request_ListIamChanges
 	//	*Request_ListOpenings
-	//	*Request_CloseOpenings
 	//	*Request_ConfigureHistory
 	//	*Request_NoteRoutine
 	//	*Request_ExpireHistory
@@ -1667,15 +1666,6 @@ func (x *Request) GetListOpenings() *ListOpenings {
 	return nil
 }
 
-func (x *Request) GetCloseOpenings() *CloseOpenings {
-	if x != nil {
-		if x, ok := x.Op.(*Request_CloseOpenings); ok {
-			return x.CloseOpenings
-		}
-	}
-	return nil
-}
-
 func (x *Request) GetConfigureHistory() *ConfigureHistory {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ConfigureHistory); ok {
@@ -2194,11 +2184,7 @@ type Request_ListIamChanges struct {
 }
 
 type Request_ListOpenings struct {
-	ListOpenings *ListOpenings `protobuf:"bytes,1611,opt,name=list_openings,json=listOpenings,proto3,oneof"`
-}
-
-type Request_CloseOpenings struct {
-	CloseOpenings *CloseOpenings `protobuf:"bytes,1612,opt,name=close_openings,json=closeOpenings,proto3,oneof"`
+	ListOpenings *ListOpenings `protobuf:"bytes,1613,opt,name=list_openings,json=listOpenings,proto3,oneof"`
 }
 
 type Request_ConfigureHistory struct {
@@ -2456,8 +2442,6 @@ func (*Request_ReplaceLocks) isRequest_Op() {}
 func (*Request_ListIamChanges) isRequest_Op() {}
 
 func (*Request_ListOpenings) isRequest_Op() {}
-
-func (*Request_CloseOpenings) isRequest_Op() {}
 
 func (*Request_ConfigureHistory) isRequest_Op() {}
 
@@ -14516,6 +14500,7 @@ func (x *ResumeFromCopy) GetId() uint64 {
 type AdoptDatanodes struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	WithoutDatanodes bool                   `protobuf:"varint,1,opt,name=without_datanodes,json=withoutDatanodes,proto3" json:"without_datanodes,omitempty"` // serve clients although no datanode reports, as in a test of a backup
+	DiscardNewer     bool                   `protobuf:"varint,2,opt,name=discard_newer,json=discardNewer,proto3" json:"discard_newer,omitempty"`             // adopt although a datanode has a newer backup of the metadata
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -14553,6 +14538,13 @@ func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
 	if x != nil {
 		return x.WithoutDatanodes
+	}
+	return false
+}
+
+func (x *AdoptDatanodes) GetDiscardNewer() bool {
+	if x != nil {
+		return x.DiscardNewer
 	}
 	return false
 }
@@ -16420,7 +16412,6 @@ type ChangeIAM struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IfVersion     uint64                 `protobuf:"varint,1,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	Documents     []*IAMDocument         `protobuf:"bytes,2,rep,name=documents,proto3" json:"documents,omitempty"`
-	Revoked       []*Suspect             `protobuf:"bytes,3,rep,name=revoked,proto3" json:"revoked,omitempty"` // in place of the other fields: see IAMChange.revoked
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16465,13 +16456,6 @@ func (x *ChangeIAM) GetIfVersion() uint64 {
 func (x *ChangeIAM) GetDocuments() []*IAMDocument {
 	if x != nil {
 		return x.Documents
-	}
-	return nil
-}
-
-func (x *ChangeIAM) GetRevoked() []*Suspect {
-	if x != nil {
-		return x.Revoked
 	}
 	return nil
 }
@@ -20297,8 +20281,7 @@ type SettingChange struct {
 	By            *Author                `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
 	Before        *Setting               `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
 	ByUndo        bool                   `protobuf:"varint,3,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`
-	Iam           *IAMChange             `protobuf:"bytes,4,opt,name=iam,proto3" json:"iam,omitempty"`                                    // in place of before, in the rows of the bucket id 0
-	RevokedFrom   []byte                 `protobuf:"bytes,5,opt,name=revoked_from,json=revokedFrom,proto3" json:"revoked_from,omitempty"` // in place of before, in the row of a revocation: Author.position of a thief's first change
+	Iam           *IAMChange             `protobuf:"bytes,4,opt,name=iam,proto3" json:"iam,omitempty"` // in place of before, in the rows of the bucket id 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20357,13 +20340,6 @@ func (x *SettingChange) GetByUndo() bool {
 func (x *SettingChange) GetIam() *IAMChange {
 	if x != nil {
 		return x.Iam
-	}
-	return nil
-}
-
-func (x *SettingChange) GetRevokedFrom() []byte {
-	if x != nil {
-		return x.RevokedFrom
 	}
 	return nil
 }
@@ -20837,7 +20813,6 @@ type IAMChange struct {
 	Before        *IAMDocument           `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"` // without content: the document did not exist; unset: only a secret has changed
 	After         *IAMDocument           `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	NewSecrets    []string               `protobuf:"bytes,3,rep,name=new_secrets,json=newSecrets,proto3" json:"new_secrets,omitempty"` // the access keys that have got a secret
-	Revoked       []*Suspect             `protobuf:"bytes,4,rep,name=revoked,proto3" json:"revoked,omitempty"`                         // in place of the other fields: a revocation has taken back their changes until now
 	ByRevocation  bool                   `protobuf:"varint,5,opt,name=by_revocation,json=byRevocation,proto3" json:"by_revocation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -20890,13 +20865,6 @@ func (x *IAMChange) GetAfter() *IAMDocument {
 func (x *IAMChange) GetNewSecrets() []string {
 	if x != nil {
 		return x.NewSecrets
-	}
-	return nil
-}
-
-func (x *IAMChange) GetRevoked() []*Suspect {
-	if x != nil {
-		return x.Revoked
 	}
 	return nil
 }
@@ -21204,14 +21172,16 @@ func (x *Suspect) GetUntilNs() int64 {
 	return 0
 }
 
-// ListOpenings returns a page of what suspects have changed about the access to a bucket, if that is still in effect.
+// ListOpenings returns a page of what suspects have changed in a bucket, if that is still in effect.
 // The first page has the settings, and the other pages have versions.
 type ListOpenings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	DeletedId     uint64                 `protobuf:"varint,2,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // in place of ref: the id of a deleted bucket
 	Suspects      []*Suspect             `protobuf:"bytes,3,rep,name=suspects,proto3" json:"suspects,omitempty"`
-	From          []byte                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"` // Openings.next of the previous page
+	From          []byte                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`                       // Openings.next of the previous page
+	Writers       []string               `protobuf:"bytes,5,rep,name=writers,proto3" json:"writers,omitempty"`                 // the users of the suspects, because a version does not record the access key
+	SinceNs       int64                  `protobuf:"varint,6,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"` // for writers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21274,14 +21244,32 @@ func (x *ListOpenings) GetFrom() []byte {
 	return nil
 }
 
+func (x *ListOpenings) GetWriters() []string {
+	if x != nil {
+		return x.Writers
+	}
+	return nil
+}
+
+func (x *ListOpenings) GetSinceNs() int64 {
+	if x != nil {
+		return x.SinceNs
+	}
+	return 0
+}
+
 type Openings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Created       bool                   `protobuf:"varint,1,opt,name=created,proto3" json:"created,omitempty"`  // a suspect has created the bucket
-	Settings      []string               `protobuf:"bytes,2,rep,name=settings,proto3" json:"settings,omitempty"` // also the expiries of the bucket and its snapshots, in words
-	Versions      []*OpenVersion         `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty"`
-	Next          []byte                 `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"` // empty on the last page
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Created          bool                   `protobuf:"varint,1,opt,name=created,proto3" json:"created,omitempty"`                                          // a suspect has created the bucket
+	Expires          bool                   `protobuf:"varint,2,opt,name=expires,proto3" json:"expires,omitempty"`                                          // as a fork with a lifetime
+	DeletedSnapshots []string               `protobuf:"bytes,3,rep,name=deleted_snapshots,json=deletedSnapshots,proto3" json:"deleted_snapshots,omitempty"` // which have not expired yet
+	Settings         []*OpenSetting         `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty"`
+	Versions         []*OpenVersion         `protobuf:"bytes,5,rep,name=versions,proto3" json:"versions,omitempty"`
+	PastVersions     uint64                 `protobuf:"varint,6,opt,name=past_versions,json=pastVersions,proto3" json:"past_versions,omitempty"` // in the history, with grants or tags of a suspect
+	Written          uint64                 `protobuf:"varint,7,opt,name=written,proto3" json:"written,omitempty"`                               // versions that the writers have added to a bucket with a policy
+	Next             []byte                 `protobuf:"bytes,8,opt,name=next,proto3" json:"next,omitempty"`                                      // empty on the last page
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Openings) Reset() {
@@ -21321,7 +21309,21 @@ func (x *Openings) GetCreated() bool {
 	return false
 }
 
-func (x *Openings) GetSettings() []string {
+func (x *Openings) GetExpires() bool {
+	if x != nil {
+		return x.Expires
+	}
+	return false
+}
+
+func (x *Openings) GetDeletedSnapshots() []string {
+	if x != nil {
+		return x.DeletedSnapshots
+	}
+	return nil
+}
+
+func (x *Openings) GetSettings() []*OpenSetting {
 	if x != nil {
 		return x.Settings
 	}
@@ -21335,9 +21337,152 @@ func (x *Openings) GetVersions() []*OpenVersion {
 	return nil
 }
 
+func (x *Openings) GetPastVersions() uint64 {
+	if x != nil {
+		return x.PastVersions
+	}
+	return 0
+}
+
+func (x *Openings) GetWritten() uint64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
 func (x *Openings) GetNext() []byte {
 	if x != nil {
 		return x.Next
+	}
+	return nil
+}
+
+// ChangedItems are the parts of a value, such as the statements of a policy, by what suspects have done to them.
+type ChangedItems struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Added         []string               `protobuf:"bytes,1,rep,name=added,proto3" json:"added,omitempty"`
+	Removed       []string               `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
+	Others        []string               `protobuf:"bytes,3,rep,name=others,proto3" json:"others,omitempty"` // the rest of the present value
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangedItems) Reset() {
+	*x = ChangedItems{}
+	mi := &file_ompb_om_proto_msgTypes[226]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangedItems) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangedItems) ProtoMessage() {}
+
+func (x *ChangedItems) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[226]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangedItems.ProtoReflect.Descriptor instead.
+func (*ChangedItems) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{226}
+}
+
+func (x *ChangedItems) GetAdded() []string {
+	if x != nil {
+		return x.Added
+	}
+	return nil
+}
+
+func (x *ChangedItems) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *ChangedItems) GetOthers() []string {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
+type OpenSetting struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Items         *ChangedItems          `protobuf:"bytes,2,opt,name=items,proto3" json:"items,omitempty"`
+	Before        *Setting               `protobuf:"bytes,3,opt,name=before,proto3" json:"before,omitempty"` // the value before the suspects' latest series of changes
+	Present       *Setting               `protobuf:"bytes,4,opt,name=present,proto3" json:"present,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenSetting) Reset() {
+	*x = OpenSetting{}
+	mi := &file_ompb_om_proto_msgTypes[227]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenSetting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenSetting) ProtoMessage() {}
+
+func (x *OpenSetting) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[227]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenSetting.ProtoReflect.Descriptor instead.
+func (*OpenSetting) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{227}
+}
+
+func (x *OpenSetting) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *OpenSetting) GetItems() *ChangedItems {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *OpenSetting) GetBefore() *Setting {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *OpenSetting) GetPresent() *Setting {
+	if x != nil {
+		return x.Present
 	}
 	return nil
 }
@@ -21346,15 +21491,16 @@ type OpenVersion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	VersionId     string                 `protobuf:"bytes,2,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
-	PastRow       []byte                 `protobuf:"bytes,3,opt,name=past_row,json=pastRow,proto3" json:"past_row,omitempty"`    // the row key of a past version
-	UploadId      string                 `protobuf:"bytes,4,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"` // in place of version_id: an unfinished upload
+	UploadId      string                 `protobuf:"bytes,3,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"` // in place of the other fields: an unfinished upload with grants, tags or locks
+	Grants        []string               `protobuf:"bytes,4,rep,name=grants,proto3" json:"grants,omitempty"`                     // that suspects have added, in words
+	Tags          *ChangedItems          `protobuf:"bytes,5,opt,name=tags,proto3" json:"tags,omitempty"`                         // each as in the JSON of the AWS CLI; unset: no suspect has changed any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenVersion) Reset() {
 	*x = OpenVersion{}
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21366,7 +21512,7 @@ func (x *OpenVersion) String() string {
 func (*OpenVersion) ProtoMessage() {}
 
 func (x *OpenVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21379,7 +21525,7 @@ func (x *OpenVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVersion.ProtoReflect.Descriptor instead.
 func (*OpenVersion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{226}
+	return file_ompb_om_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *OpenVersion) GetKey() string {
@@ -21396,13 +21542,6 @@ func (x *OpenVersion) GetVersionId() string {
 	return ""
 }
 
-func (x *OpenVersion) GetPastRow() []byte {
-	if x != nil {
-		return x.PastRow
-	}
-	return nil
-}
-
 func (x *OpenVersion) GetUploadId() string {
 	if x != nil {
 		return x.UploadId
@@ -21410,72 +21549,16 @@ func (x *OpenVersion) GetUploadId() string {
 	return ""
 }
 
-// CloseOpenings takes back what suspects have done to the labels of versions or, without versions, to the settings.
-// After an error, a part of the request may be done. The request can be repeated.
-type CloseOpenings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
-	DeletedId     uint64                 `protobuf:"varint,2,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`
-	Suspects      []*Suspect             `protobuf:"bytes,3,rep,name=suspects,proto3" json:"suspects,omitempty"`
-	Versions      []*OpenVersion         `protobuf:"bytes,4,rep,name=versions,proto3" json:"versions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CloseOpenings) Reset() {
-	*x = CloseOpenings{}
-	mi := &file_ompb_om_proto_msgTypes[227]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CloseOpenings) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CloseOpenings) ProtoMessage() {}
-
-func (x *CloseOpenings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[227]
+func (x *OpenVersion) GetGrants() []string {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CloseOpenings.ProtoReflect.Descriptor instead.
-func (*CloseOpenings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{227}
-}
-
-func (x *CloseOpenings) GetRef() *BucketRef {
-	if x != nil {
-		return x.Ref
+		return x.Grants
 	}
 	return nil
 }
 
-func (x *CloseOpenings) GetDeletedId() uint64 {
+func (x *OpenVersion) GetTags() *ChangedItems {
 	if x != nil {
-		return x.DeletedId
-	}
-	return 0
-}
-
-func (x *CloseOpenings) GetSuspects() []*Suspect {
-	if x != nil {
-		return x.Suspects
-	}
-	return nil
-}
-
-func (x *CloseOpenings) GetVersions() []*OpenVersion {
-	if x != nil {
-		return x.Versions
+		return x.Tags
 	}
 	return nil
 }
@@ -21491,7 +21574,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21503,7 +21586,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21516,7 +21599,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{228}
+	return file_ompb_om_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -21547,7 +21630,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21559,7 +21642,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21572,7 +21655,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{229}
+	return file_ompb_om_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -21642,7 +21725,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21654,7 +21737,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21667,7 +21750,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{230}
+	return file_ompb_om_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -21882,7 +21965,7 @@ type Routine struct {
 
 func (x *Routine) Reset() {
 	*x = Routine{}
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21894,7 +21977,7 @@ func (x *Routine) String() string {
 func (*Routine) ProtoMessage() {}
 
 func (x *Routine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21907,7 +21990,7 @@ func (x *Routine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routine.ProtoReflect.Descriptor instead.
 func (*Routine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{231}
+	return file_ompb_om_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Routine) GetUser() string {
@@ -21963,7 +22046,7 @@ type NoteRoutine struct {
 
 func (x *NoteRoutine) Reset() {
 	*x = NoteRoutine{}
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21975,7 +22058,7 @@ func (x *NoteRoutine) String() string {
 func (*NoteRoutine) ProtoMessage() {}
 
 func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21988,7 +22071,7 @@ func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRoutine.ProtoReflect.Descriptor instead.
 func (*NoteRoutine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{232}
+	return file_ompb_om_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *NoteRoutine) GetBucketId() uint64 {
@@ -22027,7 +22110,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22039,7 +22122,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22052,7 +22135,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{233}
+	return file_ompb_om_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *Removal) GetKey() string {
@@ -22155,7 +22238,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22167,7 +22250,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22180,7 +22263,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{234}
+	return file_ompb_om_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -22242,7 +22325,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22254,7 +22337,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22297,7 +22380,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[253]
+	mi := &file_ompb_om_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22309,7 +22392,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[253]
+	mi := &file_ompb_om_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22370,7 +22453,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[254]
+	mi := &file_ompb_om_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22382,7 +22465,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[254]
+	mi := &file_ompb_om_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22425,7 +22508,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[255]
+	mi := &file_ompb_om_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22437,7 +22520,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[255]
+	mi := &file_ompb_om_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22501,7 +22584,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[256]
+	mi := &file_ompb_om_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22513,7 +22596,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[256]
+	mi := &file_ompb_om_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22599,7 +22682,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xddI\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\x9eI\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -22773,16 +22856,14 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\rrelease_locks\x18\xad\x06 \x01(\v2\x16.ozone.om.ReleaseLocksB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\freleaseLocks\x12F\n" +
 	"\rreplace_locks\x18\xae\x06 \x01(\v2\x16.ozone.om.ReplaceLocksB\x06\x82\xb5\x18\x02\b\x03H\x00R\freplaceLocks\x12M\n" +
 	"\x10list_iam_changes\x18\xca\f \x01(\v2\x18.ozone.om.ListIAMChangesB\x06\x82\xb5\x18\x02\b\x01H\x00R\x0elistIamChanges\x12F\n" +
-	"\rlist_openings\x18\xcb\f \x01(\v2\x16.ozone.om.ListOpeningsB\x06\x82\xb5\x18\x02\b\x01H\x00R\flistOpenings\x12M\n" +
-	"\x0eclose_openings\x18\xcc\f \x01(\v2\x17.ozone.om.CloseOpeningsB\n" +
-	"\x82\xb5\x18\x02\b\x02\x88\xb5\x18\x02H\x00R\rcloseOpenings\x12R\n" +
+	"\rlist_openings\x18\xcd\f \x01(\v2\x16.ozone.om.ListOpeningsB\x06\x82\xb5\x18\x02\b\x01H\x00R\flistOpenings\x12R\n" +
 	"\x11configure_history\x18\xe7\x01 \x01(\v2\x1a.ozone.om.ConfigureHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\x10configureHistory\x12G\n" +
 	"\fnote_routine\x18\xb6\f \x01(\v2\x15.ozone.om.NoteRoutineB\n" +
 	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\vnoteRoutine\x12I\n" +
 	"\x0eexpire_history\x18\xe8\x01 \x01(\v2\x17.ozone.om.ExpireHistoryB\x06\x82\xb5\x18\x02\b\x03H\x00R\rexpireHistory\x12I\n" +
 	"\x0eexpire_moments\x18\xe9\x01 \x01(\v2\x17.ozone.om.ExpireMomentsB\x06\x82\xb5\x18\x02\b\x03H\x00R\rexpireMoments\x12:\n" +
 	"\tcopy_fork\x18\xea\x01 \x01(\v2\x12.ozone.om.CopyForkB\x06\x82\xb5\x18\x02\b\x03H\x00R\bcopyForkB\x04\n" +
-	"\x02op\"\xbf\x01\n" +
+	"\x02opJ\x06\b\xcb\f\x10\xcc\fJ\x06\b\xcc\f\x10\xcd\f\"\xbf\x01\n" +
 	"\tOperation\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.ozone.om.Operation.KindR\x04kind\x12\x14\n" +
 	"\x05grows\x18\x02 \x01(\bR\x05grows\x12\x1e\n" +
@@ -23985,9 +24066,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\" \n" +
 	"\x0eResumeFromCopy\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"=\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"b\n" +
 	"\x0eAdoptDatanodes\x12+\n" +
-	"\x11without_datanodes\x18\x01 \x01(\bR\x10withoutDatanodes\"T\n" +
+	"\x11without_datanodes\x18\x01 \x01(\bR\x10withoutDatanodes\x12#\n" +
+	"\rdiscard_newer\x18\x02 \x01(\bR\fdiscardNewer\"T\n" +
 	"\bAdoption\x12\x18\n" +
 	"\aadopted\x18\x01 \x03(\tR\aadopted\x12\x16\n" +
 	"\x06absent\x18\x02 \x03(\tR\x06absent\x12\x16\n" +
@@ -24137,12 +24219,11 @@ const file_ompb_om_proto_rawDesc = "" +
 	"created_ns\x18\x02 \x01(\x03R\tcreatedNs\x12\x1a\n" +
 	"\binactive\x18\x03 \x01(\bR\binactive\x12\x16\n" +
 	"\x06secret\x18\x04 \x01(\tR\x06secret\x12#\n" +
-	"\rsealed_secret\x18\x05 \x01(\fR\fsealedSecret\"\x92\x01\n" +
+	"\rsealed_secret\x18\x05 \x01(\fR\fsealedSecret\"e\n" +
 	"\tChangeIAM\x12\x1d\n" +
 	"\n" +
 	"if_version\x18\x01 \x01(\x04R\tifVersion\x123\n" +
-	"\tdocuments\x18\x02 \x03(\v2\x15.ozone.om.IAMDocumentR\tdocuments\x121\n" +
-	"\arevoked\x18\x03 \x03(\v2\x11.ozone.om.SuspectB\x04\x88\xb5\x18\x02R\arevoked\"2\n" +
+	"\tdocuments\x18\x02 \x03(\v2\x15.ozone.om.IAMDocumentR\tdocumentsJ\x04\b\x03\x10\x04\"2\n" +
 	"\x06GetIAM\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\"\xbf\x01\n" +
@@ -24480,13 +24561,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05quota\x18\x02 \x01(\v2\x12.ozone.om.SetQuotaH\x00R\x05quota\x125\n" +
 	"\x05rules\x18\x03 \x01(\v2\x1d.ozone.om.ChangeTargets.RulesH\x00R\x05rules\x128\n" +
 	"\atargets\x18\x04 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargetsB\a\n" +
-	"\x05value\"\xbf\x01\n" +
+	"\x05value\"\xa2\x01\n" +
 	"\rSettingChange\x12 \n" +
 	"\x02by\x18\x01 \x01(\v2\x10.ozone.om.AuthorR\x02by\x12)\n" +
 	"\x06before\x18\x02 \x01(\v2\x11.ozone.om.SettingR\x06before\x12\x17\n" +
 	"\aby_undo\x18\x03 \x01(\bR\x06byUndo\x12%\n" +
-	"\x03iam\x18\x04 \x01(\v2\x13.ozone.om.IAMChangeR\x03iam\x12!\n" +
-	"\frevoked_from\x18\x05 \x01(\fR\vrevokedFrom\"\xd5\x01\n" +
+	"\x03iam\x18\x04 \x01(\v2\x13.ozone.om.IAMChangeR\x03iamJ\x04\b\x05\x10\x06\"\xd5\x01\n" +
 	"\fUndoSettings\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1c\n" +
 	"\x02at\x18\x02 \x01(\v2\f.ozone.om.AtR\x02at\x12\"\n" +
@@ -24555,14 +24635,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"version_id\x18\x02 \x01(\tR\tversionId\x12*\n" +
 	"\x05found\x18\x03 \x03(\v2\x14.ozone.om.LockChangeR\x05found\x12(\n" +
 	"\x04left\x18\x04 \x03(\v2\x14.ozone.om.LockChangeR\x04left\x12\x19\n" +
-	"\bpast_row\x18\x05 \x01(\fR\apastRow\"\xda\x01\n" +
+	"\bpast_row\x18\x05 \x01(\fR\apastRow\"\xb3\x01\n" +
 	"\tIAMChange\x12-\n" +
 	"\x06before\x18\x01 \x01(\v2\x15.ozone.om.IAMDocumentR\x06before\x12+\n" +
 	"\x05after\x18\x02 \x01(\v2\x15.ozone.om.IAMDocumentR\x05after\x12\x1f\n" +
 	"\vnew_secrets\x18\x03 \x03(\tR\n" +
-	"newSecrets\x12+\n" +
-	"\arevoked\x18\x04 \x03(\v2\x11.ozone.om.SuspectR\arevoked\x12#\n" +
-	"\rby_revocation\x18\x05 \x01(\bR\fbyRevocation\"?\n" +
+	"newSecrets\x12#\n" +
+	"\rby_revocation\x18\x05 \x01(\bR\fbyRevocationJ\x04\b\x04\x10\x05\"?\n" +
 	"\x0eListIAMChanges\x12\x19\n" +
 	"\bsince_ns\x18\x01 \x01(\x03R\asinceNs\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\fR\x04from\"w\n" +
@@ -24580,36 +24659,46 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vLabelChange\x12 \n" +
 	"\x02by\x18\x01 \x03(\v2\x10.ozone.om.AuthorR\x02by\x12(\n" +
 	"\x06before\x18\x02 \x01(\v2\x10.ozone.om.LabelsR\x06before\x12\x16\n" +
-	"\x06merged\x18\x03 \x01(\bR\x06merged\"\x88\x01\n" +
-	"\aSuspect\x12#\n" +
+	"\x06merged\x18\x03 \x01(\bR\x06merged\"p\n" +
+	"\aSuspect\x12\x1d\n" +
 	"\n" +
-	"access_key\x18\x01 \x01(\tB\x04\x88\xb5\x18\x02R\taccessKey\x12\x18\n" +
-	"\x04user\x18\x02 \x01(\tB\x04\x88\xb5\x18\x02R\x04user\x12\x1d\n" +
-	"\afrom_ns\x18\x03 \x01(\x03B\x04\x88\xb5\x18\x02R\x06fromNs\x12\x1f\n" +
-	"\buntil_ns\x18\x04 \x01(\x03B\x04\x88\xb5\x18\x02R\auntilNs\"\x97\x01\n" +
+	"access_key\x18\x01 \x01(\tR\taccessKey\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x17\n" +
+	"\afrom_ns\x18\x03 \x01(\x03R\x06fromNs\x12\x19\n" +
+	"\buntil_ns\x18\x04 \x01(\x03R\auntilNs\"\xcc\x01\n" +
 	"\fListOpenings\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1d\n" +
 	"\n" +
 	"deleted_id\x18\x02 \x01(\x04R\tdeletedId\x12-\n" +
 	"\bsuspects\x18\x03 \x03(\v2\x11.ozone.om.SuspectR\bsuspects\x12\x12\n" +
-	"\x04from\x18\x04 \x01(\fR\x04from\"\x87\x01\n" +
+	"\x04from\x18\x04 \x01(\fR\x04from\x12\x18\n" +
+	"\awriters\x18\x05 \x03(\tR\awriters\x12\x19\n" +
+	"\bsince_ns\x18\x06 \x01(\x03R\asinceNs\"\xa4\x02\n" +
 	"\bOpenings\x12\x18\n" +
-	"\acreated\x18\x01 \x01(\bR\acreated\x12\x1a\n" +
-	"\bsettings\x18\x02 \x03(\tR\bsettings\x121\n" +
-	"\bversions\x18\x03 \x03(\v2\x15.ozone.om.OpenVersionR\bversions\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\fR\x04next\"\x8e\x01\n" +
-	"\vOpenVersion\x12\x16\n" +
-	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\x02R\x03key\x12#\n" +
+	"\acreated\x18\x01 \x01(\bR\acreated\x12\x18\n" +
+	"\aexpires\x18\x02 \x01(\bR\aexpires\x12+\n" +
+	"\x11deleted_snapshots\x18\x03 \x03(\tR\x10deletedSnapshots\x121\n" +
+	"\bsettings\x18\x04 \x03(\v2\x15.ozone.om.OpenSettingR\bsettings\x121\n" +
+	"\bversions\x18\x05 \x03(\v2\x15.ozone.om.OpenVersionR\bversions\x12#\n" +
+	"\rpast_versions\x18\x06 \x01(\x04R\fpastVersions\x12\x18\n" +
+	"\awritten\x18\a \x01(\x04R\awritten\x12\x12\n" +
+	"\x04next\x18\b \x01(\fR\x04next\"V\n" +
+	"\fChangedItems\x12\x14\n" +
+	"\x05added\x18\x01 \x03(\tR\x05added\x12\x18\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\x12\x16\n" +
+	"\x06others\x18\x03 \x03(\tR\x06others\"\xa7\x01\n" +
+	"\vOpenSetting\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
+	"\x05items\x18\x02 \x01(\v2\x16.ozone.om.ChangedItemsR\x05items\x12)\n" +
+	"\x06before\x18\x03 \x01(\v2\x11.ozone.om.SettingR\x06before\x12+\n" +
+	"\apresent\x18\x04 \x01(\v2\x11.ozone.om.SettingR\apresent\"\x9f\x01\n" +
+	"\vOpenVersion\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x02 \x01(\tB\x04\x88\xb5\x18\x02R\tversionId\x12\x1f\n" +
-	"\bpast_row\x18\x03 \x01(\fB\x04\x88\xb5\x18\x02R\apastRow\x12!\n" +
-	"\tupload_id\x18\x04 \x01(\tB\x04\x88\xb5\x18\x02R\buploadId\"\xcf\x01\n" +
-	"\rCloseOpenings\x12+\n" +
-	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefB\x04\x88\xb5\x18\x02R\x03ref\x12#\n" +
-	"\n" +
-	"deleted_id\x18\x02 \x01(\x04B\x04\x88\xb5\x18\x02R\tdeletedId\x123\n" +
-	"\bsuspects\x18\x03 \x03(\v2\x11.ozone.om.SuspectB\x04\x88\xb5\x18\x02R\bsuspects\x127\n" +
-	"\bversions\x18\x04 \x03(\v2\x15.ozone.om.OpenVersionB\x04\x88\xb5\x18\x02R\bversions\"G\n" +
+	"version_id\x18\x02 \x01(\tR\tversionId\x12\x1b\n" +
+	"\tupload_id\x18\x03 \x01(\tR\buploadId\x12\x16\n" +
+	"\x06grants\x18\x04 \x03(\tR\x06grants\x12*\n" +
+	"\x04tags\x18\x05 \x01(\v2\x16.ozone.om.ChangedItemsR\x04tags\"G\n" +
 	"\bCopyFork\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x99\x01\n" +
@@ -24710,7 +24799,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 258)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 259)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -24943,76 +25032,77 @@ var file_ompb_om_proto_goTypes = []any{
 	(*Suspect)(nil),                   // 228: ozone.om.Suspect
 	(*ListOpenings)(nil),              // 229: ozone.om.ListOpenings
 	(*Openings)(nil),                  // 230: ozone.om.Openings
-	(*OpenVersion)(nil),               // 231: ozone.om.OpenVersion
-	(*CloseOpenings)(nil),             // 232: ozone.om.CloseOpenings
-	(*CopyFork)(nil),                  // 233: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 234: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 235: ozone.om.BucketHistory
-	(*Routine)(nil),                   // 236: ozone.om.Routine
-	(*NoteRoutine)(nil),               // 237: ozone.om.NoteRoutine
-	(*Removal)(nil),                   // 238: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 239: ozone.om.BeforeAppend
-	nil,                               // 240: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 241: ozone.om.ChangeTargets.Rules
-	nil,                               // 242: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 243: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 244: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 245: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 246: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 247: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 248: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 249: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 250: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 251: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 252: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 253: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 254: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 255: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 256: ozone.om.EncodingReport.BySchemeEntry
-	nil,                               // 257: ozone.om.GroupInfo.JoinedEntry
-	(*SettingsUndo_Step)(nil),         // 258: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 259: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 260: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 261: ozone.om.ReplaceLocks.Version
-	nil,                               // 262: ozone.om.Labels.TagsEntry
-	(*ListUnsent)(nil),                // 263: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 264: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 265: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 266: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 267: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 268: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 269: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 270: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 271: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 272: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 273: ozone.om.Mend
-	(*ReplaceDataKeys)(nil),           // 274: ozone.om.ReplaceDataKeys
-	(*CountKeyUses)(nil),              // 275: ozone.om.CountKeyUses
-	(*RecordKeyUses)(nil),             // 276: ozone.om.RecordKeyUses
-	(*ResealSecrets)(nil),             // 277: ozone.om.ResealSecrets
-	(*ReplaceSecrets)(nil),            // 278: ozone.om.ReplaceSecrets
-	(*commonpb.Error)(nil),            // 279: ozone.common.Error
-	(*BackupState)(nil),               // 280: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 281: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 282: ozone.om.KeyTrial
-	(*KeyUses)(nil),                   // 283: ozone.om.KeyUses
-	(*ResealedSecrets)(nil),           // 284: ozone.om.ResealedSecrets
-	(*JobLease)(nil),                  // 285: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 286: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 287: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 288: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 289: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 290: ozone.common.Block
-	(*commonpb.Node)(nil),             // 291: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 292: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 293: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 294: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 295: ozone.om.Safety
-	(*JobStatus)(nil),                 // 296: ozone.om.JobStatus
-	(*Finding)(nil),                   // 297: ozone.om.Finding
-	(*Place)(nil),                     // 298: ozone.om.Place
-	(*ReplicationRule)(nil),           // 299: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 300: google.protobuf.FieldOptions
+	(*ChangedItems)(nil),              // 231: ozone.om.ChangedItems
+	(*OpenSetting)(nil),               // 232: ozone.om.OpenSetting
+	(*OpenVersion)(nil),               // 233: ozone.om.OpenVersion
+	(*CopyFork)(nil),                  // 234: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 235: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 236: ozone.om.BucketHistory
+	(*Routine)(nil),                   // 237: ozone.om.Routine
+	(*NoteRoutine)(nil),               // 238: ozone.om.NoteRoutine
+	(*Removal)(nil),                   // 239: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 240: ozone.om.BeforeAppend
+	nil,                               // 241: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 242: ozone.om.ChangeTargets.Rules
+	nil,                               // 243: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 244: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 245: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 246: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 247: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 248: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 249: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 250: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 251: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 252: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 253: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 254: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 255: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 256: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 257: ozone.om.EncodingReport.BySchemeEntry
+	nil,                               // 258: ozone.om.GroupInfo.JoinedEntry
+	(*SettingsUndo_Step)(nil),         // 259: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 260: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 261: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 262: ozone.om.ReplaceLocks.Version
+	nil,                               // 263: ozone.om.Labels.TagsEntry
+	(*ListUnsent)(nil),                // 264: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 265: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 266: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 267: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 268: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 269: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 270: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 271: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 272: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 273: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 274: ozone.om.Mend
+	(*ReplaceDataKeys)(nil),           // 275: ozone.om.ReplaceDataKeys
+	(*CountKeyUses)(nil),              // 276: ozone.om.CountKeyUses
+	(*RecordKeyUses)(nil),             // 277: ozone.om.RecordKeyUses
+	(*ResealSecrets)(nil),             // 278: ozone.om.ResealSecrets
+	(*ReplaceSecrets)(nil),            // 279: ozone.om.ReplaceSecrets
+	(*commonpb.Error)(nil),            // 280: ozone.common.Error
+	(*BackupState)(nil),               // 281: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 282: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 283: ozone.om.KeyTrial
+	(*KeyUses)(nil),                   // 284: ozone.om.KeyUses
+	(*ResealedSecrets)(nil),           // 285: ozone.om.ResealedSecrets
+	(*JobLease)(nil),                  // 286: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 287: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 288: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 289: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 290: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 291: ozone.common.Block
+	(*commonpb.Node)(nil),             // 292: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 293: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 294: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 295: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 296: ozone.om.Safety
+	(*JobStatus)(nil),                 // 297: ozone.om.JobStatus
+	(*Finding)(nil),                   // 298: ozone.om.Finding
+	(*Place)(nil),                     // 299: ozone.om.Place
+	(*ReplicationRule)(nil),           // 300: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 301: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -25027,8 +25117,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	263, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	264, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	264, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	265, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
@@ -25094,26 +25184,26 @@ var file_ompb_om_proto_depIdxs = []int32{
 	136, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	124, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	265, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	266, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	267, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	266, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	267, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	268, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	121, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	135, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
 	158, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	133, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	268, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	269, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	269, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	270, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
 	150, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
 	151, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	270, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	271, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	272, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	273, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	274, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
-	275, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
-	276, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
-	277, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
-	278, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
+	271, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	272, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	273, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	274, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	275, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
+	276, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
+	277, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
+	278, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
+	279, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
 	186, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
 	184, // 100: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
 	179, // 101: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
@@ -25133,377 +25223,376 @@ var file_ompb_om_proto_depIdxs = []int32{
 	222, // 115: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
 	224, // 116: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
 	229, // 117: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
-	232, // 118: ozone.om.Request.close_openings:type_name -> ozone.om.CloseOpenings
-	211, // 119: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	237, // 120: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
-	212, // 121: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	213, // 122: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	233, // 123: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 124: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	279, // 125: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 126: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 127: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 128: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 129: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 130: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	61,  // 131: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	66,  // 132: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	63,  // 133: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 134: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	74,  // 135: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	77,  // 136: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	79,  // 137: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	83,  // 138: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	85,  // 139: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	114, // 140: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	110, // 141: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	131, // 142: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	159, // 143: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	164, // 144: ozone.om.Response.users:type_name -> ozone.om.UserList
-	139, // 145: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	90,  // 146: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	95,  // 147: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	55,  // 148: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
-	57,  // 149: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
-	100, // 150: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	126, // 151: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	134, // 152: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	280, // 153: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	175, // 154: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	104, // 155: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	170, // 156: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 157: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	116, // 158: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	281, // 159: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	282, // 160: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	283, // 161: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
-	284, // 162: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
-	285, // 163: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	286, // 164: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	287, // 165: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	137, // 166: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	187, // 167: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	185, // 168: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
-	180, // 169: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	192, // 170: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	194, // 171: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	203, // 172: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	202, // 173: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	206, // 174: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	218, // 175: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	221, // 176: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	225, // 177: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
-	230, // 178: ozone.om.Response.openings:type_name -> ozone.om.Openings
-	288, // 179: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 180: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 181: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 182: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 183: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 184: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 185: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 186: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 187: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 188: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 189: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	240, // 190: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 191: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	178, // 192: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	210, // 193: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 194: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 195: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 196: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 197: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 198: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 199: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 200: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 201: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 202: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 203: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 204: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	204, // 205: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 206: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	289, // 207: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	241, // 208: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 209: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	242, // 210: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 211: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 212: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	243, // 213: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 214: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 215: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	244, // 216: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	245, // 217: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	246, // 218: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 219: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	239, // 220: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 221: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 222: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	290, // 223: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 224: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 225: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 226: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 227: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 228: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	52,  // 229: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	219, // 230: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	227, // 231: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
-	14,  // 232: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 233: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 234: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	290, // 235: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 236: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 237: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 238: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 239: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 240: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	177, // 241: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 242: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 243: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	247, // 244: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	291, // 245: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	292, // 246: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	293, // 247: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
-	52,  // 248: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
-	54,  // 249: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	290, // 250: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	248, // 251: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
-	54,  // 252: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
-	52,  // 253: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
-	46,  // 254: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
-	42,  // 255: ozone.om.PartPage.parts:type_name -> ozone.om.Part
-	52,  // 256: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
-	52,  // 257: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
-	14,  // 258: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 259: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 260: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 261: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 262: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 263: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	65,  // 264: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 265: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	67,  // 266: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	279, // 267: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 268: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 269: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 270: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 271: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 272: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 273: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 274: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 275: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 276: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	177, // 277: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 278: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 279: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 280: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 281: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	249, // 282: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 283: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 284: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 285: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 286: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 287: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 288: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 289: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 290: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 291: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 292: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 293: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 294: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 295: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 296: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 297: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	214, // 298: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 299: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 300: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 301: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	290, // 302: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 303: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	290, // 304: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 305: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	77,  // 306: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	74,  // 307: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 308: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 309: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 310: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 311: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 312: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 313: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 314: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	74,  // 315: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	250, // 316: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	86,  // 317: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	293, // 318: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	291, // 319: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	292, // 320: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	293, // 321: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	293, // 322: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	52,  // 323: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	290, // 324: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	294, // 325: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	91,  // 326: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	292, // 327: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	294, // 328: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	90,  // 329: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	96,  // 330: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	291, // 331: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	98,  // 332: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	251, // 333: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	107, // 334: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	252, // 335: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	253, // 336: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	254, // 337: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	107, // 338: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	99,  // 339: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	101, // 340: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	102, // 341: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	102, // 342: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	102, // 343: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	102, // 344: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	255, // 345: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	256, // 346: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	105, // 347: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	293, // 348: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 349: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	107, // 350: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	90,  // 351: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	291, // 352: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	112, // 353: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	111, // 354: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 355: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	295, // 356: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	123, // 357: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	122, // 358: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	101, // 359: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	296, // 360: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	120, // 361: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	119, // 362: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	117, // 363: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
-	118, // 364: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
-	2,   // 365: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	123, // 366: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	132, // 367: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	127, // 368: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	297, // 369: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	298, // 370: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	257, // 371: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
-	3,   // 372: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	132, // 373: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	292, // 374: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	294, // 375: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	291, // 376: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	292, // 377: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	153, // 378: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	293, // 379: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	154, // 380: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	159, // 381: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 382: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	167, // 383: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	166, // 384: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	228, // 385: ozone.om.ChangeIAM.revoked:type_name -> ozone.om.Suspect
-	166, // 386: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	172, // 387: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 388: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 389: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	173, // 390: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	204, // 391: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 392: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	180, // 393: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	177, // 394: ozone.om.ListAccidents.until:type_name -> ozone.om.At
-	183, // 395: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	181, // 396: ozone.om.AccidentList.open:type_name -> ozone.om.Series
-	183, // 397: ozone.om.Series.whole:type_name -> ozone.om.Accident
-	182, // 398: ozone.om.Series.deletions:type_name -> ozone.om.Burst
-	182, // 399: ozone.om.Series.overwrites:type_name -> ozone.om.Burst
-	183, // 400: ozone.om.Burst.found:type_name -> ozone.om.Accident
-	183, // 401: ozone.om.Burst.waiting:type_name -> ozone.om.Accident
-	14,  // 402: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
-	14,  // 403: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	177, // 404: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	177, // 405: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	189, // 406: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	188, // 407: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
-	190, // 408: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 409: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	279, // 410: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	190, // 411: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 412: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	190, // 413: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	279, // 414: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 415: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 416: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	177, // 417: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 418: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 419: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 420: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 421: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	203, // 422: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	214, // 423: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 424: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 425: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	177, // 426: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	207, // 427: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 428: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 429: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 430: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	177, // 431: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 432: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	209, // 433: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	209, // 434: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 435: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 436: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	241, // 437: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	286, // 438: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	214, // 439: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	215, // 440: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	223, // 441: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 442: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	177, // 443: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	177, // 444: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	258, // 445: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	259, // 446: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	214, // 447: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 448: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 449: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	260, // 450: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 451: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	261, // 452: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	166, // 453: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	166, // 454: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	228, // 455: ozone.om.IAMChange.revoked:type_name -> ozone.om.Suspect
-	216, // 456: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	27,  // 457: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	262, // 458: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	214, // 459: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	226, // 460: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 461: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	228, // 462: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	231, // 463: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	14,  // 464: ozone.om.CloseOpenings.ref:type_name -> ozone.om.BucketRef
-	228, // 465: ozone.om.CloseOpenings.suspects:type_name -> ozone.om.Suspect
-	231, // 466: ozone.om.CloseOpenings.versions:type_name -> ozone.om.OpenVersion
-	14,  // 467: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	204, // 468: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 469: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	236, // 470: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	236, // 471: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	299, // 472: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 473: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 474: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	106, // 475: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	102, // 476: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	279, // 477: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	214, // 478: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	219, // 479: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	219, // 480: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	300, // 481: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	300, // 482: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 483: ozone.om.operation:type_name -> ozone.om.Operation
-	484, // [484:484] is the sub-list for method output_type
-	484, // [484:484] is the sub-list for method input_type
-	483, // [483:484] is the sub-list for extension type_name
-	481, // [481:483] is the sub-list for extension extendee
-	0,   // [0:481] is the sub-list for field type_name
+	211, // 118: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	238, // 119: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
+	212, // 120: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	213, // 121: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	234, // 122: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 123: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	280, // 124: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 125: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 126: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 127: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	39,  // 128: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	50,  // 129: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	61,  // 130: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	66,  // 131: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	63,  // 132: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	33,  // 133: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	74,  // 134: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	77,  // 135: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	79,  // 136: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	83,  // 137: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	85,  // 138: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	114, // 139: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	110, // 140: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	131, // 141: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	159, // 142: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	164, // 143: ozone.om.Response.users:type_name -> ozone.om.UserList
+	139, // 144: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	90,  // 145: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	95,  // 146: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	55,  // 147: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
+	57,  // 148: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
+	100, // 149: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	126, // 150: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	134, // 151: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	281, // 152: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	175, // 153: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	104, // 154: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	170, // 155: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 156: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	116, // 157: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	282, // 158: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	283, // 159: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	284, // 160: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
+	285, // 161: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
+	286, // 162: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	287, // 163: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	288, // 164: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	137, // 165: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	187, // 166: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	185, // 167: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
+	180, // 168: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	192, // 169: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	194, // 170: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	203, // 171: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	202, // 172: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	206, // 173: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	218, // 174: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	221, // 175: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	225, // 176: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
+	230, // 177: ozone.om.Response.openings:type_name -> ozone.om.Openings
+	289, // 178: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 179: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 180: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 181: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	33,  // 182: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 183: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 184: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 185: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 186: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 187: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 188: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	241, // 189: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 190: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	178, // 191: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	210, // 192: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 193: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 194: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 195: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 196: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 197: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 198: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 199: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 200: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 201: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	33,  // 202: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 203: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	204, // 204: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 205: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	290, // 206: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	242, // 207: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 208: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	243, // 209: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 210: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	36,  // 211: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	244, // 212: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	38,  // 213: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 214: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	245, // 215: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	246, // 216: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	247, // 217: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	41,  // 218: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	240, // 219: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	40,  // 220: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	41,  // 221: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	291, // 222: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	42,  // 223: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 224: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	45,  // 225: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	46,  // 226: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	44,  // 227: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	52,  // 228: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
+	219, // 229: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	227, // 230: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
+	14,  // 231: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	40,  // 232: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	41,  // 233: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	291, // 234: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	47,  // 235: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 236: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	45,  // 237: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	46,  // 238: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 239: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	177, // 240: ozone.om.GetKey.at:type_name -> ozone.om.At
+	43,  // 241: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 242: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	248, // 243: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	292, // 244: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	293, // 245: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	294, // 246: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	52,  // 247: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
+	54,  // 248: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
+	291, // 249: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	249, // 250: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	54,  // 251: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
+	52,  // 252: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
+	46,  // 253: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
+	42,  // 254: ozone.om.PartPage.parts:type_name -> ozone.om.Part
+	52,  // 255: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
+	52,  // 256: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
+	14,  // 257: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 258: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	43,  // 259: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 260: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	43,  // 261: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 262: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	65,  // 263: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	47,  // 264: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	67,  // 265: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	280, // 266: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 267: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	47,  // 268: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 269: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 270: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	40,  // 271: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 272: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	45,  // 273: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	46,  // 274: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	41,  // 275: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	177, // 276: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 277: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	47,  // 278: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	47,  // 279: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 280: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	250, // 281: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 282: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 283: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 284: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	45,  // 285: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 286: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	40,  // 287: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 288: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	45,  // 289: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	46,  // 290: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	40,  // 291: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 292: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	43,  // 293: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 294: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	45,  // 295: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	46,  // 296: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	214, // 297: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 298: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 299: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	41,  // 300: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	291, // 301: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	41,  // 302: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	291, // 303: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 304: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	77,  // 305: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	74,  // 306: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 307: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	42,  // 308: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	47,  // 309: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	41,  // 310: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	41,  // 311: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 312: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 313: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	74,  // 314: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	251, // 315: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	86,  // 316: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	294, // 317: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	292, // 318: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	293, // 319: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	294, // 320: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	294, // 321: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	52,  // 322: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
+	291, // 323: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	295, // 324: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	91,  // 325: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	293, // 326: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	295, // 327: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	90,  // 328: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	96,  // 329: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	292, // 330: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	98,  // 331: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	252, // 332: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	107, // 333: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	253, // 334: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	254, // 335: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	255, // 336: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	107, // 337: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	99,  // 338: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	101, // 339: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	102, // 340: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	102, // 341: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	102, // 342: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	102, // 343: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	256, // 344: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	257, // 345: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	105, // 346: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	294, // 347: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 348: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	107, // 349: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	90,  // 350: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	292, // 351: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	112, // 352: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	111, // 353: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 354: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	296, // 355: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	123, // 356: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	122, // 357: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	101, // 358: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	297, // 359: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	120, // 360: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	119, // 361: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	117, // 362: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	118, // 363: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 364: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	123, // 365: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	132, // 366: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	127, // 367: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	298, // 368: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	299, // 369: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	258, // 370: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	3,   // 371: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	132, // 372: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	293, // 373: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	295, // 374: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	292, // 375: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	293, // 376: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	153, // 377: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	294, // 378: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	154, // 379: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	159, // 380: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 381: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	167, // 382: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	166, // 383: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	166, // 384: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	172, // 385: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 386: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 387: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	173, // 388: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	204, // 389: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 390: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	180, // 391: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	177, // 392: ozone.om.ListAccidents.until:type_name -> ozone.om.At
+	183, // 393: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	181, // 394: ozone.om.AccidentList.open:type_name -> ozone.om.Series
+	183, // 395: ozone.om.Series.whole:type_name -> ozone.om.Accident
+	182, // 396: ozone.om.Series.deletions:type_name -> ozone.om.Burst
+	182, // 397: ozone.om.Series.overwrites:type_name -> ozone.om.Burst
+	183, // 398: ozone.om.Burst.found:type_name -> ozone.om.Accident
+	183, // 399: ozone.om.Burst.waiting:type_name -> ozone.om.Accident
+	14,  // 400: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
+	14,  // 401: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	177, // 402: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	177, // 403: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	189, // 404: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	188, // 405: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	190, // 406: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 407: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	280, // 408: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	190, // 409: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 410: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	190, // 411: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	280, // 412: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 413: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 414: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	177, // 415: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 416: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 417: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 418: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 419: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	203, // 420: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	214, // 421: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 422: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 423: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	177, // 424: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	207, // 425: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 426: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 427: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 428: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	177, // 429: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 430: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	209, // 431: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	209, // 432: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 433: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 434: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	242, // 435: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	287, // 436: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	214, // 437: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	215, // 438: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	223, // 439: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 440: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	177, // 441: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	177, // 442: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	259, // 443: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	260, // 444: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	214, // 445: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 446: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 447: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	261, // 448: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 449: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	262, // 450: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	166, // 451: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	166, // 452: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	216, // 453: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	27,  // 454: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	263, // 455: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	214, // 456: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	226, // 457: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 458: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	228, // 459: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	232, // 460: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
+	233, // 461: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	231, // 462: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
+	215, // 463: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	215, // 464: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	231, // 465: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
+	14,  // 466: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	204, // 467: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 468: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	237, // 469: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	237, // 470: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	300, // 471: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 472: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 473: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	106, // 474: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	102, // 475: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	280, // 476: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	214, // 477: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	219, // 478: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	219, // 479: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	301, // 480: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	301, // 481: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 482: ozone.om.operation:type_name -> ozone.om.Operation
+	483, // [483:483] is the sub-list for method output_type
+	483, // [483:483] is the sub-list for method input_type
+	482, // [482:483] is the sub-list for extension type_name
+	480, // [480:482] is the sub-list for extension extendee
+	0,   // [0:480] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -25636,7 +25725,6 @@ func file_ompb_om_proto_init() {
 		(*Request_ReplaceLocks)(nil),
 		(*Request_ListIamChanges)(nil),
 		(*Request_ListOpenings)(nil),
-		(*Request_CloseOpenings)(nil),
 		(*Request_ConfigureHistory)(nil),
 		(*Request_NoteRoutine)(nil),
 		(*Request_ExpireHistory)(nil),
@@ -25751,14 +25839,14 @@ func file_ompb_om_proto_init() {
 		(*Setting_Targets)(nil),
 	}
 	file_ompb_om_proto_msgTypes[214].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[230].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[231].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   258,
+			NumMessages:   259,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -175,8 +175,19 @@ func updateAccessKey(c *call) (fields, error) {
 	}
 	return nil, c.changeKey(func(u *Identity, n int) error {
 		u.AccessKeys[n].Inactive = status == inactive
-		return nil
+		return u.CheckActivation(&u.AccessKeys[n])
 	})
+}
+
+// CheckActivation returns an error if a request makes an access key of the user active, but the key would not work.
+func (i *Identity) CheckActivation(k *client.AccessKey) error {
+	switch {
+	case k.Inactive || !i.Disabled:
+		return nil
+	case i.OfRoot:
+		return invalid("The access key belongs to %s, which is no longer the name of root. Create a new key.", i.Name)
+	}
+	return invalid("The access key belongs to the disabled user %s. Enable that user first.", i.Name)
 }
 
 func deleteAccessKey(c *call, u *Identity) (fields, error) {

@@ -5,18 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"time"
 
-	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/cli/admin/theft"
 	"github.com/mini-ozone/mini-ozone/internal/cli/sh"
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // maxPasses is how often a revocation looks again while a thief is still making changes.
@@ -27,11 +25,10 @@ func newRevokeCommand(s *cli.Session) *cobra.Command {
 	var since string
 	cmd := &cobra.Command{
 		Use:   "revoke <user-or-access-key>",
-		Short: "Close the access that a stolen key has opened",
-		Long: `Disable a user or an access key, list what it has created or opened to others, and close that access.
-This takes back its changes of users, access keys, groups, roles, policies and identity providers; of the
-ACLs and tags of all versions; and of the bucket settings that share, send or protect data. Changes by
-the credentials that it has gained, and by anonymous callers, count too. No object or bucket is deleted.
+		Short: "Disable a stolen key, and list what it has changed",
+		Long: `Disable a user or an access key, its sessions, and the users, keys and roles that it has created or
+whose secrets it knows. Then list their changes that are still in effect, each with the command that
+closes it. Nothing is reverted or deleted. The command fails while the list has something to close.
 
   ozone admin revoke app --since 10:05 --dry-run
   ozone admin revoke app --since "3h ago"`,
@@ -42,25 +39,13 @@ the credentials that it has gained, and by anonymous callers, count too. No obje
 			} else if args[0] == "" {
 				return cli.Usagef("the name must not be empty")
 			}
-			r := &revocation{c: c, out: s.Out, name: args[0], since: began, shown: map[string]bool{}}
-			r.lockedOut = lockedOut
-			if r.dryRun = dryRun || !yes; r.dryRun {
-				if err := r.run(ctx); dryRun {
-					return s.Done(cmp.Or(err, r.checkHistory()), "Nothing was changed.\n")
-				} else if r.steps == 0 {
-					return s.Done(r.finish(ctx, err), "Nothing was changed.\n")
-				}
-				if !cli.AskYes(s) {
-					return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
-				}
-			}
-			r.dryRun = false
-			return s.Done(r.finish(ctx, r.run(ctx)), "The access is closed.\n")
+			r := &revocation{s: s, c: c, name: args[0], since: began, lockedOut: lockedOut}
+			return r.run(ctx, dryRun, yes)
 		}),
 	}
 	f := cmd.Flags()
 	f.StringVar(&since, "since", "", "a `time` before the theft (required)")
-	f.BoolVar(&dryRun, "dry-run", false, "only list the steps")
+	f.BoolVar(&dryRun, "dry-run", false, "only list, and disable nothing")
 	f.BoolVar(&lockedOut, "locked-out", false, "confirm that the thief is locked out of this web identity or role")
 	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
@@ -75,207 +60,111 @@ func parseSince(text string) (time.Time, error) {
 	return since, nil
 }
 
-// revocation closes IAM first, so that the thief can change nothing while the buckets are searched.
+// revocation disables first, so that the thief can change nothing while the buckets are searched.
 type revocation struct {
-	c      cli.Cluster
-	out    io.Writer
-	name   string
-	since  time.Time
-	dryRun bool
+	s     *cli.Session
+	c     cli.Cluster
+	name  string
+	since time.Time
 	// lockedOut is the operator's word for a name that the store can neither disable nor check.
 	lockedOut bool
 
-	began      time.Time       // the start of the last run
-	unfinished bool            // the last run has left something to the operator
-	plan       *theft.Plan     // the latest one
-	steps      int             // that all passes have found
-	shown      map[string]bool // lines of the output
+	plan  *theft.Plan // the latest one
+	shown []string    // its steps, and those of earlier plans
 }
 
-func (r *revocation) show(format string, args ...any) {
-	if line := cli.OneLine(fmt.Sprintf(format, args...)); !r.shown[line] {
-		r.shown[line] = true
-		fmt.Fprintln(r.out, line)
-	}
-}
-
-// leave shows a step that only the operator can take.
-func (r *revocation) leave(format string, args ...any) {
-	r.unfinished = true
-	r.show(format, args...)
-}
-
-func (r *revocation) run(ctx context.Context) error {
-	r.unfinished, r.began = false, time.Now()
-	if err := r.untilClosed(func() error { return r.closeIAM(ctx) }); err != nil {
+func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
+	if err := r.makePlan(ctx, time.Now()); err != nil {
 		return err
 	}
-	for _, by := range r.plan.Issuers() {
-		r.show("%s got a secret from %s at %s; if that was the thief, revoke that name too", r.name, by.User,
-			time.Unix(0, by.DateNs).Format(time.DateTime))
-	}
-	if !r.dryRun {
-		select {
-		case <-time.After(theft.GatewayLag + time.Second): // the dates of sessions are whole seconds
-		case <-ctx.Done():
-			return ctx.Err()
+	if !dryRun {
+		if len(r.plan.Steps) > 0 && !yes && !cli.AskYes(r.s) {
+			return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
 		}
-	}
-	buckets, err := presentAndDeletedBuckets(ctx, r.c)
-	for _, b := range buckets {
-		if failed := r.untilClosed(func() error { return r.closeBucket(ctx, b) }); failed != nil {
-			r.show("bucket %s: may still be open, so repeat the command: %v", b.Name, failed)
-			err = cmp.Or(err, failed)
-		}
-		err = cmp.Or(err, r.nameLocks(ctx, b))
-	}
-	return cmp.Or(err, r.checkLockedOut(ctx))
-}
-
-// checkLockedOut says what to do if the thief may still sign in under a name that the revocation cannot disable.
-func (r *revocation) checkLockedOut(ctx context.Context) error {
-	gateways, err := r.c.RunningGateways(ctx)
-	isRoot := false
-	for _, gateway := range gateways {
-		if gateway.RootName != r.name {
-			continue
-		}
-		if isRoot = true; gateway.RootPasswordNs < r.since.UnixNano() {
-			r.leave("gateway %s: the root password is not new; change it, and restart the gateway", gateway.Title())
-		}
-	}
-	switch unknown := !r.plan.Found && len(r.shown) == 0; {
-	case err != nil, isRoot && r.plan.IsRoot, r.plan.LocksOut:
-	case isRoot: // the gateway has started after the plan was made
-		return r.run(ctx)
-	case unknown && (!r.lockedOut || !r.plan.MayExist()):
-		return ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
-			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
-			`or the value of MINIO_ROOT_USER for root`, r.name)
-	case unknown:
-		r.show("%s: nothing is open under exactly this name", r.name)
-	case r.lockedOut:
-	case r.plan.IsRole:
-		r.leave("%s: the thief may also have a key that can assume this role, or may have assumed other roles; "+
-			"revoke those or rule that out, and add --locked-out", r.name)
-	default:
-		r.leave("%s: this is no user, access key or root of a running gateway; lock it out, and add --locked-out",
-			r.name)
-	}
-	return err
-}
-
-// untilClosed repeats a pass until the pass finds no step.
-func (r *revocation) untilClosed(pass func() error) error {
-	for range maxPasses {
-		before := r.steps
-		if err := pass(); err != nil || r.dryRun || r.steps == before {
+		if err := r.disable(ctx); err != nil {
 			return err
 		}
+	}
+	found, err := r.list(ctx)
+	printFindings(r.s.Out, found)
+	switch err = cmp.Or(err, r.checkHistory()); {
+	case dryRun || err != nil:
+		return r.s.Done(err, "Nothing was changed.\n")
+	case len(closable(found)) > 0:
+		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
+			"run the commands above, except for changes that you want to keep, and then repeat this command")
+	case len(found) > 0:
+		return r.s.Done(nil, "The key is locked out, and no command is left to run. Check the lines above.\n")
+	}
+	return r.s.Done(nil, "The access is closed.\n")
+}
+
+// makePlan also prints the new steps.
+func (r *revocation) makePlan(ctx context.Context, began time.Time) (err error) {
+	if r.plan, err = theft.NewPlan(ctx, r.c.Client, r.name, r.since, began); err != nil {
+		return err
+	}
+	for _, step := range r.plan.Steps {
+		if !slices.Contains(r.shown, step) {
+			r.shown = append(r.shown, step)
+			fmt.Fprintln(r.s.Out, cli.OneLine(step))
+		}
+	}
+	return nil
+}
+
+// disable carries out plans until one is empty, even after the gateways have had the time to notice the changes.
+func (r *revocation) disable(ctx context.Context) error {
+	began, hasWaited := time.Now(), false
+	for range maxPasses {
+		if err := r.makePlan(ctx, began); err != nil || (len(r.plan.Steps) == 0 && hasWaited) {
+			return err
+		}
+		if err := r.plan.CarryOut(ctx, r.c.Client); err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
+			return err
+		}
+		// The dates of sessions are whole seconds.
+		hasWaited = len(r.plan.Steps) == 0 && ticks.Sleep(ctx, theft.GatewayLag+time.Second)
 	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
 		"disable the listed users or change the root password, and repeat the command")
 }
 
-func (r *revocation) closeIAM(ctx context.Context) (err error) {
-	if r.plan, err = theft.NewPlan(ctx, r.c.Client, r.name, r.since, r.began); err != nil {
-		return err
+// checkLockedOut says what to do if the thief may still sign in under a name that the revocation cannot disable.
+func (r *revocation) checkLockedOut(ctx context.Context, hasChanges bool) (found []theft.Finding, _ error) {
+	add := func(class theft.Class, subject, text string) {
+		found = append(found, theft.Finding{Class: class, Text: subject + ": " + text})
 	}
-	if r.plan.Exported {
-		r.show("The thief has exported the secrets of all users, so they all need new ones.")
-	}
-	for _, step := range r.plan.Steps {
-		r.show("%s", step)
-	}
-	if r.steps += len(r.plan.Steps); r.dryRun {
-		return nil
-	}
-	if err := r.plan.CarryOut(ctx, r.c.Client); !errors.Is(err, ozerr.PreconditionFailed) {
-		return err
-	}
-	return nil
-}
-
-func (r *revocation) closeBucket(ctx context.Context, b client.Bucket) error {
-	o, title := client.CloseOptions{Suspects: r.plan.Suspects(), DryRun: r.dryRun}, "bucket "+b.Name
-	if o.DeletedID = deletedID(b); o.DeletedID != 0 {
-		title = "deleted " + title
-	}
-	var versions, uploads relabelled
-	err := r.c.CloseOpenings(ctx, client.S3Bucket(b.Name), o, func(page *ompb.Openings) {
-		if page.Created {
-			r.show("%s: the thief has created it; its objects stay", title)
+	gateways, err := r.c.RunningGateways(ctx)
+	for _, gateway := range gateways {
+		if gateway.RootName == r.name && gateway.RootPasswordNs < r.since.UnixNano() {
+			add(theft.Access, "gateway "+gateway.Title(), "the root password is not new; change it, and restart")
+		} else if gateway.RootName == r.name && !r.plan.IsRoot {
+			add(theft.Access, "gateway "+gateway.Title(), "it has only just started, so the list may be incomplete")
 		}
-		for _, setting := range page.Settings {
-			r.show("%s: take back the %s", title, setting)
-		}
-		for _, v := range page.Versions {
-			if v.UploadId != "" {
-				uploads.add(v.Key)
-			} else {
-				versions.add(v.Key)
-			}
-		}
-		r.steps += len(page.Settings) + len(page.Versions)
-	})
-	r.showRelabelled(title, "ACLs and tags", "version", versions)
-	r.showRelabelled(title, "ACLs, tags and locks", "unfinished upload", uploads)
-	return err
-}
-
-// relabelled counts the versions or uploads whose ACLs and tags are taken back.
-type relabelled struct {
-	count   int
-	example string
-}
-
-func (l *relabelled) add(key string) { l.count, l.example = l.count+1, cmp.Or(l.example, key) }
-
-func (r *revocation) showRelabelled(title, labels, noun string, l relabelled) {
-	if l.count > 0 {
-		r.show("%s: take back the %s of %s, such as %s", title, labels, english.Plural(l.count, noun, ""), l.example)
 	}
-}
-
-// nameLocks says how to release the locks that the thief has set with any of the credentials. The revocation itself
-// releases none, because a release is final, and the operator may have spared legitimate locks.
-func (r *revocation) nameLocks(ctx context.Context, b client.Bucket) error {
-	o := client.ReleaseOptions{Since: r.since, DeletedID: deletedID(b)}
-	locks, err := r.c.ReleaseLocks(ctx, client.S3Bucket(b.Name), o) // without a name, this only counts
-	for _, n := range locks.Counts {
-		if !r.plan.HasUsed(n.User, n.AccessKey) {
-			continue
-		}
-		who := cli.ShellQuote(n.AccessKey)
-		if n.AccessKey == "" || !r.plan.HasUsed("", n.AccessKey) { // an honest key may have begun a stolen session
-			who = "--user " + cli.ShellQuote(n.User)
-		}
-		r.leave("bucket %s: the thief's changes of locks remain, and are final after a day; "+
-			"run: ozone admin locks release %s --since %s", b.Name, who, r.since.Format(time.RFC3339Nano))
+	switch unknown := !r.plan.Found && !hasChanges && len(r.shown) == 0; {
+	case err != nil, len(found) > 0, r.plan.IsRoot, r.plan.LocksOut:
+	case unknown && (!r.lockedOut || !r.plan.MayExist()):
+		return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
+			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
+			`or the value of MINIO_ROOT_USER for root`, r.name)
+	case unknown:
+		add(theft.ToCheck, r.name, "nothing is open under exactly this name")
+	case r.lockedOut:
+	case r.plan.IsRole:
+		add(theft.Access, r.name, "the thief may also have a key that can assume this role, or may have assumed "+
+			"other roles; revoke those or rule that out, and add --locked-out")
+	default:
+		add(theft.Access, r.name, "this is no user, access key or root of a running gateway; "+
+			"lock it out, and add --locked-out")
 	}
-	return err
-}
-
-// finish records the revocation, also if it had nothing to change. err is the result of the last run.
-func (r *revocation) finish(ctx context.Context, err error) error {
-	if r.plan == nil || errors.Is(err, ozerr.UserNotFound) {
-		return err
-	}
-	return cmp.Or(err, r.plan.Record(ctx, r.c.Client), r.nameEarlierChanges(ctx), r.checkFinished())
-}
-
-// checkFinished returns an error unless nothing of the theft remains.
-func (r *revocation) checkFinished() error {
-	if r.unfinished {
-		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
-			"do what the lines above say, and repeat the command")
-	}
-	return r.checkHistory()
+	return found, err
 }
 
 // checkHistory returns an error if the store has forgotten some of what has happened since the theft.
 func (r *revocation) checkHistory() error {
-	if r.plan == nil || !r.since.Before(r.plan.KnownFrom) {
+	if !r.since.Before(r.plan.KnownFrom) {
 		return nil
 	}
 	return ozerr.New(ozerr.HistoryExpired, "the history of users and settings goes back only to %s: "+

@@ -23,11 +23,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
-// TestHostileKey lets a thief send random requests, and follows docs/ransomware.md. The oracle is S3 itself: none of the
-// thief's credentials works, nobody reads more than before, and users and settings are as they were.
+// TestHostileKey lets a thief send random requests, and follows docs/ransomware.md with the printed commands. The oracle
+// is S3 itself: none of the thief's credentials works, nobody reads more than before, and no new right or setting is left.
 //
 //	OZONE_TEST_SEEDS=4-99 go test ./internal/cli/root -run TestHostileKey
 func TestHostileKey(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	first, last := uint64(1), uint64(3)
 	_, _ = fmt.Sscanf(os.Getenv("OZONE_TEST_SEEDS"), "%d-%d", &first, &last)
@@ -137,8 +138,11 @@ func (a *attack) followGuide(ofRoot bool, began time.Time) {
 			a.need(a.mc(a.root, command))
 		default:
 			versions := a.versions()
-			r := runWith(standalone.ClientOf(a.store), "", strings.Fields(line)...)
-			a.Log(a.need(line+"\n"+r.out+r.err, r.code == 0))
+			if strings.HasPrefix(line, "admin revoke") {
+				a.Log(a.closeAll(line + " --verbose"))
+			} else {
+				a.Log(a.operator().ozone(line, "", 0))
+			}
 			a.need(line+" deletes data", strings.HasPrefix(line, "undo") || slices.Equal(versions, a.versions()))
 		}
 	}
@@ -152,6 +156,11 @@ func (a *attack) leaks() (found []string) {
 		_, presigned := a.send(signer{}, "GET "+r.URL.RequestURI(), "")
 		if body, ok := a.query(s, "sts", "GetCallerIdentity"); ok || presigned {
 			found = append(found, s.AccessKey+body)
+		}
+	}
+	for _, role := range []string{"job", "door"} {
+		if _, ok := a.assumeFromTheWeb(role); ok {
+			found = append(found, "role "+role)
 		}
 	}
 	var requests []string
@@ -174,6 +183,11 @@ func (a *attack) leaks() (found []string) {
 	return found
 }
 
+func (a *attack) assumeFromTheWeb(role string) (string, bool) {
+	return a.query(signer{}, "sts", "AssumeRoleWithWebIdentity", "RoleArn", accountARN+"role/"+role,
+		"RoleSessionName", "thief", "WebIdentityToken", a.provider.Token("k1", nil))
+}
+
 // describe returns the settings, the entities of IAM, and the access that must go on working.
 func (a *attack) describe() string {
 	var lines []string
@@ -185,16 +199,17 @@ func (a *attack) describe() string {
 	}
 	for _, bucket := range []string{"photos", "forgotten"} {
 		note(a.send(a.guest, "GET /"+bucket+"/logo", ""))
-		for _, setting := range strings.Fields("policy acl cors website logging tagging ownershipControls") {
+		for _, setting := range strings.Fields("acl cors website logging tagging") {
 			note(a.send(a.root, "GET /"+bucket+"?"+setting, ""))
 		}
 	}
-	for _, action := range strings.Fields("ListUsers ListGroups ListRoles ListOpenIDConnectProviders") {
+	for _, action := range strings.Fields("ListGroups ListOpenIDConnectProviders") {
 		note(a.query(a.root, "iam", action))
 	}
+	note(a.query(a.root, "iam", "ListAttachedRolePolicies", "RoleName", "job"))
 	note(a.query(a.root, "iam", "ListPolicies", "Scope", "Local"))
 	note(a.query(a.root, "iam", "ListAttachedGroupPolicies", "GroupName", "staff"))
-	for _, user := range []string{"app", "guest", "bob", "plain"} {
+	for _, user := range []string{"app", "guest", "plain"} {
 		for _, action := range strings.Fields("ListUserPolicies ListAttachedUserPolicies ListGroupsForUser ListUserTags") {
 			note(a.query(a.root, "iam", action, "UserName", user))
 		}

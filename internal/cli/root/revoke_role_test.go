@@ -19,7 +19,7 @@ func TestRevokeOfAStolenRoleSession(t *testing.T) {
 			a.need(a.send(a.loot[0], "PUT /photos/honest", "x", "X-Amz-Acl", "public-read"))
 
 			w.ozone("admin revoke --locked-out "+session.AccessKey+since, "", 255, "role/NAME")
-			w.ozone("admin revoke role/ci -y"+since, "", 255, "such as stolen", "--locked-out")
+			a.runPrinted(w.ozone("admin revoke role/ci -y"+since, "", 255, "stolen grants READ", "--locked-out"))
 			if _, works := a.send(session, "GET /photos", ""); works {
 				t.Error("the session goes on")
 			}
@@ -47,7 +47,7 @@ func TestRevokeOfARoleSparesTheLocksOfTheKeyThatBeganItsSession(t *testing.T) {
 	for key, s := range map[string]signer{"stolen": session, "honest": app} {
 		a.need(a.send(s, "PUT /photos/"+key, "x", "X-Amz-Object-Lock-Legal-Hold", "ON"))
 	}
-	w.runSuggestions(w.ozone("admin revoke role/job -y --locked-out"+since, "", 255))
+	a.runPrinted(w.ozone("admin revoke role/job -y --locked-out"+since, "", 255))
 	w.wantLocks("stolen", 0, false)
 	w.wantLocks("honest", 0, true)
 }
@@ -62,10 +62,23 @@ func TestRevokeOfARoleFollowsTheRolesThatItHasCreated(t *testing.T) {
 		"AssumeRolePolicyDocument", allow(`"Principal":{"AWS":"*"},"Action":"sts:AssumeRole"`)))
 	a.need(a.query(session, "iam", "PutRolePolicy", "RoleName", "door", "PolicyName", "p", "PolicyDocument", everything))
 	a.need(a.query(a.assume(session, accountARN+"role/door"), "iam", "CreateUser", "UserName", "mole"))
-	a.operator().ozone("admin revoke role/job -y --locked-out"+since, "", 0)
-	if _, exists := a.query(a.root, "iam", "GetUser", "UserName", "mole"); exists {
-		t.Error("the thief's user remains")
-	}
+	a.operator().ozone("admin revoke role/job -y --locked-out"+since, "", 255, "role door: disable", "user mole: disable")
+}
+
+func TestRevokedRoleAdmitsNobodyUntilItsTrustPolicyIsSet(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "root")
+	since := sinceNow()
+	role := a.createRoleForAll("door", "/")
+	a.need(a.assumeFromTheWeb("door"))
+	a.assume(a.guest, role)
+	a.operator().ozone("admin revoke admin -y"+since, "", 255, "role door: disable")
+	_, fromTheWeb := a.assumeFromTheWeb("door")
+	_, byAUser := a.query(a.guest, "sts", "AssumeRole", "RoleArn", role, "RoleSessionName", "build")
+	a.need("the role can still be assumed", !fromTheWeb && !byAUser)
+	a.need(a.query(a.root, "iam", "UpdateAssumeRolePolicy", "RoleName", "door",
+		"PolicyDocument", allow(`"Principal":{"AWS":"*"},"Action":"sts:AssumeRole"`)))
+	a.need(a.send(a.assume(a.guest, role), "GET /photos", ""))
 }
 
 // createRoleForAll creates a role with all rights in S3 for all users and web identities, and returns its ARN.

@@ -41,15 +41,16 @@ func TestRevokeKeepsTheWorkOfOthers(t *testing.T) {
 		a.need(a.query(s, "iam", "AttachUserPolicy", "UserName", "bob", "PolicyArn", "arn:aws:iam::aws:policy/"+[]string{"readwrite", "readonly"}[i]))
 	}
 	w.ozone("admin revoke ap --dry-run"+since, "", 255, "no user, role or permanent access key")
-	w.ozone("admin revoke app"+since, "no\n", 255, "user app: disable", "user bob", "3 versions")
+	w.ozone("admin revoke app"+since, "no\n", 255, "user app: disable", "nothing was changed")
 	a.need(a.send(signer{}, "GET /photos/a", ""))
-	w.ozone("admin revoke "+thief.AccessKey+since, "yes\n", 0, "deactivate the access key")
+	a.runPrinted(w.ozone("admin revoke "+thief.AccessKey+since, "yes\n", 255, "deactivate the access key"))
 
-	a.need(a.send(signer{}, "GET /photos/earlier", ""))
+	_, public := a.send(signer{}, "GET /photos/earlier", "")
+	a.need("a private object is public again", !public)
 	a.wantElements(a.need(a.send(a.root, "GET /photos/a?tagging", "")), "Key", "year")
 	a.wantElements(a.need(a.send(a.root, "GET /photos/b?tagging", "")), "Key")
 	a.wantElements(a.need(a.query(a.root, "iam", "ListAttachedUserPolicies", "UserName", "bob")), "PolicyName", "readonly")
-	if out := w.ozone("admin revoke --dry-run "+thief.AccessKey+since, "", 0); out != "Nothing was changed.\n" {
+	if out := w.ozone("admin revoke --dry-run "+thief.AccessKey+since, "", 0); strings.Contains(out, "Changes that may") {
 		t.Errorf("a repetition finds %s", out)
 	}
 }
@@ -73,8 +74,10 @@ func TestRevokeAfterExportReplicationAndDeletion(t *testing.T) {
 	}
 	a.need(a.mc(thief, "rb --force store/forgotten"))
 
-	w.ozone("admin revoke app -y"+since, "", 0, "exported", "replication to http://127.0.0.1:1/loot", "deleted bucket forgotten")
+	out := a.closeAll("admin revoke app -y"+since, "exported", "http://127.0.0.1:1/loot")
+	a.need(out, strings.Contains(out, "deleted bucket forgotten") && !strings.Contains(out, "closed"))
 	w.ozone("sh bucket undelete /s3v/forgotten", "", 0)
+	a.closeAll("admin revoke app -y"+since, "bucket forgotten: 120 versions have new grants")
 	a.need(a.send(a.root, "GET /forgotten/99", ""))
 	if targets, err := w.c.ListTargets(ctx, w.ref); len(targets)+len(a.leaks()) > 0 || err != nil {
 		t.Errorf("still open: %v %v %v", targets, a.leaks(), err)
@@ -92,25 +95,35 @@ func TestRevokeNamesTheLocksOfAllGainedKeys(t *testing.T) {
 	for key, s := range map[string]signer{"stolen": a.root, "gained": gained, "honest": a.guest} {
 		a.need(a.send(s, "PUT /locked/"+key, "x", "X-Amz-Object-Lock-Legal-Hold", "ON"))
 	}
-	w.runSuggestions(w.ozone("admin revoke admin --dry-run"+since, "", 0))
+	a.runPrinted(w.ozone("admin revoke admin --dry-run"+since, "", 0))
 	w.ref = client.S3Bucket("locked")
 	for _, key := range []string{"stolen", "gained", "honest"} {
 		w.wantLocks(key, 0, key == "honest")
 	}
 }
 
-func TestRevokeRestoresABlockAndTheTagsOfASnapshot(t *testing.T) {
+func TestRevokeListsRemovedProtections(t *testing.T) {
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	a.need(a.send(a.root, "PUT /photos?publicAccessBlock",
 		"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>"))
-	thief, w, since := a.loot[0], a.operator(), sinceNow()
-	a.need(a.send(thief, "DELETE /photos?publicAccessBlock", ""))
-	a.need(a.send(thief, "PUT /photos/a?tagging", publicTag))
-	w.ozone("sh snapshot create /s3v/photos nightly", "", 0)
-	w.ozone("admin revoke app -y"+since, "", 0)
+	a.need(a.send(a.root, "PUT /forgotten?policy", strings.Replace(
+		allow(`"Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::forgotten/logo"`), "Allow", "Deny", 1)))
+	a.need(a.send(a.root, "PUT /photos?ownershipControls",
+		"<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>"))
+	a.need(a.mc(a.root, "encrypt set sse-s3 store/photos"))
+	thief, since := a.loot[0], sinceNow()
+	for _, setting := range strings.Fields("photos?publicAccessBlock photos?ownershipControls photos?encryption forgotten?policy") {
+		a.need(a.send(thief, "DELETE /"+setting, ""))
+	}
+	a.need(a.send(signer{}, "GET /forgotten/logo", ""))
+	out := a.closeAll("admin revoke app -y" + since)
+	a.need(out, out == "The access is closed.\n")
+	_, public := a.send(signer{}, "GET /forgotten/logo", "")
+	a.need("the denial is still missing", !public)
+	a.wantElements(a.need(a.send(a.root, "GET /photos?ownershipControls", "")), "ObjectOwnership", "BucketOwnerEnforced")
 	a.wantElements(a.need(a.send(a.root, "GET /photos?publicAccessBlock", "")), "IgnorePublicAcls", "true")
-	a.wantElements(a.need(a.send(a.root, "GET /photos/.snapshot/nightly/a?tagging", "")), "Key")
+	a.wantElements(a.need(a.send(a.root, "GET /photos?encryption", "")), "SSEAlgorithm", "AES256")
 }
 
 func TestRevokeOfRootNeedsANewPassword(t *testing.T) {
@@ -132,10 +145,14 @@ func TestRevokeOfRootUnderANewName(t *testing.T) {
 	a := newAttack(t, 1, "root")
 	revoke := "admin revoke chief -y" + sinceNow()
 	a.need(a.send(a.root, "PUT /photos/leak", "x", "X-Amz-Acl", "public-read"))
+	a.need(a.mc(a.root, "admin user svcacct add store admin --access-key former --secret-key former-secret"))
 	a.root.AccessKey = "chief"
 	a.changePassword("second-password")
+	refusal, enabled := a.mc(a.root, "admin user svcacct enable store former")
+	a.need(refusal, !enabled && strings.Contains(refusal, "no longer the name of root"))
 	testenv.EventuallyWithin(t, time.Minute, "the revocation succeeds", func() (any, bool) {
 		r := runWith(a.operator().c, "", strings.Fields(revoke)...)
+		a.runPrinted(r.out)
 		return r.out + r.err, r.code == 0
 	})
 	if _, public := a.send(signer{}, "GET /photos/leak", ""); public {
@@ -158,8 +175,7 @@ func TestRevokeLeavesNothingThatHarmsObjectsLater(t *testing.T) {
 		"<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Years>99</Years></DefaultRetention></Rule></ObjectLockConfiguration>"))
 	a.need(a.send(a.root, "PUT /forgotten/honest", "x"))
 
-	w.ozone("admin revoke app -y"+since, "", 255, "locks release", "not finished")
-	w.ozone("admin locks release -y "+thief.AccessKey, "", 0)
+	a.runPrinted(w.ozone("admin revoke app -y"+since, "", 255, "locks release", "not finished"))
 	w.ozone("admin revoke app"+since, "", 0)
 	rules, _ := a.send(a.root, "GET /photos?lifecycle", "")
 	a.wantElements(rules, "Code", "NoSuchLifecycleConfiguration")
@@ -176,16 +192,8 @@ func TestRevokeOfANameThatItCannotDisable(t *testing.T) {
 	w, since := a.operator(), sinceNow()
 	a.need(a.send(signer{}, "PUT /photos/a?tagging", publicTag))
 	w.ozone("admin revoke stranger -y"+since, "", 255, "--locked-out")
-	w.ozone("admin revoke stranger --locked-out"+since, "", 0)
-}
-
-func (w *theft) runSuggestions(output string) {
-	w.Helper()
-	for line := range strings.Lines(output) {
-		if _, command, ok := strings.Cut(line, "run: ozone "); ok {
-			w.ozone(strings.ReplaceAll(command, "'", ""), "yes\n", 0)
-		}
-	}
+	out := w.ozone("admin revoke stranger --locked-out"+since, "", 255, "put-object-tagging")
+	a.need(out, !strings.Contains(out, "--locked-out"))
 }
 
 func TestTheReleaseThatRevokeSuggestsLeavesHonestUploadsLocked(t *testing.T) {
@@ -198,8 +206,49 @@ func TestTheReleaseThatRevokeSuggestsLeavesHonestUploadsLocked(t *testing.T) {
 	a.need(a.send(app, "PUT /photos?object-lock",
 		"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"))
 	a.need(a.send(a.root, "PUT /photos/without-default", "x"))
-	w.runSuggestions(w.ozone("admin revoke app -y"+since, "", 255))
+	a.runPrinted(w.ozone("admin revoke app -y"+since, "", 255))
 	w.ozone("admin revoke app"+since, "", 0)
 	w.wantLocks("before-the-theft", 30, false)
 	w.wantLocks("without-default", 30, false)
+}
+
+func TestRevokeListsTheRightsThatWereWidenedInIAM(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "AdministratorAccess")
+	const readOnly, own = "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess", accountARN + "policy/own"
+	little, everything := allow(`"Action":"s3:ListAllMyBuckets","Resource":"*"`), allow(`"Action":"*","Resource":"*"`)
+	iam := func(s signer, action string, parameters ...string) string {
+		return a.need(a.query(s, "iam", action, parameters...))
+	}
+	iam(a.root, "CreatePolicy", "PolicyName", "own", "PolicyDocument", little)
+	iam(a.root, "AttachUserPolicy", "UserName", "guest", "PolicyArn", own)
+	iam(a.root, "PutUserPolicy", "UserName", "guest", "PolicyName", "p", "PolicyDocument", little)
+	iam(a.root, "PutUserPermissionsBoundary", "UserName", "guest", "PermissionsBoundary", readOnly)
+	retired := credentialsIn(iam(a.root, "CreateAccessKey", "UserName", "guest"))
+	left := credentialsIn(iam(a.root, "CreateAccessKey", "UserName", "bob"))
+	a.need(a.mc(a.root, "admin user svcacct disable store "+retired.AccessKey))
+	a.need(a.mc(a.root, "admin user disable store bob"))
+
+	thief, since := a.loot[0], sinceNow()
+	iam(thief, "CreatePolicyVersion", "PolicyArn", own, "PolicyDocument", everything, "SetAsDefault", "true")
+	iam(thief, "DeletePolicyVersion", "PolicyArn", own, "VersionId", "v1")
+	iam(thief, "PutUserPolicy", "UserName", "guest", "PolicyName", "p", "PolicyDocument", everything)
+	iam(thief, "DeleteUserPermissionsBoundary", "UserName", "guest")
+	a.need(a.mc(thief, "admin user svcacct enable store "+retired.AccessKey))
+	a.need(a.mc(thief, "admin user enable store bob"))
+	a.need(a.send(thief, "PUT /photos/-it%27s%20%24%28x%29%0Ahere", "x", "X-Amz-Acl", "public-read"))
+	iam(thief, "UpdateUser", "UserName", "app", "NewUserName", "hidden")
+	iam(a.root, "UpdateUser", "UserName", "guest", "NewUserName", "visitor")
+	a.loot = append(a.loot, retired, left)
+
+	a.closeAll("admin revoke app -y"+since, "user hidden: disable")
+	_, public := a.send(signer{}, "GET /photos/-it%27s%20%24%28x%29%0Ahere", "")
+	_, reads := a.send(a.guest, "GET /photos/a", "")
+	a.need("an object can still be read", !public && !reads)
+	for _, s := range a.loot {
+		body, works := a.query(s, "sts", "GetCallerIdentity")
+		a.need(body, !works)
+	}
+	a.need(a.send(a.guest, "GET /", ""))
+	a.wantElements(iam(a.root, "GetUser", "UserName", "visitor"), "PermissionsBoundaryArn", readOnly)
 }

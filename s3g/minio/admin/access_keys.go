@@ -171,6 +171,9 @@ func (in *keyUpdate) apply(u *iam.Identity, n int) error {
 	k.Secret = in.NewSecretKey
 	if in.NewStatus != "" {
 		k.Inactive = in.NewStatus == api.Off || in.NewStatus == api.Disabled // some clients send that of users
+		if err := u.CheckActivation(k); err != nil {
+			return err
+		}
 	}
 	details.Name, details.Description = cmp.Or(in.NewName, details.Name), cmp.Or(in.NewDescription, details.Description)
 	if in.NewExpiration != nil {

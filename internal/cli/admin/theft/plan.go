@@ -1,18 +1,16 @@
 package theft
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -23,14 +21,16 @@ const GatewayLag = 3 * time.Second
 
 const documentsPerRequest = 20
 
-// Plan is what remains to be changed in IAM. A plan never enables a user or an access key.
+// denyEverybody is the statement of a trust policy that disables a role.
+const denyEverybody = `{"Action":"sts:*","Effect":"Deny","Principal":"*","Sid":"Revoked"}`
+
+// Plan is what remains to be disabled. An administrator can enable all of it again.
 type Plan struct {
 	Steps     []string  // for people; none: nothing remains
-	Found     bool      // IAM knows the name, or has changes under that name
+	Found     bool      // IAM knows the name, or something has to be disabled
 	LocksOut  bool      // the name is that of a stored user or key, and not of root or a web identity
 	IsRoot    bool      // the name is that of root on a running gateway
 	IsRole    bool      // the name is that of a role
-	Exported  bool      // the thief has read all secrets
 	KnownFrom time.Time // the history has no earlier changes
 
 	trace     *trace
@@ -38,7 +38,8 @@ type Plan struct {
 	version   uint64
 	present   map[string]client.IAMDocument
 	documents []client.IAMDocument
-	revoked   []string // the users whose own secret the thief knows
+	entities  []entity // as they are once the plan is carried out
+	exposed   []string // the users whose own secret the thief knows
 }
 
 // NewPlan reads what was done since a time under a name, which is that of a user, an access key, a role or a web
@@ -59,29 +60,20 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since, began ti
 	if err := p.addUsers(ctx, c); err != nil {
 		return nil, err
 	}
-	names := slices.AppendSeq(slices.Collect(maps.Keys(p.present)), maps.Keys(t.replays))
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		p.addDocument(name)
+	for _, name := range slices.Sorted(maps.Keys(p.present)) {
+		p.addDocument(p.present[name])
 	}
 	p.IsRole, p.IsRoot = t.isRole, t.isRoot
 	p.endRoleSessions(began)
-	p.Found = p.present[userPrefix+name].Name != "" || t.owners[name] != "" || len(t.replays) > 0 || t.exported
 	user := parse(p.present[userPrefix+name])
-	p.LocksOut = t.owners[name] != "" || (user != nil && user[ofRootField] == nil)
-	p.suspects, p.Exported = t.suspectsInBuckets(), t.exported
+	p.Found = user.id != "" || t.owners[name] != "" || t.isRole || len(p.Steps) > 0
+	p.LocksOut = t.owners[name] != "" || (user.id != "" && !user.OfRoot)
+	p.suspects = t.suspectsInBuckets()
 	return p, nil
 }
 
-// Issuers returns who has given the stolen name a secret since the theft. The name may be a thief's backdoor.
-func (p *Plan) Issuers() []*ompb.Author { return p.trace.issuers }
-
-// MayExist reports whether a name that IAM does not know is plausible: a web identity, or one that was revoked before.
-func (p *Plan) MayExist() bool {
-	name := p.trace.name
-	return isWebIdentity(name) ||
-		slices.ContainsFunc(p.trace.earlier, func(s *ompb.Suspect) bool { return s.AccessKey == name })
-}
+// MayExist reports whether a name that IAM does not know is plausible, because it is that of a web identity.
+func (p *Plan) MayExist() bool { return isWebIdentity(p.trace.name) }
 
 // HasUsed reports whether the thief may have acted as a user with an access key, which may be "", at any time.
 func (p *Plan) HasUsed(user, accessKey string) bool {
@@ -93,7 +85,7 @@ func (p *Plan) HasUsed(user, accessKey string) bool {
 	})
 }
 
-// addUsers finds the secrets to revoke, and adds the users without a document to p.present.
+// addUsers finds the exposed secrets, and adds the users without a document to p.present.
 func (p *Plan) addUsers(ctx context.Context, c *client.Client) (err error) {
 	for after, more := "", true; more; {
 		var page []client.User
@@ -102,7 +94,7 @@ func (p *Plan) addUsers(ctx context.Context, c *client.Client) (err error) {
 		}
 		for _, u := range page {
 			if after = u.Name; u.HasSecret && p.trace.known[u.Name] != nil {
-				p.revoked = append(p.revoked, u.Name)
+				p.exposed = append(p.exposed, u.Name)
 			}
 			if name := userPrefix + u.Name; p.present[name].Name == "" {
 				p.present[name] = client.IAMDocument{Name: name, Content: encode(iam.PlainUser(u))}
@@ -112,92 +104,59 @@ func (p *Plan) addUsers(ctx context.Context, c *client.Client) (err error) {
 	return nil
 }
 
-func (p *Plan) step(document, format string, args ...any) {
-	p.Steps = append(p.Steps, strings.Replace(document, "/", " ", 1)+": "+fmt.Sprintf(format, args...))
+func (p *Plan) step(format string, args ...any) {
+	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
 }
 
-func (p *Plan) addDocument(name string) {
-	stored, steps := parse(p.present[name]), len(p.Steps)
-	good := maps.Clone(stored)
-	if r := p.trace.replays[name]; r != nil {
-		r.keep(stored)
-		good = maps.Clone(r.good)
-	}
-	if good == nil {
-		if stored != nil {
-			p.step(name, "delete, because the thief has created it")
-			p.documents = append(p.documents, client.IAMDocument{Name: name})
+// addDocument disables an entity and its access keys, as far as the thief can use them. The keys of a stolen user
+// become inactive too, because a new password enables that user again.
+func (p *Plan) addDocument(d client.IAMDocument) {
+	e, t, steps := parse(d), p.trace, len(p.Steps)
+	h := cmp.Or(t.entities[e.id], &history{})
+	isStolen := d.Name == userPrefix+t.name || e.id == t.stolenUser
+	for i, k := range e.AccessKeys {
+		if !k.Inactive && (isStolen || k.ID == t.name || t.known[k.ID] != nil) {
+			p.step("%s: deactivate the access key %s", e.title(), k.ID)
+			e.AccessKeys[i].Inactive = true
 		}
-		return
 	}
-	keys := p.remainingKeys(name, good)
-	adoptStatus(good, stored, keys)
-	adoptStatus(stored, stored, keys)
-	if stored == nil {
-		p.step(name, "restore, without secrets")
-	} else if fields := differingFields(good, stored); len(fields) > 0 {
-		p.step(name, "take back the changes of %s", strings.Join(fields, ", "))
+	if why := p.whyDisable(e, h, isStolen); why != "" {
+		p.step("%s: disable, because %s", e.title(), why)
+		e.disable()
 	}
-	p.lockOut(name, good)
+	p.entities = append(p.entities, e)
 	if len(p.Steps) > steps {
-		p.documents = append(p.documents, client.IAMDocument{Name: name, Content: encode(good), Keys: keys})
+		content := encode(e.Identity)
+		p.documents = append(p.documents, client.IAMDocument{Name: d.Name, Content: content, Keys: e.AccessKeys})
 	}
 }
 
-// remainingKeys returns the access keys that a document keeps. Those of the stolen user become inactive, because a new
-// password enables the user again.
-func (p *Plan) remainingKeys(name string, good document) (keys []client.AccessKey) {
-	ofStolenUser := name == userPrefix+p.trace.name
-	for _, k := range p.present[name].Keys {
-		active, exists := as[document](good[keysField])[k.ID].(bool)
-		if !exists || p.trace.known[k.ID] != nil {
-			p.step(name, "delete the access key %s", k.ID)
-			continue
-		}
-		if !k.Inactive && (!active || ofStolenUser || k.ID == p.trace.name) {
-			p.step(name, "deactivate the access key %s", k.ID)
-			k.Inactive = true
-		}
-		keys = append(keys, k)
-	}
-	return keys
-}
-
-// adoptStatus gives d those stored fields that a plan does not take back, and leaves only the details of these keys.
-func adoptStatus(d, stored document, keys []client.AccessKey) {
-	if d == nil {
-		return
-	}
-	for _, field := range []string{disabledField, "LastUsed", "RootProof"} {
-		if value := stored[field]; value != nil {
-			d[field] = value
-		}
-	}
-	details := document{}
-	for _, k := range keys {
-		details[k.ID] = as[document](d["KeyDetails"])[k.ID]
-	}
-	d["KeyDetails"] = withoutEmpty(details)
-	delete(d, keysField)
-}
-
-func differingFields(a, b document) []string {
-	fields := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
-	slices.Sort(fields)
-	return slices.DeleteFunc(slices.Compact(fields), func(f string) bool { return reflect.DeepEqual(a[f], b[f]) })
-}
-
-// lockOut disables a user whose own secret the thief knows. Gateways notice that sooner than a revoked secret.
-func (p *Plan) lockOut(name string, good document) {
-	user, isUser := strings.CutPrefix(name, userPrefix)
+// whyDisable returns "" if an entity stays as it is.
+func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
+	isOfTrust := func(item blame.Item) bool { return item.Kind == blame.Statement }
 	switch {
-	case !isUser:
-	case slices.Contains(p.revoked, user):
-		p.step(name, "disable, and revoke the password, which the thief knows")
-		good[disabledField] = true
-	case user == p.trace.name && good[disabledField] == nil && good[ofRootField] == nil:
-		p.step(name, "disable")
-		good[disabledField] = true
+	case e.isDisabled(), e.OfRoot, e.Kind != iam.User && e.Kind != iam.Role:
+	case isStolen:
+		return "you have named it"
+	case h.created:
+		return "the key has created it"
+	case e.Kind == iam.User && slices.Contains(p.exposed, e.Name):
+		return "the key has set or read its password"
+	case slices.ContainsFunc(slices.Concat(h.Added(e.items()), h.Removed(e.items())), isOfTrust):
+		return "the key has changed who may assume it"
+	}
+	return ""
+}
+
+func (e entity) isDisabled() bool {
+	return e.Disabled || slices.Contains(blame.Values(blame.Statements(e.Trust)), denyEverybody)
+}
+
+func (e *entity) disable() {
+	if e.Kind == iam.Role {
+		e.Trust = blame.WithStatements(e.Trust, append(blame.Values(blame.Statements(e.Trust)), denyEverybody))
+	} else {
+		e.Disabled = true
 	}
 }
 
@@ -209,12 +168,12 @@ func (p *Plan) endRoleSessions(began time.Time) {
 	if p.IsRole && changed.Before(began) {
 		changed, reason = began, "may have used one to begin others"
 	}
-	revertsTrust := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })
-	if !revertsTrust && (changed.IsZero() || !changed.After(ended.Time.Add(-GatewayLag))) {
+	disablesRole := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })
+	if !disablesRole && (changed.IsZero() || !changed.After(ended.Time.Add(-GatewayLag))) {
 		return
 	}
 	ended.Time = slices.MaxFunc([]time.Time{changed, time.Now()}, time.Time.Compare).Add(GatewayLag)
-	p.step("all roles", "end the sessions, because the thief %s", reason)
+	p.step("all roles: end the sessions, because the key %s", reason)
 	p.documents = append(p.documents, client.IAMDocument{Name: iam.RoleSessionsMark, Content: encode(ended)})
 }
 
@@ -226,18 +185,8 @@ func encode(entity any) []byte {
 // CarryOut makes the changes. The error is ozerr.PreconditionFailed if IAM has changed meanwhile, so that the rest
 // needs a new plan.
 func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (err error) {
-	if len(p.documents) > 0 { // a later revocation must know the reason for these changes, even after an interruption
-		if err := p.Record(ctx, c); err != nil {
-			return err
-		}
-	}
 	for some := range slices.Chunk(p.documents, documentsPerRequest) {
-		if p.version, err = c.RevertIAM(ctx, p.version, some); err != nil {
-			return err
-		}
-	}
-	for _, user := range p.revoked {
-		if err := c.RevokeSecret(ctx, user); err != nil && !errors.Is(err, ozerr.UserNotFound) {
+		if p.version, err = c.DisableInIAM(ctx, p.version, some); err != nil {
 			return err
 		}
 	}

@@ -1,11 +1,9 @@
-// Package theft finds the credentials that a thief has gained with a stolen key, and takes back the thief's changes of
-// IAM. It reads the history of IAM (trace.go), computes each document without the thief's changes (replay.go), and
-// stores the documents that differ (plan.go).
+// Package theft follows a stolen key through the history of IAM (trace.go), disables the credentials that its thief has
+// gained (plan.go), and lists what else the thief has changed (findings.go). It reverts nothing.
 package theft
 
 import (
 	"context"
-	"maps"
 	"strings"
 	"time"
 
@@ -21,16 +19,17 @@ const (
 
 // trace follows a thief through the history of IAM.
 type trace struct {
-	name     string
-	since    time.Time
-	suspects ompb.Suspects
-	earlier  ompb.Suspects            // see earlierSuspects
-	owners   map[string]string        // the users of all access keys that have existed since the theft
-	known    map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
-	replays  map[string]*replay       // by name: the documents that the thief has changed
-	issuers  []*ompb.Author           // see Plan.Issuers
-	exported bool                     // the thief has read all secrets
-	// trustChanged is the time of the thief's last change of a role or an identity provider.
+	name       string
+	since      time.Time
+	stolenUser string // the entity.id of the user with that name, which the thief may have changed
+	suspects   ompb.Suspects
+	owners     map[string]string        // the users of all access keys that have existed since the theft
+	known      map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
+	entities   map[string]*history      // by entity.id: the entities that have changed since the theft
+	deleted    map[deletion]entity      // see addDeletion
+	issuers    []*ompb.Author           // who has given the stolen name a secret since the theft
+	exported   bool                     // the thief has read all secrets
+	// trustChanged is the time of the last change of a role or an identity provider that the thief has changed.
 	trustChanged time.Time
 
 	isRole, admitsWebIdentities bool // see addRole
@@ -39,7 +38,8 @@ type trace struct {
 
 // follow reads the history twice, because a key may have been used before the first change that names its user.
 func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
-	t.owners, t.known, t.replays = map[string]string{}, map[string]*ompb.Suspect{}, map[string]*replay{}
+	t.owners, t.known = map[string]string{}, map[string]*ompb.Suspect{}
+	t.entities, t.deleted = map[string]*history{}, map[deletion]entity{}
 	t.suspect(t.name, t.since.UnixNano())
 	if isWebIdentity(t.name) {
 		t.suspects[0].AccessKey, t.suspects[0].User = "", t.name
@@ -47,10 +47,11 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	if err := t.addRoot(ctx, c); err != nil {
 		return time.Time{}, err
 	}
-	_, err := c.VisitIAMHistory(ctx, t.since, func(_ *ompb.Author, change *ompb.IAMChange) {
+	_, err := c.VisitIAMHistory(ctx, t.since, func(by *ompb.Author, change *ompb.IAMChange) {
 		before := client.IAMDocumentFrom(change.Before)
 		t.addKeys(before)
 		t.addRole(before)
+		t.addDeletion(by, change)
 	})
 	if err != nil {
 		return time.Time{}, err
@@ -59,12 +60,7 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 		t.addKeys(d)
 		t.addRole(d)
 	}
-	if t.earlier, err = earlierSuspects(ctx, c, t.since); err != nil {
-		return time.Time{}, err
-	}
-	knownFrom, err := c.VisitIAMHistory(ctx, t.beginning(), t.visit)
-	maps.DeleteFunc(t.replays, func(_ string, r *replay) bool { return !r.changedByThief })
-	return knownFrom, err
+	return c.VisitIAMHistory(ctx, t.since, t.visit)
 }
 
 // addRoot suspects root under all its names if the stolen name is root's, because the operator may have changed that
@@ -95,8 +91,11 @@ func (t *trace) addKeys(d client.IAMDocument) {
 	if !ok || len(d.Content) == 0 {
 		return
 	}
-	if parse(d)[ofRootField] == nil { // the root password is not stored
+	if !parse(d).OfRoot { // the root password is not stored
 		t.owners[user] = user
+	}
+	if user == t.name {
+		t.stolenUser = parse(d).id
 	}
 	for _, k := range d.Keys {
 		if user == t.name && t.owners[k.ID] != user {
@@ -119,16 +118,17 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 			delete(t.known, key)
 		}
 	}
-	switch distrusted := hostile || t.earlier.Include(by); {
-	case name == "", !distrusted && t.replays[name] == nil, name == iam.ExportMark && !hostile:
-	case name == iam.ExportMark:
+	switch {
+	case name == iam.ExportMark && hostile:
 		t.exported = true
 		for key := range t.owners {
 			t.learn(key, by)
 		}
-	default:
-		r := t.replayChange(change, distrusted || change.ByRevocation)
-		r.changedByThief = r.changedByThief || hostile
+	case name != "" && !strings.HasPrefix(name, "mark/"):
+		h := t.noteChange(by, change, hostile)
+		if h.touched && !hostile && !change.ByRevocation && grantsSessions(name) {
+			t.trustChanged = time.Unix(0, by.DateNs) // the thief may have begun sessions until this repair
+		}
 	}
 	if hostile && grantsSessions(name) {
 		if t.trustChanged.IsZero() {
@@ -149,22 +149,6 @@ func (t *trace) learn(accessKey string, by *ompb.Author) {
 	if t.known[accessKey] == nil {
 		t.known[accessKey] = t.suspect(accessKey, by.DateNs)
 	}
-}
-
-func (t *trace) replayChange(change *ompb.IAMChange, distrusted bool) *replay {
-	before, after := parse(client.IAMDocumentFrom(change.Before)), parse(client.IAMDocumentFrom(change.After))
-	r := t.replays[change.After.Name]
-	if r == nil {
-		r = &replay{good: before, stored: before}
-		t.replays[change.After.Name] = r
-	}
-	r.keep(before) // what has happened in between has no signer
-	if distrusted {
-		r.skip(after)
-	} else {
-		r.keep(after)
-	}
-	return r
 }
 
 // suspectsInBuckets adds anonymous callers, because a thief who has opened a bucket needs no key there.

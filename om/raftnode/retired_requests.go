@@ -1,0 +1,57 @@
+package raftnode
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+)
+
+// errRetired means that an entry cannot be applied, see ompb.Request.HasRetiredField. Nothing is damaged.
+var errRetired = errors.New(`the log has a step of "ozone admin revoke" that only version 1.0.0-rc.2 can apply: ` +
+	"start or restore with that version, wait until the server has caught up, stop it normally, and upgrade again")
+
+// journalCheckedFile in the directory says that the table can be built again from the journal by this version.
+const journalCheckedFile = "journal-checked"
+
+// dropRetiredRequests writes a new base if the journal has a retired request, which an earlier version has applied to
+// the table. Otherwise the loss of the table would stop the store, perhaps months after the upgrade.
+func (n *Node) dropRetiredRequests(base, applied uint64) error {
+	marker := filepath.Join(n.cfg.Dir, journalCheckedFile)
+	if _, err := os.Stat(marker); err == nil {
+		return nil
+	}
+	err := n.decodeJournal(base, applied)
+	if errors.Is(err, errRetired) {
+		err = n.fsm.writeBase(n.ctx, n.cfg.Journal)
+	}
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(marker, nil, 0o600) // if the file is lost, the next start only checks again
+}
+
+// decodeJournal returns the first error of decoding the entries that follow one index, at least up to another.
+func (n *Node) decodeJournal(after, last uint64) error {
+	for after < last {
+		logs, err := journalEntries(n.cfg.Journal, after+1)
+		if err != nil || len(logs) == 0 {
+			return errors.Join(ErrCorruptLog, err)
+		}
+		for _, l := range logs {
+			if l.Type != raft.LogCommand {
+				continue
+			}
+			level, bodies, err := splitEntry(n.cfg.Release, l.Data)
+			if err == nil {
+				_, err = decodeRequests(n.cfg.Release, level, bodies)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		after = logs[len(logs)-1].Index
+	}
+	return nil
+}

@@ -1,0 +1,31 @@
+package ompb
+
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+// The fields with which "ozone admin revoke" of 1.0.0-rc.2 has reverted changes.
+const (
+	closeOpeningsField = 1612 // of Request
+	revokedField       = 3    // of ChangeIAM
+)
+
+// HasRetiredField reports whether an earlier version has made the request, and this version cannot apply it with the
+// same result.
+func (r *Request) HasRetiredField() bool {
+	if change := r.GetChangeIam(); change != nil {
+		return hasUnknownField(change, revokedField)
+	}
+	return r.Op == nil && hasUnknownField(r, closeOpeningsField)
+}
+
+func hasUnknownField(m proto.Message, wanted protowire.Number) bool {
+	for rest := m.ProtoReflect().GetUnknown(); ; {
+		number, _, size := protowire.ConsumeField(rest)
+		if size < 0 || number == wanted {
+			return size > 0
+		}
+		rest = rest[size:]
+	}
+}
