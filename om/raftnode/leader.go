@@ -62,7 +62,10 @@ func (n *Node) leadershipLoop() {
 func (n *Node) beginTerm() {
 	for n.raft.State() == raft.Leader && n.ctx.Err() == nil {
 		term := n.raft.CurrentTerm()
-		err := n.raft.Apply(newEntry(n.fsm.level.Load(), 0, 0), enqueueTimeout).Error()
+		err := n.awaitUnlessClosed(n.raft.Apply(newEntry(n.fsm.level.Load(), 0, 0), enqueueTimeout))
+		if n.ctx.Err() != nil {
+			return
+		}
 		if err == nil {
 			// So far, no entry has a time stamp from this node's clock.
 			n.leadership.set(term, TermStart{At: time.Now(), Stamped: time.Unix(0, n.fsm.lastTime.Load())})
@@ -74,6 +77,19 @@ func (n *Node) beginTerm() {
 		case <-time.After(beginRetry):
 		case <-n.stop:
 		}
+	}
+}
+
+// awaitUnlessClosed waits for an entry that may be queued behind the replay of the whole log. raft never answers such
+// an entry if it stops meanwhile, and a future cannot be canceled, so Close must not wait for the goroutine.
+func (n *Node) awaitUnlessClosed(entry raft.Future) error {
+	result := make(chan error, 1)
+	go func() { result <- entry.Error() }()
+	select {
+	case err := <-result:
+		return err
+	case <-n.stop:
+		return errClosed()
 	}
 }
 
