@@ -1,6 +1,11 @@
 package fleet
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
 
 // Health of a datanode, by the age of its last heartbeat.
 type Health string
@@ -31,11 +36,41 @@ func (v *View) Health(id string) Health {
 }
 
 func (v *View) healthOf(id string) Health {
+	now := v.runningTime()
 	if n := v.nodes[id]; n != nil {
-		return v.health(v.now().Sub(n.seen))
+		return v.health(now - n.heard)
 	}
-	if v.health(v.now().Sub(v.since)) == Dead {
+	if v.health(now) == Dead {
 		return Dead
 	}
 	return Stale
+}
+
+// WatchPauses keeps the time in which this process stands still, as in a paused container, from counting as silence of
+// the datanodes. It returns when ctx ends.
+func (v *View) WatchPauses(ctx context.Context) {
+	v.noteAwake()
+	for range ticks.Every(ctx, v.cfg.StaleAfter/3) {
+		v.noteAwake()
+	}
+}
+
+func (v *View) noteAwake() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.runningTime()
+	v.awake = v.now()
+}
+
+// runningTime returns for how long this view has been able to take heartbeats. Whichever goroutine runs first after a
+// pause notices that pause here. The caller holds mu.
+func (v *View) runningTime() time.Duration {
+	now := v.now()
+	if !v.awake.IsZero() {
+		if gap := now.Sub(v.awake); gap > v.cfg.StaleAfter/2 {
+			v.paused += gap
+		}
+		v.awake = now
+	}
+	return now.Sub(v.since) - v.paused
 }

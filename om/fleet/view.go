@@ -34,6 +34,8 @@ type View struct {
 	since time.Time // see Listening
 
 	mu      sync.Mutex
+	awake   time.Time     // when this process was last seen running; zero without WatchPauses
+	paused  time.Duration // for how long it has stood still in all
 	nodes   map[string]*node
 	holders map[uint64]map[string]struct{} // nodes that report a container
 	shards  map[uint64][]Shard             // by container; a list is never changed in place
@@ -46,8 +48,9 @@ type View struct {
 type node struct {
 	last       *dnpb.Heartbeat // only its scalar fields and disks are used
 	seen       time.Time
-	restarted  time.Time // when last.Process took the place of another process
-	full       bool      // a full container report has come
+	heard      time.Duration // the View.runningTime at that moment
+	restarted  time.Time     // when last.Process took the place of another process
+	full       bool          // a full container report has come
 	containers map[uint64]*dnpb.ContainerReport
 	used       uint64 // bytes of the disks that containers take
 	shards     map[heldShard]struct{}
@@ -113,7 +116,7 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		n = &node{containers: map[uint64]*dnpb.ContainerReport{}, shards: map[heldShard]struct{}{}}
 		v.nodes[id] = n
 	}
-	woke := n.last == nil || v.health(now.Sub(n.seen)) != Healthy
+	woke := n.last == nil || v.healthOf(id) != Healthy
 	if n.late(hb, woke) {
 		return !n.full
 	}
@@ -121,7 +124,7 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		n.former, n.full = n.last.Process, false // changes from one process do not apply to another's report
 		n.restarted = now
 	}
-	n.last, n.seen = hb, now
+	n.last, n.seen, n.heard = hb, now, v.runningTime()
 	shards := shardsOf(hb)
 	if hb.FullReport {
 		n.full = true
