@@ -99,6 +99,10 @@ func partChecksums(b *book, alg algorithm) {
 		}
 		c.has(a, "<ChecksumType>"+kind+"<")
 	})
+	b.add("of a part that brings none", func(c *Client) { // AWS refuses that for COMPOSITE
+		u := c.start("/"+c.bucket()+"/k", "X-Amz-Checksum-Algorithm", alg.name)
+		c.header(c.ok("PUT", u.query("partNumber=1&"), "hello"), alg.header, alg.hello)
+	})
 	b.add("of an upload, expected by Complete", func(c *Client) {
 		u := c.start("/"+c.bucket()+"/k", "X-Amz-Checksum-Algorithm", alg.name)
 		u.part(1, "hello")
@@ -162,6 +166,13 @@ func wrongSum(sum string) string {
 // whole object.
 func defaultChecksums(b *book) {
 	const helloCRC64 = "M3eFcAZSQlc="
+	b.op("Checksums/Type")
+	b.add("in mixed case", func(c *Client) {
+		u := c.start("/"+c.bucket()+"/k", "X-Amz-Checksum-Algorithm", "CRC32", "X-Amz-Checksum-Type", "Full_Object")
+		u.part(1, "hello")
+		c.has(c.ok("POST", u.query(""), completeDoc(1, quotedMD5("hello")), "X-Amz-Checksum-Type", "full_object"),
+			"<ChecksumCRC32>"+crc32Of("hello")+"<", "<ChecksumType>FULL_OBJECT<")
+	})
 	b.op("Checksums/Upload without an algorithm")
 	b.add("gets a CRC64NVME", func(c *Client) {
 		u := c.start("/" + c.bucket() + "/k")
@@ -179,6 +190,24 @@ func defaultChecksums(b *book) {
 		c.ok("POST", u.query(""), completeDoc(1, quotedMD5(long), 2, quotedMD5("hello")))
 		whole := c.ok("PUT", path+"3", long+"hello").Header.Get("X-Amz-Checksum-Crc64nvme")
 		c.header(c.ok("HEAD", u.path, "", "X-Amz-Checksum-Mode", "ENABLED"), "X-Amz-Checksum-Crc64nvme", whole)
+	})
+	b.add("leaves out an unlisted part", func(c *Client) {
+		u := c.start("/" + c.bucket() + "/k")
+		u.part(1, "unwanted")
+		u.part(2, "hello")
+		for range 2 {
+			c.has(c.ok("POST", u.query(""), completeDoc(2, quotedMD5("hello"))), "<ChecksumCRC64NVME>"+helloCRC64+"<")
+		}
+	})
+	b.add("is listed without one", func(c *Client) {
+		bucket := "/" + c.bucket()
+		for _, listing := range []string{c.start(bucket + "/k").query(""), bucket + "?uploads"} {
+			c.hasNot(c.ok("GET", listing, ""), "<Checksum")
+		}
+		named := c.start(bucket+"/named", "X-Amz-Checksum-Algorithm", "CRC64NVME")
+		for _, listing := range []string{named.query(""), bucket + "?uploads"} {
+			c.has(c.ok("GET", listing, ""), "<ChecksumAlgorithm>CRC64NVME<", "<ChecksumType>FULL_OBJECT<")
+		}
 	})
 	b.add("takes one at Complete", func(c *Client) {
 		u := c.start("/" + c.bucket() + "/k")

@@ -109,6 +109,15 @@ func CombinesChecksum(algorithm string) bool {
 	return algorithm == "" || partsums.Supports(algorithm)
 }
 
+// JoinChecksums returns a CRC of the concatenated parts, or nil if a part has none of that algorithm.
+func JoinChecksums(algorithm string, parts []Part) *Checksum {
+	joined := partsums.Join([]*ompb.Checksum{{Algorithm: algorithm}}, mapSlice(parts, partTo)...)
+	if len(joined) == 0 {
+		return nil
+	}
+	return new(checksumFrom(joined[0]))
+}
+
 // CreateUpload starts a multipart upload.
 func (c *Client) CreateUpload(ctx context.Context, ref KeyRef, o UploadOptions) (Upload, error) {
 	op := &ompb.CreateUpload{

@@ -15,7 +15,7 @@ import (
 // uploadChecksum reads the checksum algorithm and type of an upload. Only CRCs support
 // FULL_OBJECT, and CRC64NVME supports nothing else.
 func uploadChecksum(h http.Header) (algorithm, kind string, err error) {
-	name, kind := h.Get("X-Amz-Checksum-Algorithm"), h.Get("X-Amz-Checksum-Type")
+	name, kind := h.Get("X-Amz-Checksum-Algorithm"), strings.ToUpper(h.Get("X-Amz-Checksum-Type"))
 	if algorithm = payload.Algorithm(name); algorithm == "" && name != "" {
 		return "", "", payload.UnknownAlgorithm()
 	}
@@ -41,7 +41,7 @@ func uploadChecksum(h http.Header) (algorithm, kind string, err error) {
 
 // completeType returns the checksum type of Complete, which must be the upload's.
 func completeType(r *request.Request, up *client.Upload) (string, error) {
-	kind := r.Header.Get("X-Amz-Checksum-Type")
+	kind := strings.ToUpper(r.Header.Get("X-Amz-Checksum-Type"))
 	switch {
 	case kind == "":
 		return "", nil

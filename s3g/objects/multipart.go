@@ -40,10 +40,6 @@ func (s *Service) CreateMultipartUpload(w http.ResponseWriter, r *request.Reques
 	if o.ChecksumAlgorithm, o.ChecksumType, err = uploadChecksum(r.Header); err != nil {
 		return err
 	}
-	named := o.ChecksumAlgorithm != ""
-	if !named {
-		o.ChecksumAlgorithm, o.ChecksumType = request.DefaultChecksum, request.FullObject
-	}
 	encrypter, err := s.Encryption.WriteEncrypter(r, on)
 	if err != nil {
 		return err
@@ -54,7 +50,7 @@ func (s *Service) CreateMultipartUpload(w http.ResponseWriter, r *request.Reques
 		return err
 	}
 	request.SetEncryptionHeaders(w.Header(), up.Encryption)
-	if named {
+	if o.ChecksumAlgorithm != "" {
 		w.Header()["X-Amz-Checksum-Algorithm"] = []string{o.ChecksumAlgorithm}
 		w.Header()["X-Amz-Checksum-Type"] = []string{o.ChecksumType}
 	}
@@ -69,6 +65,8 @@ func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Requ
 	if err != nil && !errors.Is(err, ozerr.NoSuchUpload) { // the same request may have completed it before
 		return err
 	}
+	isDefault := up.ID != "" && up.ChecksumAlgorithm == ""
+	up = withDefaultChecksum(up)
 	o, err := completeOptions(r, &up)
 	if err != nil {
 		return err
@@ -82,6 +80,11 @@ func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Requ
 	}
 	if err := addComposite(&o, &up, parts); err != nil {
 		return err
+	}
+	if isDefault {
+		if err := s.addDefaultChecksum(r.Context(), r.UploadRef(on), &o, parts); err != nil {
+			return err
+		}
 	}
 	obj, err := s.Store.CompleteUpload(r.Context(), r.UploadRef(on), parts, o)
 	if err != nil {

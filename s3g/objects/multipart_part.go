@@ -44,6 +44,7 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 	if err != nil {
 		return err
 	}
+	up = withDefaultChecksum(up)
 	body, err := r.OpenBody(payload.Options{MaxSize: request.MaxPart, Algorithm: up.ChecksumAlgorithm, Always: true})
 	if err != nil {
 		return err
@@ -90,6 +91,7 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	if err != nil {
 		return err
 	}
+	up = withDefaultChecksum(up)
 	encrypter, err := s.Encryption.PartEncrypter(r, &up)
 	if err != nil {
 		return err
