@@ -218,8 +218,8 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 		Node: node, ClusterId: l.s.cluster(), Version: version.Get().Version,
 		FullReport: full, Containers: replicas, Disks: l.s.set.Disks(), Copying: l.s.orders.copying(),
 		Recovery: latest.recovery, Acknowledged: latest.acknowledged, LedNs: int64(l.s.latest.sinceLed()),
-		OldBackupNs: int64(l.s.backup.late()),
-		TimeNs:      time.Now().UnixNano(), BootId: l.s.bootID,
+		OldBackupNs: int64(l.s.backup.late()), Backup: l.s.describeBackup(),
+		TimeNs: time.Now().UnixNano(), BootId: l.s.bootID,
 		AwaitsRebuild: l.s.rebuild.pending() != nil, FeatureLevel: ompb.FeatureLevel,
 	}
 	hb.Comparing, hb.ReportedTerm = comparing || len(hb.BadBlocks) == maxBadSent, term

@@ -159,6 +159,16 @@ func (s *Server) verifyBackup() error {
 	return err
 }
 
+// describeBackup returns the newest backup for heartbeats, or nil.
+func (s *Server) describeBackup() *dnpb.MetadataBackup {
+	chain := s.lastBackup.Load()
+	if chain == nil {
+		return nil
+	}
+	return &dnpb.MetadataBackup{Recovery: chain.Last.Recovery, Index: chain.Last.Index,
+		TimeNs: chain.Last.Time.UnixNano(), Folder: filepath.Dir(chain.Base.Path)}
+}
+
 // measureBackups records the size of the backups for heartbeats, which must not wait for a disk.
 func (s *Server) measureBackups() {
 	var bytes uint64

@@ -572,5 +572,5 @@ func (c *encodedCluster) restore(t *testing.T) {
 	check(t, os.RemoveAll(om))
 	c.run("admin om restore " + backups + " --to " + om)
 	start(t, c.OM)
-	c.run("admin om adopt")
+	c.run("admin om adopt --discard-newer")
 }

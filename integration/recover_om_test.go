@@ -122,7 +122,7 @@ func adopt(t *testing.T, c *Cluster) {
 	t.Helper()
 	_, err := c.WaitLeader(t.Context())
 	check(t, err)
-	if out, err := adminOM(t, c, "adopt"); err != nil || !strings.Contains(out, "Adopted 3 datanodes") {
+	if out, err := adminOM(t, c, "adopt", "--discard-newer"); err != nil || !strings.Contains(out, "Adopted 3 datanodes") {
 		t.Fatalf("adopt: %v\n%s", err, out)
 	}
 }

@@ -166,7 +166,7 @@ func TestHistory(t *testing.T) {
 	check(t, os.RemoveAll(filepath.Join(dir, c.OM.Name)))
 	m.says("admin om restore " + backups + " --to " + filepath.Join(dir, c.OM.Name))
 	start(t, c.OM)
-	m.says("admin om adopt")
+	m.says("admin om adopt --discard-newer")
 	mustGet(t, s3, "/photos/.snapshot/monday/a", []byte("first"))
 	mustGet(t, s3, "/photos/.snapshot/monday/b", []byte("personal"))
 	mustGet(t, s3, "/photos/a", []byte("second"))

@@ -1,6 +1,7 @@
 package om
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -48,6 +49,9 @@ func (s *Server) adoptDatanodes(ctx context.Context, t *leaderState, op *ompb.Ad
 			return nil, err
 		}
 	}
+	if err := s.checkNoNewerBackup(candidates); err != nil && !op.DiscardNewer {
+		return nil, err
+	}
 	if len(candidates) == 0 && !s.followed.Load() {
 		if !op.WithoutDatanodes {
 			return nil, ozerr.New(ozerr.InvalidRequest, "no datanode reports to %s: start the datanodes, and check "+
@@ -93,6 +97,27 @@ func (s *Server) checkAdoptable(hb *dnpb.Heartbeat) error {
 			name, s.cfg.ID)
 	}
 	return nil
+}
+
+// checkNoNewerBackup returns an error if a datanode has a backup with changes that the recovered metadata lacks. After
+// its adoption, the datanode would replace that backup.
+func (s *Server) checkNoNewerBackup(candidates []*dnpb.Heartbeat) error {
+	newer := slices.DeleteFunc(slices.Clone(candidates), func(hb *dnpb.Heartbeat) bool {
+		return hb.Backup == nil || !s.node.RecoveryLacks(hb.Backup.Recovery, hb.Backup.Index)
+	})
+	if len(newer) == 0 {
+		return nil
+	}
+	hb := slices.MaxFunc(newer, func(a, b *dnpb.Heartbeat) int {
+		return cmp.Or(cmp.Compare(a.Backup.Recovery, b.Backup.Recovery), cmp.Compare(a.Backup.Index, b.Backup.Index))
+	})
+	advice := "Stop the metadata servers, and restore that folder instead"
+	if s.followed.Load() {
+		advice = "This metadata is in use already, so copy that folder if you may need it"
+	}
+	return ozerr.New(ozerr.InvalidRequest, "datanode %s has a metadata backup of %s in %s, with changes that this "+
+		"metadata lacks. Nothing was changed. %s. To give those changes up, add --discard-newer",
+		describeNode(hb.Node), time.Unix(0, hb.Backup.TimeNs).UTC().Format(time.RFC3339), hb.Backup.Folder, advice)
 }
 
 // supersede makes this om exit, because the datanode that sent hb follows a later recovery.

@@ -46,7 +46,8 @@ func (f *foreignNodes) add(hb *dnpb.Heartbeat) (isNew, invited bool) {
 	if f.last == nil {
 		f.last = map[string]foreignNode{}
 	}
-	kept := &dnpb.Heartbeat{Node: hb.Node, ClusterId: hb.ClusterId, Recovery: hb.Recovery, LedNs: hb.LedNs}
+	kept := &dnpb.Heartbeat{Node: hb.Node, ClusterId: hb.ClusterId, Recovery: hb.Recovery, LedNs: hb.LedNs,
+		Backup: hb.Backup}
 	f.last[hb.Node.Id] = foreignNode{Heartbeat: kept, at: time.Now()}
 	f.some.Store(true)
 	return !known, slices.ContainsFunc(f.invited, func(i *dnpb.Heartbeat) bool { return i.Node.Id == hb.Node.Id })

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -147,10 +148,10 @@ func (c *cluster) adoptWith(op *ompb.AdoptDatanodes) (result *ompb.Adoption, err
 	return result, err
 }
 
-// mustAdopt adopts the datanodes, and checks how many there were.
+// mustAdopt adopts the datanodes, whatever backups they have, and checks how many there were.
 func (c *cluster) mustAdopt(n int) {
 	c.t.Helper()
-	if result, err := c.adopt(); err != nil || len(result.Adopted) != n {
+	if result, err := c.adoptWith(&ompb.AdoptDatanodes{DiscardNewer: true}); err != nil || len(result.Adopted) != n {
 		c.t.Fatalf("adopted %v, want %d datanodes: %v", result, n, err)
 	}
 }
@@ -191,6 +192,39 @@ func TestRestoreNeedsAdoption(t *testing.T) {
 			c.t.Errorf("an object that the backup lacks: %v", err)
 		}
 	})
+}
+
+func TestAdoptionNamesANewerBackup(t *testing.T) {
+	for _, discard := range []bool{false, true} {
+		t.Run(fmt.Sprint("discard=", discard), func(t *testing.T) {
+			scenario(t, func(c *cluster) {
+				startFrom := func(backup string) {
+					c.wipe(oms...)
+					c.dirs["om1"] = c.restore(backup, "om1")
+					c.start(oms...)
+				}
+				older := c.backUp()
+				c.put("after the backup")
+				time.Sleep(3 * time.Minute) // the datanodes copy the metadata
+				c.stop(datanodes...)
+				startFrom(older)
+				c.start(datanodes...)
+				_, err := c.adopt()
+				c.refused(err, "--discard-newer")
+				if discard {
+					c.mustAdopt(len(datanodes))
+					return
+				}
+				chain, err := ombackup.Newest(regexp.MustCompile(`\S+/om-backup`).FindString(err.Error()))
+				c.must(err)
+				startFrom(chain.Last.Path)
+				_, err = c.adopt()
+				c.must(err)
+				c.await("the cluster works", time.Minute, c.healthy)
+				c.want("early", "after the backup")
+			})
+		})
+	}
 }
 
 // A datanode that was off during the adoption stays out until the command is repeated, and stops nothing.

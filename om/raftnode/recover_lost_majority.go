@@ -143,7 +143,11 @@ func (n *Node) end(m storedState) (index, term uint64) {
 func (n *Node) resume(m storedState, now time.Time) error {
 	last, _ := n.end(m)
 	n.rememberIdentity()
-	n.fsm.recovered(max(uint64(now.UnixMicro()), n.Identity().Recovery+1, n.supersededBy()+1))
+	earlier := n.Identity().Recovery
+	n.fsm.recovered(max(uint64(now.UnixMicro()), earlier+1, n.supersededBy()+1))
+	if err := n.noteOrigin(earlier, last); err != nil {
+		return err
+	}
 	if err := n.noteIdentity(); err != nil { // first, so that the new entries never meet the old group
 		return err
 	}

@@ -70,7 +70,7 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 	}
 	// The table comes last: without it, the other parts count as damaged and never as the
 	// state of a new om.
-	for _, part := range []string{idFile, identityFile, "snapshot", "log", "table"} {
+	for _, part := range []string{idFile, identityFile, originFile, "snapshot", "log", "table"} {
 		if err := os.Rename(filepath.Join(building, part), filepath.Join(dir, part)); err != nil {
 			return err
 		}

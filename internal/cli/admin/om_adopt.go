@@ -38,6 +38,8 @@ on, they no longer obey metadata servers with the metadata from before the recov
 	}
 	cmd.Flags().BoolVar(&op.WithoutDatanodes, "without-datanodes", false,
 		"serve clients although no datanode reports, until the metadata server is restarted")
+	cmd.Flags().BoolVar(&op.DiscardNewer, "discard-newer", false,
+		"adopt although a datanode has a newer backup of the metadata, whose changes are then lost")
 	return cmd
 }
 
