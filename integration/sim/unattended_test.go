@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
 )
 
 var days = flag.Int("sim.days", 22, "for how many days TestUnattended runs; the full form has 90 or more")
@@ -187,7 +188,7 @@ func (s *season) leave() {
 		s.excuse(away, "oms-down", "low-space") // the other disks take over the copies
 	}
 	s.excuse(away, "datanodes-down", "check-incomplete")
-	time.Sleep(20 * time.Second)
+	time.Sleep(fleet.DefaultConfig().DeadAfter) // skipped time is a pause of om, in which no datanode becomes dead
 }
 
 // endShift waits for the backup and for all repairs, and then skips to the next multiple of the length of a shift.
