@@ -46,12 +46,13 @@ services:
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9874:9874"]
     working_dir: /root
     volumes: ["om1-data:/data", "home:/root", "tmp:/tmp"]
+    # Starting a check is expensive, so each one watches a ready server for two minutes, and ends early at a change.
     healthcheck: &health
-      test: [CMD, om, healthcheck]
-      interval: 3s
-      timeout: 4s
-      retries: 5
-      start_period: 60s
+      test: [CMD, om, healthcheck, --watch=2m]
+      interval: 2s
+      timeout: 4m
+      retries: 8
+      start_period: 5m
 
   om2:
     <<: *server
@@ -87,7 +88,7 @@ services:
     volumes: ["datanode-data:/data"]
     healthcheck:
       <<: *health
-      test: [CMD, datanode, healthcheck]
+      test: [CMD, datanode, healthcheck, --watch=2m]
 
   s3g1:
     <<: *server
@@ -101,7 +102,7 @@ services:
     tmpfs: [/tmp, /data]
     healthcheck:
       <<: *health
-      test: [CMD, s3g, healthcheck]
+      test: [CMD, s3g, healthcheck, --watch=2m]
 
   s3g2:
     <<: *server
@@ -111,7 +112,7 @@ services:
     tmpfs: [/tmp, /data]
     healthcheck:
       <<: *health
-      test: [CMD, s3g, healthcheck]
+      test: [CMD, s3g, healthcheck, --watch=2m]
 
 volumes:
   om1-data:

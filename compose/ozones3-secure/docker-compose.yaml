@@ -38,12 +38,13 @@ services:
     ports: ["9874:9874"]
     working_dir: /root
     volumes: ["om-data:/data", "keys:/keys", "home:/root", "tmp:/tmp"]
+    # Starting a check is expensive, so each one watches a ready server for two minutes, and ends early at a change.
     healthcheck: &health
-      test: [CMD, om, healthcheck]
-      interval: 3s
-      timeout: 4s
-      retries: 5
-      start_period: 60s
+      test: [CMD, om, healthcheck, --watch=2m]
+      interval: 2s
+      timeout: 4m
+      retries: 8
+      start_period: 5m
 
   # All datanodes share one volume. Each takes the first subdirectory
   # /data/hdds/slot-N that no other one has locked (flock), and keeps its identity and its
@@ -58,7 +59,7 @@ services:
       om: {condition: service_healthy}
     healthcheck:
       <<: *health
-      test: [CMD, datanode, healthcheck]
+      test: [CMD, datanode, healthcheck, --watch=2m]
 
   s3g:
     <<: *server
@@ -76,7 +77,7 @@ services:
       datanode: {condition: service_healthy}
     healthcheck:
       <<: *health
-      test: [CMD, s3g, healthcheck]
+      test: [CMD, s3g, healthcheck, --watch=2m]
 
 volumes:
   om-data:

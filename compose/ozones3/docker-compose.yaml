@@ -40,12 +40,13 @@ services:
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9874:9874", "127.0.0.1:9862:9862"] # pages; `ozone` on the host
     working_dir: /root
     volumes: ["om-data:/data", "home:/root", "tmp:/tmp"]
+    # Starting a check is expensive, so each one watches a ready server for two minutes, and ends early at a change.
     healthcheck: &health
-      test: [CMD, om, healthcheck]
-      interval: 3s
-      timeout: 4s
-      retries: 5
-      start_period: 60s
+      test: [CMD, om, healthcheck, --watch=2m]
+      interval: 2s
+      timeout: 4m
+      retries: 8
+      start_period: 5m
 
   # All datanodes share one volume. Each takes the first subdirectory
   # /data/hdds/slot-N that no other one has locked (flock), and keeps its identity and its
@@ -60,7 +61,7 @@ services:
       om: {condition: service_healthy}
     healthcheck:
       <<: *health
-      test: [CMD, datanode, healthcheck]
+      test: [CMD, datanode, healthcheck, --watch=2m]
 
   s3g:
     <<: *server
@@ -79,7 +80,7 @@ services:
       datanode: {condition: service_healthy}
     healthcheck:
       <<: *health
-      test: [CMD, s3g, healthcheck]
+      test: [CMD, s3g, healthcheck, --watch=2m]
 
 volumes:
   om-data:

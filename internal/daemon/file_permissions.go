@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 )
 
@@ -15,11 +16,17 @@ func ExplainPermission(err error) error {
 	if !errors.As(err, &path) || !errors.Is(path, fs.ErrPermission) {
 		return err
 	}
-	info, statErr := os.Stat(path.Path)
+	name := path.Path
+	info, statErr := os.Stat(name)
+	for statErr != nil && name != filepath.Dir(name) { // the folder in which the file cannot be created or found
+		name = filepath.Dir(name)
+		info, statErr = os.Stat(name)
+	}
 	if statErr != nil {
 		return err
 	}
 	stat := info.Sys().(*syscall.Stat_t)
-	return fmt.Errorf("%w: it has mode %04o and belongs to user %d, but this process runs as user %d; "+
-		"use chown to give it to that user", err, info.Mode().Perm(), stat.Uid, os.Geteuid())
+	return fmt.Errorf("%w: %s has mode %04o and belongs to user %d, but this process runs as user %d; "+
+		"use \"chown -R %[5]d\" to give it to that user, on the host if it is mounted into a container",
+		err, name, info.Mode().Perm(), stat.Uid, os.Geteuid())
 }

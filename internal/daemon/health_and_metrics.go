@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/pprof"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -56,12 +57,18 @@ func DebugMux(o DebugOptions) *http.ServeMux {
 
 // ReadyHandler answers 503 with the error of ready, and 200 if there is none or ready is nil.
 func ReadyHandler(ready func() error) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
+	var wasReady atomic.Bool // at the last request of Watch
+	return func(w http.ResponseWriter, r *http.Request) {
+		var err error
 		if ready != nil {
-			if err := ready(); err != nil {
-				plain(w, http.StatusServiceUnavailable, "not ready: "+err.Error()+"\n")
-				return
-			}
+			err = ready()
+		}
+		if r.URL.RawQuery == watchQuery && wasReady.Swap(err == nil) {
+			w.Header().Set(wasReadyHeader, "true")
+		}
+		if err != nil {
+			plain(w, http.StatusServiceUnavailable, "not ready: "+err.Error()+"\n")
+			return
 		}
 		plain(w, http.StatusOK, "ready\n")
 	}

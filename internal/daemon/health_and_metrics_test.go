@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -87,5 +88,36 @@ func TestProbe(t *testing.T) {
 	}
 	if err := Probe(t.Context(), s.Addr()); err == nil {
 		t.Error("a closed server is ready")
+	}
+}
+
+// A watching check reports each change at once, and otherwise takes its whole period.
+func TestWatch(t *testing.T) {
+	var readyAnswers atomic.Int64
+	server := httptest.NewServer(ReadyHandler(func() error {
+		if readyAnswers.Add(-1) < 0 {
+			return errors.New("no leader")
+		}
+		return nil
+	}))
+	defer server.Close()
+	for _, step := range []struct {
+		name          string
+		answers       int64
+		period, lasts time.Duration
+		ready         bool
+	}{
+		{"starting", 0, time.Hour, 0, false},
+		{"started", 1, time.Hour, 0, true},
+		{"unchanged", 100, 200 * time.Millisecond, 200 * time.Millisecond, true},
+		{"failing meanwhile", 1, time.Hour, 0, false},
+		{"recovered", 1, time.Hour, 0, true},
+	} {
+		readyAnswers.Store(step.answers)
+		start := time.Now()
+		err := Watch(t.Context(), server.Listener.Addr().String(), step.period)
+		if (err == nil) != step.ready || time.Since(start) < step.lasts {
+			t.Errorf("%s: %v after %v", step.name, err, time.Since(start))
+		}
 	}
 }

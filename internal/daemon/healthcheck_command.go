@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // probeTimeout limits a health check.
@@ -16,27 +18,55 @@ const probeTimeout = 3 * time.Second
 // Probe requests /readyz from the server with its web pages at addr (host:port). It returns nil
 // if the server is ready. Container images have no curl, so the program itself does this.
 func Probe(ctx context.Context, addr string) error {
-	if addr == "" {
-		return errors.New("no health page: its address is empty")
+	_, err := askReady(ctx, addr, "/readyz", probeTimeout)
+	return err
+}
+
+const (
+	watchQuery     = "watch"
+	wasReadyHeader = "X-Was-Ready" // the previous request with watchQuery found the server ready
+	watchEvery     = 3 * time.Second
+	watchTimeout   = 20 * time.Second // for one request, on a busy machine
+)
+
+// Watch is a health check that returns at once if the server is not ready, or has just become ready. While the server
+// stays ready, Watch returns only after the period. Starting a check costs a container engine far more than an idle
+// server needs, so this makes checks rare without delaying the news of a start or a failure.
+func Watch(ctx context.Context, addr string, period time.Duration) error {
+	for end := time.Now().Add(period); ; {
+		header, err := askReady(ctx, addr, "/readyz?"+watchQuery, watchTimeout)
+		if err != nil || header.Get(wasReadyHeader) == "" || !time.Now().Before(end) {
+			return err
+		}
+		if !ticks.Sleep(ctx, min(watchEvery, time.Until(end))) {
+			return ctx.Err()
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+}
+
+// askReady returns the header of the response if the server is ready.
+func askReady(ctx context.Context, addr, path string, timeout time.Duration) (http.Header, error) {
+	if addr == "" {
+		return nil, errors.New("no health page: its address is empty")
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	transport := &http.Transport{DisableKeepAlives: true} // and no proxy
 	resp, err := (&http.Client{Transport: transport}).Do(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(text)))
+		return nil, fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(text)))
 	}
-	return nil
+	return resp.Header, nil
 }

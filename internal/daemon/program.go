@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"time"
 
 	"github.com/rs/zerolog"
 	"go.opentelemetry.io/otel/trace"
@@ -74,7 +75,7 @@ func (p Program) Run(ctx context.Context, args, environ []string, out, errout io
 		return ExitFailure
 	}
 	if opts.health {
-		if err := p.probe(ctx, c); err != nil {
+		if err := p.probe(ctx, c, opts.watch); err != nil {
 			fmt.Fprintln(errout, err)
 			return exitUnhealthy
 		}
@@ -94,10 +95,13 @@ func (p Program) Run(ctx context.Context, args, environ []string, out, errout io
 }
 
 // probe returns an error unless the running server is ready.
-func (p Program) probe(ctx context.Context, c *conf.Config) error {
+func (p Program) probe(ctx context.Context, c *conf.Config, watch time.Duration) error {
 	key, err := p.httpKey(c)
 	if err != nil {
 		return err
+	}
+	if watch > 0 {
+		return Watch(ctx, c.Dial(key), watch)
 	}
 	return Probe(ctx, c.Dial(key))
 }
@@ -159,6 +163,7 @@ type options struct {
 	level   string
 	defines []string
 	health  bool
+	watch   time.Duration
 }
 
 // parse parses the command line. code is the exit code if there is nothing left to do, else
@@ -172,6 +177,9 @@ func (p Program) parse(args []string, out, errout io.Writer) (o options, code in
 	showVersion := fs.Bool("version", false, "print the version and exit")
 	fs.StringVar(&o.conf, "conf", "", "configuration `path`: ozone-site.xml or its directory (default $OZONE_CONF_DIR)")
 	fs.StringVar(&o.level, "log-level", "", "least severe `level` to log: trace, debug, info, warn, error")
+	if o.health {
+		fs.DurationVar(&o.watch, "watch", 0, "if the server was ready at the last check too, watch it for this `time`")
+	}
 	fs.Func("D", "set a configuration key, as `key=value`; may be repeated", func(s string) error {
 		if key, _, ok := strings.Cut(s, "="); !ok || key == "" {
 			return errors.New("want key=value")

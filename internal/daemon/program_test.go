@@ -223,7 +223,7 @@ func TestOtherOwner(t *testing.T) {
 	p := program(f, func(*conf.Config) { f.failed <- &fs.PathError{Op: "open", Path: file, Err: fs.ErrPermission} })
 	var log buffer
 	p.Run(t.Context(), nil, nil, io.Discard, &log)
-	if want := fmt.Sprintf("%s: permission denied: it has mode 0600 and belongs to user %d", file, os.Geteuid()); !strings.Contains(log.String(), want) {
+	if want := fmt.Sprintf("%s: permission denied: %[1]s has mode 0600 and belongs to user %d", file, os.Geteuid()); !strings.Contains(log.String(), want) {
 		t.Errorf("%q is not in %s", want, log.String())
 	}
 }
