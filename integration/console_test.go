@@ -36,6 +36,7 @@ func TestConsole(t *testing.T) {
 	t.Run("open", func(t *testing.T) { consoleOpen(t, ctx) })
 	t.Run("history", func(t *testing.T) { consoleHistory(t, ctx) })
 	t.Run("secure", func(t *testing.T) { consoleSecure(t, ctx) })
+	t.Run("access", func(t *testing.T) { consoleAccess(t, ctx) })
 	t.Run("moved", func(t *testing.T) { consoleMoved(t, ctx) })
 	t.Run("replication", func(t *testing.T) { consoleReplication(t, ctx) })
 	t.Run("disks", func(t *testing.T) { consoleDisks(t, ctx) })
@@ -542,7 +543,8 @@ func consoleSecure(t *testing.T, ctx context.Context) {
 	b.click("Sign in")
 	signIn("bob", bob)
 	b.sees("page.html")
-	b.click("Settings")
+	b.misses("Settings")
+	b.open(endpoint + "/_console/?bucket=reports&view=settings")
 	b.sees("Only the owner of this bucket can see and change its settings.")
 	b.shot("denied")
 	b.open(endpoint + "/_console/?page=overview")
@@ -637,6 +639,8 @@ func ownAccessKey(b *tab, old string) {
 	b.click("Access")
 	b.sees("Your access keys")
 	b.click("Create access key")
+	b.sees("Valid until")
+	b.click("Create")
 	b.click("Sign in with this key")
 	b.click("Delete " + old)
 	b.click("Delete key")
@@ -661,12 +665,9 @@ func settings(b *tab, anonymous *plainS3) {
 	}
 	in("Versioning").click("On")
 	in("Versioning").save()
-	in("Size limit").fill("Total size", "10")
-	in("Size limit").click("Save")
-	b.sees("You do not have permission to do this.") // it limits the owner
-	in("Erasure coding").click("Automatic")
-	in("Erasure coding").click("Save")
-	b.waits(`document.querySelector('section[aria-label="Erasure coding"]').innerText.includes(%s)`, "You do not have permission")
+	for _, card := range []string{"Size limit", "Erasure coding"} { // they limit the owner
+		b.waits("!document.querySelector(%s).querySelector('button, input:enabled')", fmt.Sprintf("section[aria-label=%q]", card))
+	}
 	in("Lifecycle").click("Add rule")
 	in("Lifecycle").fill("Names that begin with", "tmp/")
 	in("Lifecycle").fill("Delete objects after (days)", "30")
@@ -677,7 +678,10 @@ func settings(b *tab, anonymous *plainS3) {
 	in("Notifications").save()
 	in("CORS").click("Add rule")
 	in("CORS").fill("Origins", "https://www.example.com")
+	in("CORS").click("PUT")
 	in("CORS").save()
+	sender{t: b.t, endpoint: anonymous.endpoint}.expects(true, "OPTIONS /reports/new", "", "Origin", "https://www.example.com",
+		"Access-Control-Request-Method", "PUT", "Access-Control-Request-Headers", "content-type")
 	in("CORS").click("Edit as XML")
 	in("CORS").waits("document.querySelector('textarea')?.value.includes(%s)", "<AllowedOrigin>https://www.example.com</AllowedOrigin>")
 	b.shot("settings-changed")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -49,9 +50,10 @@ type Config struct {
 	WebHosts         []string `conf:"mini.web.hosts"`
 	PublicWebMetrics bool     `conf:"mini.metrics.public"`
 
-	Console       bool `conf:"mini.s3g.console.enabled"`
-	AccessLog     bool `conf:"mini.s3g.access.log"`
-	PublicMetrics bool `conf:"mini.s3g.metrics.public"`
+	PublicURL     string `conf:"mini.s3g.public.url"`
+	Console       bool   `conf:"mini.s3g.console.enabled"`
+	AccessLog     bool   `conf:"mini.s3g.access.log"`
+	PublicMetrics bool   `conf:"mini.s3g.metrics.public"`
 	// LogInterval is how long lines are collected for an object of the access log of a bucket.
 	LogInterval time.Duration `conf:"mini.s3g.bucket.logging.interval"`
 
@@ -89,7 +91,18 @@ func (c *Config) Validate() error {
 			return fmt.Errorf("s3g: invalid domain %q: use a host name in lower case", d)
 		}
 	}
+	if c.PublicURL != "" && !isOrigin(c.PublicURL) {
+		return fmt.Errorf("s3g: invalid mini.s3g.public.url (MINIO_SERVER_URL) %q: use a URL without a path, such as "+
+			"https://s3.example.com", c.PublicURL)
+	}
 	return c.SingleSignOn.Validate(c.Secure)
+}
+
+// isOrigin reports whether a URL consists of http or https and a host.
+func isOrigin(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" &&
+		strings.TrimSuffix(address, "/") == u.Scheme+"://"+u.Host
 }
 
 // FromConf reads the settings of the gateway from c.

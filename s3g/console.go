@@ -1,11 +1,14 @@
 package s3g
 
 import (
+	"context"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/s3g/console"
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
@@ -19,7 +22,8 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 		return nil
 	}
 	host := g.cfg.Proxies.Client(r).Host
-	name, service := request.VirtualBucket(host, g.cfg.Domains), ""
+	name, service := request.VirtualBucket(r.Context(), host, g.cfg.Domains), ""
+	elsewhere := g.cfg.ConsoleAddress != "" && !frontend.AtConsoleAddress(r.Context())
 	switch {
 	case request.WebsiteBucket(host) != "":
 		return nil
@@ -27,6 +31,8 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 		service = "//" + host[len(name)+1:]
 	case name != "":
 		return nil
+	case elsewhere && (file || r.URL.RequestURI() == "/"):
+		return g.toConsoleAddress(r, host)
 	case file:
 		return g.console
 	case r.URL.Path == iam.CallbackPath && g.cfg.SingleSignOn.ConfigURL != "":
@@ -44,6 +50,20 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 	return http.RedirectHandler(service+console.Path+"?"+page.Encode(), http.StatusSeeOther)
 }
 
+// toConsoleAddress sends a browser from the port of S3 to the console's own port, as MinIO does. A host without a port
+// is usually a proxy, behind which the address of the console is unknown.
+func (g *gateway) toConsoleAddress(r *http.Request, host string) http.Handler {
+	_, port, _ := net.SplitHostPort(g.cfg.ConsoleAddress) // the gateway listens there
+	if name, _, err := net.SplitHostPort(host); err == nil && port != "0" {
+		page := url.URL{Host: net.JoinHostPort(name, port), Path: console.Path, RawQuery: r.URL.RawQuery}
+		return http.RedirectHandler(page.String(), http.StatusSeeOther)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "This is the address of S3. The web console has its own port (--console-address).",
+			http.StatusNotFound)
+	})
+}
+
 // fromBrowser reports whether a person has opened the URL in a browser. Only browsers accept HTML
 // and call themselves Mozilla: Java's HTTP client accepts HTML too.
 func fromBrowser(r *http.Request) bool {
@@ -51,9 +71,9 @@ func fromBrowser(r *http.Request) bool {
 		strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
-// hasConsole reports whether browsers get the console at that host name. The buckets at this address have
+// hasConsole reports whether browsers may get the console at that host name. The buckets at this address have
 // the same origin as the console, so their objects must not run scripts that could use the keys of a
 // user who signs in there. A bucket or website with a host name of its own has an origin of its own.
-func (g *gateway) hasConsole(host string) bool {
-	return g.cfg.Console && request.WebsiteBucket(host) == "" && request.VirtualBucket(host, g.cfg.Domains) == ""
+func (g *gateway) hasConsole(ctx context.Context, host string) bool {
+	return g.cfg.Console && request.WebsiteBucket(host) == "" && request.VirtualBucket(ctx, host, g.cfg.Domains) == ""
 }

@@ -3,11 +3,17 @@ package s3g_test
 import (
 	"crypto/md5"
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/standalone"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
@@ -134,5 +140,35 @@ func TestConsoleIsolation(t *testing.T) {
 	ask(t, "PUT", url+"/bucket", "")
 	if _, h, _ := ask(t, "GET", url+"/bucket", ""); h.Get("Content-Security-Policy") != "" {
 		t.Errorf("open mode has no keys to protect: %v", h)
+	}
+}
+
+// At its own address the console has any host name, and it is not at the address of S3.
+func TestConsoleAddress(t *testing.T) {
+	cfg := s3g.DefaultConfig()
+	cfg.HTTPAddress, cfg.AdminAddress, cfg.ConsoleAddress = "127.0.0.1:0", "", "127.0.0.1:0"
+	cfg.Domains = []string{"s3.example"}
+	s, err := s3g.Open(cfg, standalone.ClientOf(ozonetest.Start(t)), zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	for _, test := range [][4]string{
+		{s.ConsoleAddr(), "console.s3.example", "/_console/", "<title>Mini Ozone"},
+		{s.ConsoleAddr(), "console.s3.example", "/", "ListAllMyBucketsResult"},
+		{s.HTTPAddr(), "console.s3.example", "/_console/", "NoSuchBucket"},
+		{s.HTTPAddr(), "s3.example", "/_console/", "has its own port"},
+	} {
+		r := httptest.NewRequest("GET", "http://"+test[0]+test[2], nil)
+		r.RequestURI, r.Host, r.Close = "", test[1], true
+		response, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(response.Body)
+		_ = response.Body.Close()
+		if !strings.Contains(string(body), test[3]) {
+			t.Errorf("%q: %.200s", test, body)
+		}
 	}
 }

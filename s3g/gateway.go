@@ -80,7 +80,7 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 		encryption: encryption.New(cfg.MasterKeys, store, who),
 		admission:  frontend.NewAdmission(cfg.Config),
 		health:     &health{},
-		console:    console.New(cfg.Secure, cfg.Region),
+		console:    console.New(cfg.Secure, cfg.Region, cfg.PublicURL),
 		failed:     &frontend.FailureLog{Kind: "failed"},
 		refused:    &frontend.FailureLog{Kind: "unauthenticated"},
 	}
@@ -136,7 +136,7 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 		Client: g.cfg.Proxies.Client(hr), Region: g.cfg.Region, Budget: new(authz.Budget),
 	}
 	outcome.Request = r
-	w.Isolate = g.cfg.Secure && g.hasConsole(r.Client.Host)
+	w.Isolate = g.cfg.Secure && g.hasConsole(hr.Context(), r.Client.Host)
 	defer g.finish(outcome)
 	g.metrics.inFlight.Inc()
 	defer g.metrics.inFlight.Dec()

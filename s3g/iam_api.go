@@ -20,7 +20,8 @@ const maxQuery = 256 << 10
 // is not in the headers, by their parameters.
 func (g *gateway) iamAPI() request.Endpoint {
 	return request.Endpoint{Level: request.Query, Finds: func(r *request.Request) (bool, error) {
-		if r.URL.Path != "/" || r.Method == http.MethodOptions || request.VirtualBucket(r.Host, g.cfg.Domains) != "" {
+		if r.URL.Path != "/" || r.Method == http.MethodOptions ||
+			request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains) != "" {
 			return false, nil
 		}
 		err := r.ReadQuery()

@@ -81,7 +81,7 @@ func (g *gateway) bucketPath(r *http.Request) (string, error) {
 	if !strings.HasPrefix(path, "/") { // OPTIONS *
 		return "", s3err.InvalidURI
 	}
-	if b := request.VirtualBucket(r.Host, g.cfg.Domains); b != "" {
+	if b := request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains); b != "" {
 		return "/" + url.PathEscape(b) + path, nil
 	}
 	return path, nil

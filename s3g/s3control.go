@@ -35,7 +35,7 @@ func (g *gateway) controlResource(r *http.Request) (arn string, ok bool) {
 	if !strings.HasPrefix(r.URL.Path, request.ControlTags+"arn:") {
 		return "", false
 	}
-	if host := request.VirtualBucket(r.Host, g.cfg.Domains); host != "" &&
+	if host := request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains); host != "" &&
 		!strings.EqualFold(host, r.Header.Get("X-Amz-Account-Id")) {
 		return "", false
 	}

@@ -193,3 +193,8 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 	}
 	return out, nil
 }
+
+// HasBackup reports whether a backup of the store has reported its progress.
+func (s ClusterStatus) HasBackup() bool {
+	return slices.ContainsFunc(s.Jobs, func(j JobStatus) bool { return j.Job == BackupJob })
+}

@@ -209,7 +209,7 @@ var keys = []Key{
 		Doc: "Maximum number of S3 connections to one gateway. One more closes the connection that has been idle for " +
 			"the longest time, or gets SlowDown if none is idle."},
 	{Name: "mini.s3g.console.address", Kind: KindString, Default: "",
-		Doc: "Additional address of the S3 gateway, for browsers; empty: none."},
+		Doc: "Separate address of the web console, which also answers S3 requests; empty: the address of S3."},
 	{Name: "mini.s3g.console.enabled", Kind: KindBool, Default: "true",
 		Doc: "Serve the web console. Without it, web pages in buckets are not restricted to a sandbox in secure mode."},
 	{Name: "mini.s3g.cors.origins", Kind: KindList, Default: "",
@@ -265,6 +265,9 @@ var keys = []Key{
 	{Name: "mini.s3g.proxies.trusted", Kind: KindList, Default: "",
 		Doc: "IP addresses and CIDR ranges of the proxies in front of the S3 gateway, separated by commas. " +
 			"Forwarding headers from all others are ignored."},
+	{Name: "mini.s3g.public.url", Kind: KindString, Default: "",
+		Doc: "URL of S3 in the links and examples of the web console, such as https://s3.example.com; " +
+			"empty: the address of the console."},
 	{Name: "mini.s3g.region", Kind: KindString, Default: "us-east-1",
 		Doc: "Region that buckets report, unless the request that created them named one."},
 	{Name: "mini.s3g.root.access.key", Kind: KindString, Default: "", Env: "OZONE_ROOT_ACCESS_KEY",

@@ -93,11 +93,11 @@ func (a *Control) verifySignature(r *request.Request, secret string) error {
 	if r.Auth.Kind == sigv4.QueryV2 && !sigv4.SignsV2(r.Target.Sub) {
 		return s3err.SignatureDoesNotMatch.Withf("Presigned URLs with %s need AWS Signature Version 4.", r.Target.Sub)
 	}
-	r.Auth.HostBucket = request.VirtualBucket(r.Host, a.Domains)
+	r.Auth.HostBucket = request.VirtualBucket(r.Context(), r.Host, a.Domains)
 	r.Auth.Keys = a.signingKeys
 	err := r.Auth.Verify(r.Request, secret)
 	if err == nil || r.Received.Host == r.Host ||
-		request.VirtualBucket(r.Received.Host, a.Domains) != r.Auth.HostBucket {
+		request.VirtualBucket(r.Context(), r.Received.Host, a.Domains) != r.Auth.HostBucket {
 		return err
 	}
 	if r.Auth.Verify(r.Received, secret) != nil {

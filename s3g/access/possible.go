@@ -28,7 +28,7 @@ func (a *Control) Possible(r *request.Request, b authz.Bucket, prefix string, ac
 		case service == "admin":
 			q.ARN = "arn:aws:s3:::" + b.Name
 		case service == "iam":
-			q.ARN, q.OwnAccessKeys = "arn:aws:iam::"+authz.AnyKey, action == "iam:CreateAccessKey"
+			q.ARN, q.OwnAccessKeys = "arn:aws:iam::"+authz.AnyKey, strings.Contains(action, "AccessKey")
 		case action == "s3:CreateBucket":
 			q.Bucket.Name = authz.AnyKey
 		default:

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/rs/zerolog"
@@ -149,14 +150,16 @@ func (s *Service) createOrReset(r *request.Request, on *request.Resource, o clie
 }
 
 // resetACL gives an existing bucket the ACL that a new one would get, as AWS us-east-1 does. The caller
-// needs the same permission as for PutBucketAcl.
+// needs the same permission as for PutBucketAcl, unless the bucket is private and stays so.
 func (s *Service) resetACL(r *request.Request, on *request.Resource, acl *client.ACL) error {
 	b, err := s.access.BucketOf(r, on)
-	if err != nil || (acl == nil && b.ACL == nil) || b.ObjectOwnership == authz.BucketOwnerEnforced {
+	if err != nil || b.ObjectOwnership == authz.BucketOwnerEnforced {
 		return err
 	}
-	if acl == nil {
-		acl = access.OwnersACL(b.Owner)
+	private := access.OwnersACL(b.Owner)
+	acl = cmp.Or(acl, private)
+	if slices.Equal(acl.Grants, private.Grants) && slices.Equal(cmp.Or(b.ACL, private).Grants, private.Grants) {
+		return nil
 	}
 	if err := s.access.Decide(r, on, access.Need{Action: "s3:PutBucketAcl", Bucket: b}); err != nil {
 		return err

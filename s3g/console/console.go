@@ -31,10 +31,11 @@ type Console struct {
 }
 
 type page struct {
-	Secure  bool
-	Region  string
-	Modules []string // scripts that the browser loads immediately
-	Nonce   string   // of the response
+	Secure   bool
+	Region   string
+	Endpoint string   // the URL of S3 in links and examples; "": that of the page
+	Modules  []string // scripts that the browser loads immediately
+	Nonce    string   // of the response
 }
 
 type file struct {
@@ -44,8 +45,9 @@ type file struct {
 }
 
 // New returns the console of a gateway. secure requires users to sign in.
-func New(secure bool, region string) *Console {
-	c := &Console{data: page{Secure: secure, Region: region}, files: map[string]file{}}
+func New(secure bool, region, endpoint string) *Console {
+	data := page{Secure: secure, Region: region, Endpoint: endpoint}
+	c := &Console{data: data, files: map[string]file{}}
 	entries, _ := assets.ReadDir("assets") // cannot fail for embedded files
 	for _, e := range entries {
 		content, _ := assets.ReadFile("assets/" + e.Name())

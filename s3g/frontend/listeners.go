@@ -92,6 +92,7 @@ func (s *Server) httpServer(h http.Handler) *http.Server {
 	window := int(min(s.cfg.Memory/128, maxHTTP2Window))
 	return &http.Server{
 		Handler:           h,
+		BaseContext:       listenerContext,
 		ConnContext:       withConn,
 		ConnState:         s.connChanged,
 		ReadHeaderTimeout: s.cfg.ReadHeaderTimeout,
@@ -117,7 +118,7 @@ func (d debugWriter) Write(p []byte) (int, error) {
 }
 
 func (s *Server) listenAll() (err error) {
-	if s.httpAddr, err = s.listen(s.plain, s.cfg.HTTPAddress); err != nil {
+	if s.httpAddr, err = s.listen(s.plain, s.cfg.HTTPAddress, false); err != nil {
 		return err
 	}
 	if s.cfg.CertFile != "" && s.cfg.HTTPSAddress != "" {
@@ -128,7 +129,7 @@ func (s *Server) listenAll() (err error) {
 		if !s.cfg.HTTP2 {
 			s.tls.TLSConfig.NextProtos = []string{"http/1.1"}
 		}
-		if s.httpsAddr, err = s.listen(s.tls, s.cfg.HTTPSAddress); err != nil {
+		if s.httpsAddr, err = s.listen(s.tls, s.cfg.HTTPSAddress, false); err != nil {
 			return err
 		}
 	}
@@ -136,13 +137,13 @@ func (s *Server) listenAll() (err error) {
 	if s.httpAddr == "" && s.httpsAddr != "" {
 		console = s.tls
 	}
-	s.consoleAddr, err = s.listen(console, s.cfg.ConsoleAddress)
+	s.consoleAddr, err = s.listen(console, s.cfg.ConsoleAddress, true)
 	return err
 }
 
 // listen serves h on addr, over TLS if h is s.tls. It returns the address
 // of the listener.
-func (s *Server) listen(h *http.Server, addr string) (string, error) {
+func (s *Server) listen(h *http.Server, addr string, ofConsole bool) (string, error) {
 	if addr == "" {
 		return "", nil
 	}
@@ -156,6 +157,9 @@ func (s *Server) listen(h *http.Server, addr string) (string, error) {
 	}
 	if h == s.tls {
 		l = tlsListener{l, h, new(sync.Pool), s.crowded}
+	}
+	if ofConsole {
+		l = consoleListener{l}
 	}
 	s.listeners.Go(func() {
 		if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) {

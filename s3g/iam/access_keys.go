@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
 // The status of access keys.
@@ -38,11 +39,17 @@ func createAccessKey(c *call) (fields, error) {
 			return nil, err
 		}
 	}
+	details, err := c.requestedDetails()
+	if err != nil {
+		return nil, err
+	}
 	key := NewAccessKey()
 	c.Name("AccessKeyId", key.ID)
 	var user string
-	err := c.change(User, func(tx *Tx, u *Identity) error {
-		if len(u.AccessKeys) >= maxKeys {
+	err = c.change(User, func(tx *Tx, u *Identity) error {
+		if details != (AccessKeyDetails{}) {
+			u.AccessKeyDetails[key.ID] = details
+		} else if u.plainKeys() >= maxKeys {
 			return limitExceeded("AccessKeysPerUser", maxKeys)
 		}
 		key.Created, user = tx.Now, u.Name
@@ -52,7 +59,40 @@ func createAccessKey(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{{"AccessKey", append(shownKey(user, key), field{"SecretAccessKey", key.Secret})}}, nil
+	shown := slices.Concat(shownKey(user, key), shownDetails(details), fields{{"SecretAccessKey", key.Secret}})
+	return fields{{"AccessKey", shown}}, nil
+}
+
+// requestedDetails reads the parameters that the console adds to CreateAccessKey.
+func (c *call) requestedDetails() (AccessKeyDetails, error) {
+	const maxName, maxPolicy = 256, 4096 // bytes
+	d := AccessKeyDetails{Name: c.Form.Get("Name"), Policy: c.Form.Get("Policy")}
+	if len(d.Name) > maxName || len(d.Policy) > maxPolicy {
+		return d, invalid("The name of an access key can have %d bytes, and its policy %d.", maxName, maxPolicy)
+	}
+	if d.Policy != "" {
+		if err := authz.CheckIdentity(d.Policy); err != nil {
+			return d, invalid("The policy of the access key is not valid: %v", err)
+		}
+	}
+	if text := c.Form.Get("Expiration"); text != "" {
+		expires, err := time.Parse(time.RFC3339, text)
+		if err != nil || !expires.After(c.now()) {
+			return d, invalid("The expiry of an access key must be a time in the future.")
+		}
+		d.Expires = expires.UTC()
+	}
+	return d, nil
+}
+
+// plainKeys counts the keys without details. AWS's limit is only for those, because MinIO has none for the others.
+func (i *Identity) plainKeys() (n int) {
+	for _, k := range i.AccessKeys {
+		if i.AccessKeyDetails[k.ID] == (AccessKeyDetails{}) {
+			n++
+		}
+	}
+	return n
 }
 
 // AdministratorAccess is the ARN of the policy that allows everything.

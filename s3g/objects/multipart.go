@@ -106,7 +106,7 @@ func (s *Service) location(r *request.Request) string {
 	if r.Client.TLS {
 		u.Scheme = "https"
 	}
-	if request.VirtualBucket(r.Host, s.Access.Domains) == "" {
+	if request.VirtualBucket(r.Context(), r.Host, s.Access.Domains) == "" {
 		u.Path = "/" + r.Bucket + u.Path
 	}
 	return u.String()

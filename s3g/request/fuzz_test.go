@@ -133,7 +133,7 @@ func TestVirtualBucket(t *testing.T) {
 		"a.b.s3g.internal": "a.b", "b.eu.s3g.internal": "b", "eu.s3g.internal": "", "xs3g.internal": "",
 		"localhost:9878": "", "[::1]:9878": "", "bucket1.s3g.internal.": "bucket1", "": "",
 	} {
-		if got := VirtualBucket(host, domains); got != want {
+		if got := VirtualBucket(t.Context(), host, domains); got != want {
 			t.Errorf("%q: %q, want %q", host, got, want)
 		}
 	}

@@ -1,13 +1,16 @@
 package request
 
 import (
+	"context"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
 // VirtualBucket returns the bucket in a host name: the part before the longest matching domain,
-// "" if there is none.
-func VirtualBucket(host string, domains []string) string {
-	if len(domains) == 0 {
+// "" if there is none. ctx is that of the request: at the console's own address, no host name is a bucket.
+func VirtualBucket(ctx context.Context, host string, domains []string) string {
+	if len(domains) == 0 || frontend.AtConsoleAddress(ctx) {
 		return ""
 	}
 	host = strings.ToLower(Hostname(host))

@@ -132,6 +132,8 @@ func (q *Question) decide() Decision {
 	switch {
 	case s != nil && !s.allow:
 		return deny("policy %s denies it", s.name())
+	case q.Action == "s3:PutObjectAcl" && q.Object != nil && q.Object.New && !q.Shares:
+		return allow("the ACL of the new object shares nothing")
 	case q.isRoot():
 		return q.Principal.limit(q, notNamed, allow("the root credentials"))
 	case needs[q.Action].ofObject() && q.Object == nil:
@@ -248,8 +250,8 @@ func (q *Question) ofOwner() bool { return q.Caller != "" && q.Caller == q.Bucke
 func (q *Question) ownsBucket() bool { return q.ofOwner() && !q.actsForAccount() }
 
 func (q *Question) ownsObject() bool {
-	if q.actsForAccount() { // may write objects with an ACL that shares nothing
-		return q.Object.New && !q.Shares && needs[q.Action] == needObjectWriteACP
+	if q.actsForAccount() {
+		return false
 	}
 	return q.Object.New || (q.Caller != "" && q.Caller == q.objectOwner())
 }

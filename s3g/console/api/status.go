@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/version"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/console/loadchart"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
@@ -40,6 +41,7 @@ func (c *Service) GetClusterStatus(w http.ResponseWriter, r *request.Request, on
 	}
 	return request.WriteJSON(w, map[string]any{
 		"Status": status, "Datanodes": nodes, "OMs": roles.Roles, "Load": c.Load.Hour(), "Day": c.Load.Day(),
+		"Version": version.Get().Version, "HasBackup": status.HasBackup(),
 	})
 }
 

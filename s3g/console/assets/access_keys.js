@@ -1,8 +1,10 @@
 // The access keys of users. The secret of a key is shown once, when it is created.
 
-import { ask, copy, field, guard, h, icon, iconButton, open, problem, time } from './dom.js';
+import { ask, copy, field, guard, h, icon, iconButton, open, problem, select, time } from './dom.js';
 import { hex, sha256, utf8 } from './hash.js';
-import { S3 } from './s3.js';
+import { IAM } from './iam.js';
+import { templates } from './policy_editor.js';
+import { endpoint, S3 } from './s3.js';
 import { signIn } from './signin.js';
 import { children, text } from './xml.js';
 
@@ -30,23 +32,22 @@ export async function keysCard(app, iam, user) {
     const named = id === nameId(owner), name = named ? owner : id, used = name === app.s3.user.accessKey;
     return h('tr', {}, h('td', {}, h('code', {}, name), used && h('span', { class: 'badge' }, 'In use'), !active && h('span', { class: 'badge warn' }, 'Inactive'), details(key)),
       h('td', { class: 'wide' }, time(text(key, 'CreateDate'))),
-      h('td', { class: 'tools' }, !used && !named && h('button', { type: 'button', class: 'quiet', 'aria-label': `${active ? 'Deactivate' : 'Activate'} ${name}`,
+      h('td', { class: 'tools' }, !used && !named && app.may('iam:UpdateAccessKey') && h('button', { type: 'button', class: 'quiet', 'aria-label': `${active ? 'Deactivate' : 'Activate'} ${name}`,
         onclick: () => update({ AccessKeyId: id, Status: active ? 'Inactive' : 'Active' }) }, active ? 'Deactivate' : 'Activate'),
-      !used && iconButton('trash', `Delete ${name}`, () => ask({
+      !used && app.may('iam:DeleteAccessKey') && iconButton('trash', `Delete ${name}`, () => ask({
         title: 'Delete access key?', action: 'Delete key', danger: true, submit: () => remove({ AccessKeyId: id }),
         content: h('p', {}, 'Programs that use ', h('code', {}, name), ' lose access. This cannot be undone.'),
       }))));
   }
 
-  const create = h('button', { type: 'button', onclick: () => guard(async () => {
-    showKey(app, await createKey(iam, user), !user);
-    await show();
-  }) }, icon('plus'), 'Create access key');
+  const create = app.may('iam:CreateAccessKey') &&
+    h('button', { type: 'button', onclick: () => guard(() => keyDialog(app, { user, created: show })) },
+      icon('plus'), 'Create access key');
   await show();
   return h('section', { class: 'card', 'aria-label': title }, h('h2', {}, title), list, create);
 }
 
-/** Returns the name, the description and the limits of a key, which "mc admin" can set. */
+/** Returns the name, the description and the limits of a key. */
 function details(key) {
   const [name, description, policy, expires] = ['Name', 'Description', 'Policy', 'Expiration'].map(element => text(key, element));
   const show = () => open(h('dialog', { class: 'wide-dialog', 'aria-labelledby': 'limit-title' }, h('form', { method: 'dialog', class: 'code' },
@@ -61,9 +62,39 @@ function details(key) {
 export const keysOf = async (iam, user) =>
   (await iam.names('ListAccessKeys', 'AccessKeyMetadata', 'AccessKeyId', { UserName: user })).filter(id => id !== nameId(user));
 
+/** Opens the dialog that creates a key, by default for the signed-in user. bucket is chosen at first. */
+export async function keyDialog(app, { user = '', bucket = '', created }) {
+  const buckets = bucket ? [{ name: bucket }] : await app.s3.buckets().catch(() => []);
+  const name = h('input', { value: bucket, maxlength: '64', autofocus: true, autocomplete: 'off' });
+  const places = [['', 'No limit: all rights of the user'], ...buckets.map(b => [b.name, b.name])];
+  const place = select(places, bucket, { onchange: () => { kindField.hidden = !place.value; } });
+  const kind = select(Object.keys(templates).map(title => [title, title]), 'Read and write');
+  const kindField = field('Allow', kind, 'A key can never do more than its user.');
+  const lastDay = h('input', { type: 'date' });
+  kindField.hidden = !bucket;
+  ask({
+    title: 'Create access key', action: 'Create',
+    content: [field('Name', name, 'Optional: what the key is for'), field('Bucket', place), kindField,
+      field('Valid until', lastDay, 'Without a date, the key does not expire.')],
+    async submit() {
+      const key = await createKey(new IAM(app.s3), user, {
+        Name: name.value.trim(),
+        Policy: place.value && JSON.stringify(JSON.parse(templates[kind.value](place.value))),
+        Expiration: lastDay.value && new Date(`${lastDay.value}T23:59:59`).toISOString(),
+      });
+      showKey(app, key, !user && !place.value);
+      await created?.();
+    },
+  });
+}
+
 /** Creates a key and returns it. */
-export async function createKey(iam, user) {
-  const key = children(await iam.call('CreateAccessKey', { UserName: user }), 'AccessKey')[0];
+export async function createKey(iam, user, details = {}) {
+  const key = children(await iam.call('CreateAccessKey', { UserName: user, ...details }), 'AccessKey')[0];
+  if (Object.keys(details).some(name => details[name] && !text(key, name))) {
+    await iam.call('DeleteAccessKey', { UserName: user, AccessKeyId: text(key, 'AccessKeyId') });
+    throw new Error('An older gateway cannot limit the key. Try again when all gateways have been upgraded.');
+  }
   return { user: text(key, 'UserName'), accessKey: text(key, 'AccessKeyId'), secretKey: text(key, 'SecretAccessKey') };
 }
 
@@ -71,7 +102,7 @@ export async function createKey(iam, user) {
 function fileOf({ user, accessKey, secretKey }, region) {
   const name = `${user}.credentials`;
   const lines = [`# AWS_SHARED_CREDENTIALS_FILE=${name} aws s3 ls`, '[default]', `aws_access_key_id = ${accessKey}`,
-    `aws_secret_access_key = ${secretKey}`, `region = ${region}`, `endpoint_url = ${location.origin}`, ''];
+    `aws_secret_access_key = ${secretKey}`, `region = ${region}`, `endpoint_url = ${endpoint}`, ''];
   const href = 'data:text/plain;charset=utf-8,' + encodeURIComponent(lines.join('\n'));
   return h('a', { class: 'button', download: name, href }, icon('download'), 'Download');
 }

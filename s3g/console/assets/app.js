@@ -8,6 +8,7 @@ import { historyPage } from './history.js';
 import { objectDialog } from './object.js';
 import { objectsPage } from './objects.js';
 import { overviewPage } from './overview.js';
+import { rightsOn } from './rights.js';
 import { S3 } from './s3.js';
 import { settingsPage } from './settings.js';
 import { renew } from './oidc.js';
@@ -33,6 +34,7 @@ class App {
     this.secure = secure === 'true';
     this.main = document.getElementById('main');
     this.s3 = new S3(region, this.secure, this.secure ? load() : null);
+    this.rights = [];
     this.uploads = new Uploads(this);
     acceptDrops(this);
     this.abort = new AbortController();
@@ -42,6 +44,9 @@ class App {
 
   /** Whether the person has not signed in, and so sees only what is public. */
   get visitor() { return this.secure && !this.s3.user; }
+
+  /** Reports whether the user may be able to perform all of the actions on this page. rights.js lists them. */
+  may(...actions) { return actions.every(action => this.rights.includes(action)); }
 
   /** Returns the URL of a page. Empty parameters are left out. */
   url(parameters) {
@@ -94,6 +99,9 @@ class App {
     closeDialogs();
     const page = parameters();
     try {
+      const rights = await rightsOn(this, page, signal);
+      if (signal.aborted) return;
+      this.rights = rights;
       const content = await this.#page()(this, page, signal);
       if (!signal.aborted) this.display(content, page.bucket);
     } catch (error) {
@@ -120,7 +128,7 @@ class App {
   display(content, title) {
     this.#header();
     this.main.ariaBusy = null;
-    this.main.replaceChildren(...[content].flat(Infinity));
+    this.main.replaceChildren(...[content].flat(Infinity).filter(Boolean));
     document.title = (title ? title + ' · ' : '') + 'Mini Ozone';
     const heading = this.main.querySelector('[autofocus]') ?? this.main.querySelector('h1');
     if (heading?.localName === 'h1') heading.tabIndex = -1;
@@ -145,7 +153,8 @@ class App {
   #header() {
     const { user } = this.s3;
     const page = new URLSearchParams(location.search), current = page.get('bucket') ? 'buckets' : page.get('page') ?? 'overview';
-    const tabs = Object.entries(titles).filter(([name]) => name !== 'overview' || !user?.limited);
+    const hidden = { overview: user?.limited, access: !this.may('iam:ListUsers') && !this.may('iam:ListAccessKeys') };
+    const tabs = Object.entries(titles).filter(([name]) => !hidden[name]);
     document.getElementById('nav').replaceChildren(...user || !this.secure ? tabs.map(([name, title]) =>
       h('a', { href: this.url({ page: name }), 'aria-current': name === current && 'page' }, title)) : []);
     document.getElementById('account').replaceChildren(...user

@@ -3,20 +3,24 @@
 import { ask, choice, count, field, h, icon, iconButton, size, time } from './dom.js';
 import { emptyBucket } from './delete.js';
 import { filter } from './filter.js';
+import { publicBadge } from './public_access.js';
+import { settingsPageActions } from './rights.js';
+import { endpoint } from './s3.js';
 import { deletedBuckets, historyOf, undoable } from './undo.js';
 
 export async function bucketsPage(app) {
   let buckets;
   try {
-    buckets = await app.s3.json({ query: { 'ozone-buckets': '' } });
+    buckets = await app.s3.json({ query: { 'ozone-buckets': '', actions: settingsPageActions.join(' ') } });
   } catch (error) {
     if (error.code !== 'AccessDenied') throw error;
     return [h('h1', {}, 'Buckets'), openBucket(app)];
   }
-  const create = h('button', { class: 'primary', type: 'button', onclick: () => createBucket(app) }, icon('plus'), 'Create bucket');
+  const create = app.may('s3:CreateBucket') &&
+    h('button', { class: 'primary', type: 'button', onclick: () => createBucket(app) }, icon('plus'), 'Create bucket');
   const head = h('div', { class: 'head' }, h('h1', {}, 'Buckets'), buckets.length > 0 && h('span', { class: 'dim wide' }, count(buckets.length, 'bucket')), create);
   const deleted = await deletedBuckets(app);
-  if (!buckets.length) return [head, welcome(), deleted].filter(Boolean);
+  if (!buckets.length) return [head, welcome(app), deleted].filter(Boolean);
   const rows = buckets.map(b => ({ name: b.Name, element: row(app, b) }));
   const search = filter(rows);
   return [head, search && h('div', { class: 'bar' }, search), h('div', { class: 'card' }, h('table', { class: 'list flow' },
@@ -34,13 +38,14 @@ function openBucket(app) {
   } }, h('p', {}, 'You do not have permission to list the buckets. If you have access to a bucket, enter its name.'), field('Name', name), h('div', { class: 'actions' }, h('button', { class: 'primary' }, 'Open bucket')));
 }
 
-function welcome() {
-  return h('div', { class: 'card empty' }, icon('bucket'), h('h2', {}, 'No buckets yet'),
+function welcome(app) {
+  return h('div', { class: 'card empty' }, icon('bucket'), h('h2', {}, 'No buckets yet'), app.may('s3:CreateBucket') && [
     h('p', {}, 'Create one here or with any S3 client:'),
-    h('pre', {}, `aws --endpoint-url ${location.origin} s3 mb s3://my-bucket`));
+    h('pre', {}, `aws --endpoint-url ${endpoint} s3 mb s3://my-bucket`)]);
 }
 
-function row(app, { Name: name, Created: created, Versioning: versioning, ObjectLock: lock, Encrypted: encrypted, Public: open, Usage: usage, HistoryBytes: past }) {
+function row(app, { Name: name, Created: created, Versioning: versioning, ObjectLock: lock, Encrypted: encrypted,
+  Public: open, PublicRights: publicRights, OwnRights: rights, Usage: usage, HistoryBytes: past }) {
   return h('tr', {},
     h('td', { class: 'name' }, icon('bucket'), h('a', { href: app.url({ bucket: name }) }, name)),
     h('td', { class: 'badges' }, versioning && h('span', { class: 'badge' }, 'Versioning'), lock && h('span', { class: 'badge' }, 'Object lock'),
@@ -48,11 +53,11 @@ function row(app, { Name: name, Created: created, Versioning: versioning, Object
       usage.QuotaBytes > 0 && h('span', { class: 'badge' }, `Limit ${size(usage.QuotaBytes)}`),
       usage.QuotaObjects > 0 && h('span', { class: 'badge' }, `Limit ${count(usage.QuotaObjects, 'object')}`),
       past > 0 && h('span', { class: 'badge', title: 'Deleted and overwritten objects, for undo and snapshots' }, `History ${size(past)}`),
-      open && h('span', { class: 'badge warn' }, 'Public')),
+      open && publicBadge(publicRights)),
     h('td', { class: 'size' }, usage.Objects.toLocaleString(), h('span', { class: 'narrow' }, usage.Objects === 1 ? ' object' : ' objects')), h('td', { class: 'size' }, size(usage.Bytes)), h('td', { class: 'date wide' }, time(created)),
     h('td', { class: 'tools' },
-      h('a', { class: 'button quiet', href: app.url({ bucket: name, view: 'settings' }), title: 'Settings', 'aria-label': `Settings of ${name}` }, icon('settings')),
-      iconButton('trash', `Delete ${name}`, () => deleteBucket(app, name))));
+      rights.length > 0 && h('a', { class: 'button quiet', href: app.url({ bucket: name, view: 'settings' }), title: 'Settings', 'aria-label': `Settings of ${name}` }, icon('settings')),
+      rights.includes('s3:DeleteBucket') && iconButton('trash', `Delete ${name}`, () => deleteBucket(app, name))));
 }
 
 /** The rules of S3 for bucket names, as a pattern of an input. */

@@ -44,7 +44,7 @@ export async function deleteObjects(app, bucket, { keys, folders }) {
     const prefix = app.folder?.prefix ?? '';
     app.refresh();
     const run = markers.length ? () => restore(app, bucket, markers)
-      : past?.WindowSeconds > 0 && (() => undoDialog(app, bucket, prefix, { at: momentOf(Date.parse(past.Now)), all: true }));
+      : past?.WindowSeconds > 0 && app.may('ozone:Undo') && (() => undoDialog(app, bucket, prefix, { at: momentOf(Date.parse(past.Now)), all: true }));
     notify(`${count(deleted, 'object')} deleted.`, run && { label: 'Undo', run });
   }
 }

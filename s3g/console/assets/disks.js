@@ -31,8 +31,9 @@ export function disks(app, all, changed) {
     h('td', { class: 'name' }, icon('server'), h('bdi', {}, d.Path), d.Journal && h('span', { class: 'badge' }, 'metadata')),
     h('td', { class: stateClass[d.State], colspan: d.Reason ? 2 : null }, stateName[d.State], d.Reason && `: ${d.Reason}`),
     !d.Reason && h('td', { class: 'size' }, `${size(d.FreeBytes)} free of ${size(d.CapacityBytes)}`),
-    h('td', { class: 'size' }, actions(d))));
-  return h('section', {}, h('div', { class: 'title' }, h('h2', {}, 'Disks'), h('button', { type: 'button', onclick: () => add('') }, 'Add a disk')),
+    h('td', { class: 'size' }, app.may('admin:Decommission') && actions(d))));
+  return h('section', {}, h('div', { class: 'title' }, h('h2', {}, 'Disks'),
+    app.may('admin:Decommission') && h('button', { type: 'button', onclick: () => add('') }, 'Add a disk')),
     h('div', { class: 'card' }, h('table', { class: 'list flow' },
       h('thead', {}, h('tr', {}, h('th', {}, 'Folder'), h('th', {}, 'State'), h('th', { class: 'size' }, 'Space'), h('th', {}, h('span', { class: 'hidden' }, 'Actions')))),
       h('tbody', {}, rows))));

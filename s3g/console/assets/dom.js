@@ -54,6 +54,15 @@ export function field(label, control, hint) {
 export const choice = (input, label, hint) =>
   h('label', { class: 'choice' }, input, h('span', {}, label, hint && h('small', {}, hint)));
 
+/** Returns a group of radio buttons and read, which returns the chosen value. */
+export function radios(name, options, value) {
+  const inputs = options.map(([v]) => h('input', { type: 'radio', name, value: v, checked: v === value }));
+  return {
+    element: h('fieldset', {}, h('legend', { class: 'hidden' }, name), options.map(([, label, hint], i) => choice(inputs[i], label, hint))),
+    read: () => inputs.find(i => i.checked)?.value ?? '',
+  };
+}
+
 /** Returns a select with options, given as pairs of value and label. */
 export const select = (options, value, properties) =>
   h('select', properties, options.map(([v, label]) => h('option', { value: v, selected: v === value }, label)));
@@ -182,4 +191,11 @@ export function pairs(entries, labels = ['Name', 'Value']) {
   const more = h('button', { type: 'button', onclick: () => add(['', '']).firstChild.focus() }, icon('plus'), 'Add');
   const read = () => Array.from(rows.children, row => Array.from(row.querySelectorAll('input'), i => i.value.trim())).filter(([name]) => name);
   return { element: h('div', {}, rows, more), read };
+}
+
+/** Makes the forms in an element show their values without offering changes, and returns the element. */
+export function readOnly(element) {
+  element.querySelectorAll('button').forEach(button => button.remove());
+  element.querySelectorAll('input, select, textarea').forEach(control => { control.disabled = true; });
+  return element;
 }

@@ -39,8 +39,8 @@ function timeline(view) {
   return h('div', { class: 'card timeline' },
     past.WindowSeconds > 0 && [slider, marks(view, from, now), h('div', { class: 'title dim' }, time(from * 1000), 'Now')],
     h('div', { class: 'bar' }, past.WindowSeconds > 0 && exact, h('small', {}, `${kept} The history takes ${size(past.Bytes)}.`),
-      h('button', { type: 'button', onclick: () => fork(app, bucket, view.at === momentOf(now * 1000) ? null : view.at) }, icon('bucket'), 'Fork…'),
-      h('button', { type: 'button', class: 'primary', onclick: () => undoDialog(app, bucket, prefix, { at: view.at }) }, icon('undo'), 'Undo later changes…')));
+      app.may('s3:CreateBucket') && h('button', { type: 'button', onclick: () => fork(app, bucket, view.at === momentOf(now * 1000) ? null : view.at) }, icon('bucket'), 'Fork…'),
+      app.may('ozone:Undo') && h('button', { type: 'button', class: 'primary', onclick: () => undoDialog(app, bucket, prefix, { at: view.at }) }, icon('undo'), 'Undo later changes…')));
 }
 
 /** Returns the marks below the slider: when the accidents began. */
@@ -55,7 +55,7 @@ function marks({ accidents }, from, now) {
 /** Returns the list of who has deleted or replaced what. */
 function accidents({ app, bucket, prefix, accidents }) {
   const row = a => h('tr', {}, h('td', { class: 'name' }, icon('user'), h('bdi', {}, a.text)), h('td', { class: 'date' }, time(a.began, 'medium')),
-    h('td', { class: 'tools' }, h('button', { type: 'button', 'aria-label': `Undo: ${a.text}`, onclick: () => undoDialog(app, bucket, prefix, a) }, 'Undo…')));
+    h('td', { class: 'tools' }, app.may('ozone:Undo') && h('button', { type: 'button', 'aria-label': `Undo: ${a.text}`, onclick: () => undoDialog(app, bucket, prefix, a) }, 'Undo…')));
   return accidents.length > 0 && h('section', { 'aria-label': 'Deleted and replaced' }, h('div', { class: 'title' }, h('h2', {}, 'Deleted and replaced')),
     h('div', { class: 'card' }, h('table', { class: 'list flow' },
       h('thead', {}, h('tr', {}, h('th', {}, 'Change'), h('th', { class: 'date' }, 'Time'), h('th', {}, h('span', { class: 'hidden' }, 'Actions')))),
@@ -117,10 +117,12 @@ function snapshots({ app, bucket, prefix, past }) {
       incomplete && badge('incomplete')),
     h('td', { class: 'size' }, h('span', { class: 'narrow' }, 'Deleting frees '), size(bytes)),
     h('td', { class: 'date' }, time(taken)),
-    h('td', { class: 'tools' }, iconButton('trash', `Delete ${name}`, () => deleteSnapshot(app, bucket, name))));
+    h('td', { class: 'tools' }, app.may('admin:SetBucketHistory') &&
+      iconButton('trash', `Delete ${name}`, () => deleteSnapshot(app, bucket, name))));
   return h('section', { 'aria-label': 'Snapshots' },
     h('div', { class: 'title' }, h('h2', {}, 'Snapshots'),
-      h('button', { type: 'button', onclick: () => createSnapshot(app, bucket) }, icon('plus'), 'Create snapshot')),
+      app.may('admin:SetBucketHistory') &&
+        h('button', { type: 'button', onclick: () => createSnapshot(app, bucket) }, icon('plus'), 'Create snapshot')),
     !past.Snapshots.length ? h('p', { class: 'dim' }, 'A snapshot keeps the bucket as it is now, until you delete the snapshot.')
       : h('div', { class: 'card' }, h('table', { class: 'list flow' },
         h('thead', {}, h('tr', {}, h('th', {}, 'Name'), h('th', { class: 'size' }, 'Deleting frees'), h('th', { class: 'date' }, 'Time'), h('th', {}, h('span', { class: 'hidden' }, 'Actions')))),

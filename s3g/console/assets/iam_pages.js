@@ -1,7 +1,7 @@
 // Users, groups, roles and policies. Everything here is a request to the IAM API, with the rights of
 // the signed-in user.
 
-import { ask, choice, count, field, guard, h, icon, iconButton, notify, problem, select, time } from './dom.js';
+import { ask, choice, count, field, guard, h, icon, iconButton, notify, problem, readOnly, select, time } from './dom.js';
 import { filter } from './filter.js';
 import { IAM, document } from './iam.js';
 import { createKey, keysCard, keysOf, showKey } from './access_keys.js';
@@ -100,7 +100,7 @@ async function listPage(app, iam, kind) {
   const add = h('button', { type: 'button', class: 'primary', onclick: () => guard(() => create[kind](app, iam)) },
     icon('plus'), `Create ${kind.toLowerCase()}`);
   const bar = search => h('div', { class: 'bar' },
-    h('p', { class: 'dim' }, about[kind]), h('span', { class: 'space' }), search, add);
+    h('p', { class: 'dim' }, about[kind]), h('span', { class: 'space' }), search, app.may(`iam:Create${kind}`) && add);
   if (!entries.length) {
     const none = `No ${kinds[kind].toLowerCase()} yet`;
     return [bar(), h('div', { class: 'card empty' }, icon(iconOf[kind]), h('h2', {}, none))];
@@ -114,7 +114,7 @@ async function listPage(app, iam, kind) {
     return h('tr', {}, h('td', { class: 'name' }, icon(iconOf[kind]), link(app, kind, name), badge),
       more.map(([title, value]) => cell(title, value(e))),
       h('td', { class: 'date' }, !builtIn && time(text(e, 'CreateDate'))),
-      h('td', { class: 'tools' }, !builtIn &&
+      h('td', { class: 'tools' }, !builtIn && app.may(`iam:Delete${kind}`) &&
         iconButton('trash', `Delete ${name}`, () => remove(app, iam, kind, name))));
   };
   const rows = entries.map(e => ({ name: text(e, `${kind}Name`), element: row(e) }));
@@ -184,15 +184,17 @@ const create = {
 const title = (app, iam, kind, name, removable = true) => h('div', { class: 'head' },
   h('nav', { 'aria-label': 'Breadcrumb' }, h('ol', { class: 'crumbs' }, h('li', {}, h('a', { href: app.url({ page: 'access', kind }) }, kinds[kind])),
     h('li', {}, h('h1', {}, h('bdi', {}, name))))),
-  removable && h('button', { type: 'button', class: 'danger aside', onclick: () => remove(app, iam, kind, name) }, `Delete ${kind.toLowerCase()}`));
+  removable && app.may(`iam:Delete${kind}`) &&
+    h('button', { type: 'button', class: 'danger aside', onclick: () => remove(app, iam, kind, name) }, `Delete ${kind.toLowerCase()}`));
 
 async function identityPage(app, iam, kind, name) {
   const who = { [`${kind}Name`]: name };
   const entity = children(await iam.call(`Get${kind}`, who), kind)[0];
   const cards = {
-    User: () => [keysCard(app, iam, name), attachedCard(app, iam, kind, who), memberships(app, iam, name), inlineCard(app, iam, kind, who), explainCard(app, iam, name)],
+    User: () => [keysCard(app, iam, name), attachedCard(app, iam, kind, who), memberships(app, iam, name), inlineCard(app, iam, kind, who),
+      app.may('admin:GetPolicy') && explainCard(app, iam, name)],
     Group: () => [members(app, iam, name), attachedCard(app, iam, kind, who), inlineCard(app, iam, kind, who)],
-    Role: () => [attachedCard(app, iam, kind, who), inlineCard(app, iam, kind, who), trustCard(iam, name, entity)],
+    Role: () => [attachedCard(app, iam, kind, who), inlineCard(app, iam, kind, who), trustCard(app, iam, name, entity)],
   }[kind]();
   return [title(app, iam, kind, name), h('div', { class: 'settings' }, await Promise.all(cards))];
 }
@@ -201,7 +203,7 @@ async function identityPage(app, iam, kind, name) {
  * Returns a card with a list of names that can be added and removed. items returns the current
  * names, options the names that can be added, and show the element for a name.
  */
-async function collection({ title, none, items, options, add, remove, show }) {
+async function collection({ title, none, items, options, add, remove, mayAdd, mayRemove, show }) {
   const body = h('div', { class: 'collection' });
   const run = change => name => guard(async () => {
     await change(name);
@@ -212,7 +214,8 @@ async function collection({ title, none, items, options, add, remove, show }) {
     const rest = all.filter(name => !present.includes(name));
     const chooser = select([['', 'Add…'], ...rest.map(name => [name, name])], '', { 'aria-label': `Add to ${title.toLowerCase()}`, onchange: () => run(add)(chooser.value) });
     body.replaceChildren(present.length ? h('ul', { class: 'names' }, present.map(name =>
-      h('li', {}, show(name), iconButton('close', `Remove ${name}`, () => run(remove)(name))))) : h('p', { class: 'dim' }, none), rest.length > 0 && chooser || '');
+      h('li', {}, show(name), mayRemove && iconButton('close', `Remove ${name}`, () => run(remove)(name))))) : h('p', { class: 'dim' }, none),
+    mayAdd && rest.length > 0 && chooser || '');
   };
   await draw();
   return h('section', { class: 'card', 'aria-label': title }, h('h2', {}, title), body);
@@ -225,6 +228,7 @@ async function attachedCard(app, iam, kind, who) {
   const change = (action, PolicyArn) => iam.call(`${action}${kind}Policy`, { ...who, PolicyArn });
   return collection({
     title: 'Policies', none: kind === 'User' ? 'None. Users without a policy have only the rights of their groups and of bucket policies.' : 'None',
+    mayAdd: app.may(`iam:Attach${kind}Policy`), mayRemove: app.may(`iam:Detach${kind}Policy`),
     items: async () => (await attached()).map(nameOf), options: async () => all.map(nameOf).sort(),
     add: name => change('Attach', text(named(all, name), 'Arn')), show: name => link(app, 'Policy', name),
     remove: async name => change('Detach', text(named(await attached(), name), 'PolicyArn')),
@@ -233,6 +237,7 @@ async function attachedCard(app, iam, kind, who) {
 
 const memberships = (app, iam, UserName) => collection({
   title: 'Groups', none: 'None',
+  mayAdd: app.may('iam:AddUserToGroup'), mayRemove: app.may('iam:RemoveUserFromGroup'),
   items: () => iam.names('ListGroupsForUser', 'Groups', 'GroupName', { UserName }), options: () => iam.names('ListGroups', 'Groups', 'GroupName'),
   add: GroupName => iam.call('AddUserToGroup', { UserName, GroupName }), remove: GroupName => iam.call('RemoveUserFromGroup', { UserName, GroupName }),
   show: name => link(app, 'Group', name),
@@ -240,6 +245,7 @@ const memberships = (app, iam, UserName) => collection({
 
 const members = (app, iam, GroupName) => collection({
   title: 'Members', none: 'None yet',
+  mayAdd: app.may('iam:AddUserToGroup'), mayRemove: app.may('iam:RemoveUserFromGroup'),
   items: () => iam.names('GetGroup', 'Users', 'UserName', { GroupName }), options: () => iam.names('ListUsers', 'Users', 'UserName'),
   add: UserName => iam.call('AddUserToGroup', { UserName, GroupName }), remove: UserName => iam.call('RemoveUserFromGroup', { UserName, GroupName }),
   show: name => link(app, 'User', name),
@@ -252,8 +258,10 @@ async function inlineCard(app, iam, kind, who) {
     const names = await iam.names(`List${kind}Policies`, 'PolicyNames', '', who);
     body.replaceChildren(names.length ? h('ul', { class: 'names' }, names.map(name => h('li', {},
       h('button', { type: 'button', class: 'link', onclick: () => guard(() => edit(name)) }, name),
+      app.may(`iam:Delete${kind}Policy`) &&
       iconButton('close', `Delete ${name}`, () => guard(() => iam.call(`Delete${kind}Policy`, { ...who, PolicyName: name }).then(draw)))))) : h('p', { class: 'dim' }, 'None'),
-    h('button', { type: 'button', onclick: () => guard(() => edit('')) }, icon('plus'), 'Add inline policy'));
+    !app.may(`iam:Put${kind}Policy`) ? ''
+      : h('button', { type: 'button', onclick: () => guard(() => edit('')) }, icon('plus'), 'Add inline policy'));
   };
   const edit = async name => {
     const present = name && document(await iam.call(`Get${kind}Policy`, { ...who, PolicyName: name }), 'PolicyDocument');
@@ -269,8 +277,9 @@ async function inlineCard(app, iam, kind, who) {
   return h('section', { class: 'card', 'aria-label': 'Inline policies' }, h('h2', {}, 'Inline policies'), h('p', { class: 'dim' }, `They apply only to this ${kind.toLowerCase()}.`), body);
 }
 
-/** Returns a card with a form whose result is shown below it. */
+/** Returns a card with a form whose result is shown below it. Without an action, it only shows the fields. */
 function formCard(title, about, fields, action, submit) {
+  if (!action) return readOnly(h('section', { class: 'card', 'aria-label': title }, h('h2', {}, title), fields));
   const result = h('div', { role: 'status' });
   return h('section', { class: 'card', 'aria-label': title }, h('h2', {}, title), about && h('p', { class: 'dim' }, about), h('form', { onsubmit: async event => {
     event.preventDefault();
@@ -282,9 +291,10 @@ function formCard(title, about, fields, action, submit) {
   } }, fields, h('div', { class: 'actions' }, h('button', {}, action))), result);
 }
 
-function trustCard(iam, RoleName, role) {
+function trustCard(app, iam, RoleName, role) {
   const editor = policyEditor(document(role, 'AssumeRolePolicyDocument'), { label: 'Trust policy', check: checkJSON });
-  return formCard('Who may assume this role', '', editor.element, 'Save', async () => {
+  const action = app.may('iam:UpdateAssumeRolePolicy') && 'Save';
+  return formCard('Who may assume this role', '', editor.element, action, async () => {
     await iam.call('UpdateAssumeRolePolicy', { RoleName, PolicyDocument: editor.read() });
     return h('p', { class: 'good' }, 'Saved.');
   });
@@ -311,9 +321,10 @@ async function policyPage(app, iam, name) {
   const version = await iam.call('GetPolicyVersion', { PolicyArn, VersionId: text(policy, 'DefaultVersionId') });
   const present = document(version, 'PolicyVersion', 'Document'), users = await iam.call('ListEntitiesForPolicy', { PolicyArn });
   const using = ['User', 'Group', 'Role'].flatMap(kind => children(children(users, `Policy${kinds[kind]}`)[0], 'member').map(e => [kind, text(e, `${kind}Name`)]));
+  const action = app.may('iam:CreatePolicyVersion') && 'Save';
   const editor = editable && policyEditor(present);
   return [title(app, iam, 'Policy', name, editable), h('div', { class: 'settings' },
-    editable ? formCard('Document', 'A change applies within a few seconds.', editor.element, 'Save', async () => {
+    editable ? formCard('Document', 'A change applies within a few seconds.', editor.element, action, async () => {
       await dropOldVersion(iam, PolicyArn);
       await iam.call('CreatePolicyVersion', { PolicyArn, PolicyDocument: editor.read(), SetAsDefault: 'true' });
       return h('p', { class: 'good' }, 'Saved.');

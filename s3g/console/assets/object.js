@@ -1,6 +1,6 @@
 // The details of an object: preview, properties, link, versions, tags and metadata.
 
-import { choice, count, field, h, icon, iconButton, notify, open, pairs, problem, select, size, time } from './dom.js';
+import { choice, count, field, h, icon, iconButton, notify, open, pairs, problem, readOnly, select, size, time } from './dom.js';
 import { deleteObjects } from './delete.js';
 import { download } from './download.js';
 import { preview } from './preview.js';
@@ -32,8 +32,10 @@ export async function objectDialog(app, page) {
       const { headers } = await app.s3.send('HEAD', target);
       body.replaceChildren(actions(app, target), preview(app.s3, target, headers), properties(key, headers),
         section('Share', () => share(app, target)), ...app.visitor ? [] : [
-          section('Versions', () => versionTable(app, target, update)), section('Tags', () => tags(app, target)),
-          section('Metadata', () => metadata(app, target, headers, update)), section('Protection', () => protection(app, target))]);
+          app.may('s3:ListBucketVersions') && section('Versions', () => versionTable(app, target, update)),
+          app.may('s3:GetObjectTagging') && section('Tags', () => tags(app, target)),
+          section('Metadata', () => metadata(app, target, headers, update)),
+          app.may('s3:PutObjectLegalHold') && section('Protection', () => protection(app, target))].filter(Boolean));
     } catch (error) {
       const deleted = error.status === 404 && (await versionsOf(app.s3, target).catch(() => [])).length > 0;
       body.replaceChildren(...!deleted ? [problem(error, show)]
@@ -46,8 +48,10 @@ export async function objectDialog(app, page) {
 function actions(app, { bucket, key }) {
   return h('div', { class: 'bar' },
     h('button', { type: 'button', class: 'primary', onclick: () => download(app, bucket, key) }, icon('download'), 'Download'),
-    !app.visitor && h('button', { type: 'button', onclick: () => rename(app, bucket, key) }, icon('edit'), 'Rename'),
-    !app.visitor && h('button', { type: 'button', onclick: () => deleteObjects(app, bucket, { keys: [key], folders: [] }) }, icon('trash'), 'Delete'));
+    app.may('s3:GetObject', 's3:PutObject', 's3:DeleteObject') &&
+      h('button', { type: 'button', onclick: () => rename(app, bucket, key) }, icon('edit'), 'Rename'),
+    app.may('s3:DeleteObject') &&
+      h('button', { type: 'button', onclick: () => deleteObjects(app, bucket, { keys: [key], folders: [] }) }, icon('trash'), 'Delete'));
 }
 
 /** Returns a section whose content is loaded when the user opens it. */
@@ -85,7 +89,7 @@ async function tags(app, target) {
   const doc = await app.s3.document(target, 'tagging');
   const entries = children(children(doc && parse(doc), 'TagSet')[0], 'Tag').map(t => [text(t, 'Key'), text(t, 'Value')]);
   const { element, read } = pairs(entries, ['Key', 'Value']);
-  return editor(element, async () => {
+  return editor(app.may('s3:PutObjectTagging'), element, async () => {
     const tags = read().map(([Key, Value]) => ({ Key, Value }));
     await app.s3.setDocument(target, 'tagging', tags.length ? build('Tagging', { TagSet: { Tag: tags } }) : '');
   });
@@ -101,7 +105,7 @@ function metadata(app, target, headers, changed) {
   const inputs = Object.entries(contentHeaders).map(([name, label]) => [name, label, h('input', { value: headers.get(name) ?? '' })]);
   const entries = Array.from(headers).filter(([name]) => name.startsWith(userPrefix)).map(([name, value]) => [name.slice(userPrefix.length), value]);
   const { element, read } = pairs(entries);
-  return editor([inputs.map(([, label, input]) => field(label, input)), h('h3', {}, 'User metadata'), element], async () => {
+  return editor(app.may('s3:PutObject'), [inputs.map(([, label, input]) => field(label, input)), h('h3', {}, 'User metadata'), element], async () => {
     const change = { 'x-amz-copy-source': source(target), 'x-amz-metadata-directive': 'REPLACE' };
     for (const [name, , input] of inputs) if (input.value) change[name] = input.value;
     for (const [name, value] of read()) change[userPrefix + name.toLowerCase()] = value;
@@ -124,14 +128,15 @@ async function protection(app, target) {
     until.required = !!mode.value;
   }
   update();
-  return editor([choice(hold, 'Legal hold', 'This version cannot be deleted until the hold is removed.'), field('Retention', mode, 'With governance, some users can delete the version earlier. With compliance, no user can.'), untilField], async () => {
+  return editor(true, [choice(hold, 'Legal hold', 'This version cannot be deleted until the hold is removed.'), field('Retention', mode, 'With governance, some users can delete the version earlier. With compliance, no user can.'), untilField], async () => {
     await app.s3.setDocument(target, 'legal-hold', build('LegalHold', { Status: hold.checked ? 'ON' : 'OFF' }));
     if (mode.value) await app.s3.setDocument(target, 'retention', build('Retention', { Mode: mode.value, RetainUntilDate: new Date(until.value).toISOString() }));
   });
 }
 
-/** Returns a form around fields, with a button that saves them. */
-function editor(fields, save) {
+/** Returns a form around fields, with a button that saves them if they are editable. */
+function editor(editable, fields, save) {
+  if (!editable) return readOnly(h('form', {}, fields));
   const status = h('span', { role: 'status', class: 'dim' });
   return h('form', { onsubmit: async event => {
     event.preventDefault();

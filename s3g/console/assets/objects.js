@@ -1,9 +1,13 @@
 // The objects of a bucket: the page of one folder.
 
-import { ask, field, h, icon, open, replace } from './dom.js';
+import { keyDialog } from './access_keys.js';
+import { ask, field, guard, h, icon, open, replace } from './dom.js';
 import { readFolder } from './listing.js';
 import { objectDialog } from './object.js';
 import { objectTable } from './objecttable.js';
+import { isPublic, publicAccess, publicBadge, publicDialog } from './public_access.js';
+import { settingsPageActions } from './rights.js';
+import { endpoint } from './s3.js';
 import { undoDialog } from './undo.js';
 
 /** The number of rows that the list shows at first, and that "Show more" adds. */
@@ -13,11 +17,15 @@ export async function objectsPage(app, page, signal) {
   const { bucket, prefix = '' } = page;
   const view = { app, page: { ...page, object: '' }, bucket, prefix, rows: step, selected: new Set(), list: h('div') };
   view.change = parameters => change(view, parameters);
+  if (app.secure && app.may('s3:GetBucketPolicy')) {
+    view.access = await publicAccess(app.s3, bucket, prefix).catch(() => null);
+  }
   [view.versioning] = await Promise.all([app.s3.versioning(bucket).catch(() => ''), fill(view, signal)]);
   app.folder = view;
   if (page.object) queueMicrotask(() => objectDialog(app, page));
   return [
-    h('div', { class: 'head' }, crumbs(app, bucket, prefix), tabs(app, bucket, 'objects')),
+    h('div', { class: 'head' }, crumbs(app, bucket, prefix),
+      view.access && isPublic(view.access) && publicBadge(view.access), tabs(app, bucket, 'objects')),
     toolbar(view), view.list,
   ];
 }
@@ -35,14 +43,15 @@ export function crumbs(app, bucket, prefix, page = {}) {
 
 /** Returns the links between the pages of a bucket. */
 export const tabs = (app, bucket, current) => !app.visitor && h('nav', { class: 'tabs', 'aria-label': 'Bucket' },
-  [['objects', 'Objects', { bucket }], ['history', 'History', { bucket, view: 'history' }],
-    ['settings', 'Settings', { bucket, view: 'settings' }]].map(([name, label, target]) =>
+  [['objects', 'Objects', { bucket }], app.may('ozone:ReadHistory') && ['history', 'History', { bucket, view: 'history' }],
+    settingsPageActions.some(action => app.may(action)) && ['settings', 'Settings', { bucket, view: 'settings' }],
+  ].filter(Boolean).map(([name, label, target]) =>
     h('a', { href: app.url(target), 'aria-current': name === current && 'page' }, label)));
 
 function toolbar(view) {
   const { app, page, bucket, prefix } = view;
   let timer;
-  const search = h('input', { type: 'search', value: page.search, placeholder: 'Search names', 'aria-label': 'Search names',
+  const search = h('input', { type: 'search', value: page.search, placeholder: 'Search', 'aria-label': 'Search names',
     autocomplete: 'off', spellcheck: 'false', oninput: () => {
       clearTimeout(timer);
       timer = setTimeout(() => change(view, { search: search.value }), 250);
@@ -57,26 +66,33 @@ function toolbar(view) {
   });
   const tool = (symbol, label, onclick, type) =>
     h('button', { type: 'button', class: type, title: label, 'aria-label': label, onclick }, icon(symbol), h('span', { class: 'wide' }, label));
-  return h('div', { class: 'bar tools-row' }, search, view.versioning && h('label', { class: 'choice deleted' }, deleted, 'Show deleted'),
-    h('span', { class: 'space' }), !app.visitor && [
-      tool('link', 'Connect', () => connect(app, bucket)), tool('undo', 'Undo…', () => undoDialog(app, bucket, prefix)),
+  return h('div', { class: 'bar tools-row' }, search,
+    view.versioning && app.may('s3:ListBucketVersions') && h('label', { class: 'choice deleted' }, deleted, 'Show deleted'),
+    h('span', { class: 'space' }), !app.visitor && tool('link', 'Connect', () => connect(app, bucket)),
+    view.access && app.may('s3:PutBucketPolicy') &&
+      tool('globe', 'Public access…', () => guard(() => publicDialog(app, bucket, prefix))),
+    app.may('ozone:Undo') && tool('undo', 'Undo…', () => undoDialog(app, bucket, prefix)),
+    app.may('s3:PutObject') && [
       tool('folder', 'New folder', () => newFolder(view)), tool('upload', 'Upload folder', () => folder.click(), 'wide'),
       tool('upload', 'Upload files', () => files.click(), 'primary'), files, folder]);
 }
 
 /** Shows what programs need to use the bucket. */
-function connect({ s3: { region } }, bucket) {
-  const { origin } = location;
+function connect(app, bucket) {
+  const { region, user } = app.s3;
   const examples = {
-    'AWS CLI': `aws --endpoint-url ${origin} s3 ls s3://${bucket}`,
-    'mc': `mc alias set store ${origin} ACCESS_KEY SECRET_KEY\nmc ls store/${bucket}`,
-    'Python': `s3 = boto3.client("s3", endpoint_url="${origin}")\ns3.list_objects_v2(Bucket="${bucket}")`,
+    'AWS CLI': `aws --endpoint-url ${endpoint} s3 ls s3://${bucket}`,
+    'mc': `mc alias set store ${endpoint} ACCESS_KEY SECRET_KEY\nmc ls store/${bucket}`,
+    'Python': `s3 = boto3.client("s3", endpoint_url="${endpoint}")\ns3.list_objects_v2(Bucket="${bucket}")`,
   };
   open(h('dialog', { class: 'wide-dialog', 'aria-labelledby': 'connect-title' }, h('form', { method: 'dialog', class: 'code' },
     h('h2', { id: 'connect-title' }, `Connect to ${bucket}`),
-    h('dl', {}, Object.entries({ Endpoint: origin, Region: region, Bucket: bucket }).map(([name, value]) => [h('dt', {}, name), h('dd', {}, h('code', {}, value))])),
+    h('dl', {}, Object.entries({ Endpoint: endpoint, Region: region, Bucket: bucket }).map(([name, value]) => [h('dt', {}, name), h('dd', {}, h('code', {}, value))])),
     Object.entries(examples).map(([name, code]) => h('div', {}, h('h3', {}, name), h('pre', {}, code))),
-    h('div', { class: 'actions' }, h('button', { class: 'primary' }, 'Done')))));
+    h('div', { class: 'actions' },
+      user && !user.provider && app.may('iam:CreateAccessKey') &&
+        h('button', { onclick: () => guard(() => keyDialog(app, { bucket })) }, icon('key'), 'Create access key'),
+      h('button', { class: 'primary' }, 'Done')))));
 }
 
 /** Shows the list again, with other parameters if there are any. The rest of the page and the focus remain. */
@@ -114,7 +130,7 @@ function empty({ app, prefix, page: { search } }) {
       h('p', {}, 'No name here contains “', h('bdi', {}, search), '”.'));
   }
   return h('div', { class: 'card empty' }, icon('upload'), h('h2', {}, prefix ? 'This folder is empty' : 'This bucket is empty'),
-    !app.visitor && h('p', {}, 'Drop files or folders here, or choose “Upload files”.'));
+    app.may('s3:PutObject') && h('p', {}, 'Drop files or folders here, or choose “Upload files”.'));
 }
 
 function newFolder({ app, bucket, prefix }) {

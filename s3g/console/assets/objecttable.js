@@ -3,7 +3,9 @@
 import { count, h, icon, iconButton, shortName, size, time } from './dom.js';
 import { deleteObjects, restore } from './delete.js';
 import { download, downloadArchive } from './download.js';
+import { folderSize } from './folder_size.js';
 import { most } from './listing.js';
+import { publicBadge } from './public_access.js';
 import { rename } from './rename.js';
 import { copyLink } from './share.js';
 
@@ -51,11 +53,14 @@ function column(view, name, label) {
 
 const nameOf = ({ prefix }, key) => key.slice(prefix.length);
 
-function folderRow({ app, page, bucket, prefix }, key, box) {
+function folderRow({ app, page, bucket, prefix, access }, key, box) {
   const name = nameOf({ prefix }, key).slice(0, -1) || '/';
   const href = app.url({ bucket, prefix: key, deleted: page.deleted });
-  return h('tr', {}, box(key), h('td', { class: 'name' }, icon('folder'), h('a', { href }, shortName(name))),
-    h('td', { class: 'size' }), h('td', { class: 'date' }), h('td', { class: 'tools' }));
+  const opened = access?.Folders.find(folder => folder.Prefix === key);
+  return h('tr', {}, box(key),
+    h('td', { class: 'name' }, icon('folder'), h('a', { href }, shortName(name)), opened && publicBadge(opened)),
+    h('td', { class: 'size' }, folderSize(app, bucket, key, name)),
+    h('td', { class: 'date' }), h('td', { class: 'tools' }));
 }
 
 function objectRow(view, o, box) {
@@ -65,13 +70,15 @@ function objectRow(view, o, box) {
     return h('tr', { class: 'deleted' }, h('td', { class: 'check' }),
       h('td', { class: 'name' }, icon('file'), link, h('span', { class: 'badge' }, 'Deleted')),
       h('td', { class: 'size' }), h('td', { class: 'date' }, time(o.modified)),
-      h('td', { class: 'tools' }, iconButton('undo', `Restore ${name}`, () => restore(app, bucket, [o]))));
+      h('td', { class: 'tools' }, app.may('s3:DeleteObjectVersion') &&
+        iconButton('undo', `Restore ${name}`, () => restore(app, bucket, [o]))));
   }
   return h('tr', {}, box(o.key), h('td', { class: 'name' }, icon('file'), link),
     h('td', { class: 'size', title: count(o.size, 'byte') }, size(o.size)),
     h('td', { class: 'date' }, time(o.modified)),
-    h('td', { class: 'tools' }, iconButton('link', `Copy link to ${name}`, () => copyLink(app, target)),
-      iconButton('download', `Download ${name}`, () => download(app, bucket, o.key))));
+    h('td', { class: 'tools' }, app.may('s3:GetObject') && [
+      iconButton('link', `Copy link to ${name}`, () => copyLink(app, target)),
+      iconButton('download', `Download ${name}`, () => download(app, bucket, o.key))]));
 }
 
 /** Returns what can be done with the chosen keys. Those of folders end with a slash. */
@@ -85,9 +92,11 @@ function actions({ app, bucket, prefix }, chosen) {
     h('button', { type: 'button', class: type, onclick }, icon(symbol), label);
   return [
     h('span', {}, `${chosen.length.toLocaleString()} selected`),
-    button('Download', 'download', save),
-    one && !app.visitor && button('Rename', 'edit', () => rename(app, bucket, chosen[0])),
-    !app.visitor && button('Delete', 'trash', () => deleteObjects(app, bucket, { keys, folders }), 'danger'),
+    app.may('s3:GetObject') && button('Download', 'download', save),
+    one && app.may('s3:GetObject', 's3:PutObject', 's3:DeleteObject') &&
+      button('Rename', 'edit', () => rename(app, bucket, chosen[0])),
+    app.may('s3:DeleteObject') &&
+      button('Delete', 'trash', () => deleteObjects(app, bucket, { keys, folders }), 'danger'),
   ].filter(Boolean);
 }
 

@@ -13,10 +13,11 @@ export async function overviewPage(app, _, signal) {
   const read = () => Promise.all([get('ozone-status'), get('ozone-buckets')]);
   const show = ([cluster, buckets]) => {
     const choose = value => { ofDay = value; show([cluster, buckets]); };
-    replace(content, [summary(cluster.Status), tiles(cluster, buckets),
+    replace(content, [summary(cluster.Status, cluster.HasBackup), tiles(cluster, buckets),
       buckets.length > 0 && cluster.Load && charts(cluster, ofDay, choose), jobs(cluster.Status), storage(cluster.Status.Encoding),
       buckets.length > 0 && usedSpace(cluster.Status), largest(app, buckets),
-      cluster.Status.Disks ? disks(app, cluster.Status.Disks, update) : servers(cluster)].filter(Boolean));
+      cluster.Status.Disks ? disks(app, cluster.Status.Disks, update) : servers(cluster),
+      h('p', { class: 'dim' }, `Mini Ozone ${cluster.Version}`)].filter(Boolean));
   };
   const update = () => read().then(show, error => {
     if (error.code === 'ExpiredToken') app.show();
@@ -28,12 +29,16 @@ export async function overviewPage(app, _, signal) {
   return [h('h1', { class: 'hidden' }, 'Overview'), content];
 }
 
-function summary({ Safety: safety, Problems: problems, Notes: notes, Copies: copies, CopyBytes: bytes, CheckPassed: checked }) {
+function summary({ Safety: safety, Problems: problems, Notes: notes, Copies: copies, CopyBytes: bytes, CheckPassed: checked }, hasBackup) {
   const passed = new Date(checked);
   const check = h('p', { class: 'dim' }, passed.getFullYear() > 1970 ? `The store last passed a check on ${passed.toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })}.`
     : 'No check of the store has passed yet.');
   const repairs = copies > 0 && h('p', { class: 'dim' }, `${count(copies, 'container')} being copied or repaired (${size(bytes)}).`);
   const remarks = (notes ?? []).map(n => h('p', {}, h('bdi', {}, n.text)));
+  if (!hasBackup) {
+    remarks.push(h('p', {}, 'The store has no continuous backup. ', h('code', {}, 'ozone backup --help'),
+      ' says how to set one up.'));
+  }
   const mayFail = h('p', {}, h('strong', {}, safety.summary));
   if (!problems?.length) {
     return h('section', { class: 'card verdict good' }, icon('check'), h('div', {}, h('h2', {}, 'The store is healthy'), mayFail,

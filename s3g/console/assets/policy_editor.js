@@ -6,15 +6,28 @@ const document = (...statements) => JSON.stringify({ Version: '2012-10-17', Stat
 const allow = (actions, ...resources) => ({ Effect: 'Allow', Action: actions, Resource: resources });
 const arns = bucket => [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`];
 
-/** Common policies for a bucket. */
-const templates = {
-  'Read and write': bucket => document(allow('s3:*', ...arns(bucket))),
-  'Read': bucket => document(allow(['s3:GetObject*', 's3:ListBucket*', 's3:GetBucketLocation'], ...arns(bucket))),
-  'Upload only': bucket => document(allow('s3:PutObject', arns(bucket)[1])),
-  'Everything except deleting': bucket => document(allow('s3:*', ...arns(bucket)), { Effect: 'Deny', Action: 's3:Delete*', Resource: arns(bucket) }),
-};
-
 const all = '*';
+
+const reading = [
+  's3:GetObject*', 's3:ListBucket*', 's3:GetBucketLocation', 's3:GetBucketVersioning',
+  's3:GetBucketObjectLockConfiguration',
+];
+const uploading = ['s3:PutObject', 's3:AbortMultipartUpload', 's3:ListMultipartUploadParts'];
+const writing = [...uploading, 's3:CreateBucket']; // some clients create their bucket before each upload
+const deleting = ['s3:DeleteObject', 's3:DeleteObjectVersion'];
+const tagging = ['s3:PutObjectTagging', 's3:DeleteObjectTagging']; // a tag can make a lifecycle rule delete the object
+
+const allowIn = (bucket, ...actions) =>
+  allow([...actions.flat(), ...bucket === all ? ['s3:ListAllMyBuckets'] : []], ...arns(bucket));
+
+/** Common policies for a bucket. None can change its settings, because those can publish and delete objects. */
+export const templates = {
+  'Read and write': bucket => document(allowIn(bucket, reading, writing, deleting, tagging)),
+  'Read': bucket => document(allowIn(bucket, reading)),
+  'Upload only': bucket => document(allow([...uploading, 's3:GetBucketLocation'], ...arns(bucket))),
+  'Read, upload and overwrite, but not delete': bucket =>
+    document(allowIn(bucket, reading, writing), { Effect: 'Deny', Action: deleting, Resource: arns(bucket) }),
+};
 
 /** Returns a field with the document, and read, which returns it. With buckets, it offers templates for them. */
 export function policyEditor(text, { buckets, label = 'Policy document', check = checkPolicy } = {}) {

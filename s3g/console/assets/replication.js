@@ -1,6 +1,6 @@
 // The card with the targets to which a bucket is replicated.
 
-import { ask, choice, field, h, problem } from './dom.js';
+import { ask, choice, field, h, problem, readOnly } from './dom.js';
 
 /** Returns a list with the card, which is empty for those who are no administrators. */
 export async function replicationCard(app, bucket) {
@@ -27,6 +27,7 @@ export async function replicationCard(app, bucket) {
   h('div', { class: 'actions' }, h('button', { type: 'button', onclick: add }, 'Add a target…')));
   try {
     await show();
+    if (!app.may('admin:SetBucketTarget')) readOnly(body);
   } catch (error) {
     if (error.code === 'AccessDenied') return [];
     body.replaceChildren(problem(error));

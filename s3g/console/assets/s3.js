@@ -7,6 +7,9 @@ import { build, children, parse, text } from './xml.js';
 /** The largest number of keys in a request that lists or deletes them. */
 export const maxKeys = 1000;
 
+/** The URL of S3 for other people and programs. */
+export const endpoint = new URL(document.body.dataset.endpoint || location.origin).origin;
+
 const busy = 'The server is busy. Try again in a moment.';
 const sameName = 'There is already a bucket with this name.';
 
@@ -81,11 +84,11 @@ export class S3 {
   }
 
   /** Returns a complete URL that needs no further authorization for some seconds. */
-  link(target, seconds, method = 'GET') {
+  link(target, seconds, method = 'GET', origin = location.origin) {
     if (!this.overrides) target = { ...target, query: Object.fromEntries(Object.entries(target.query ?? {}).filter(([name]) => !name.startsWith('response-'))) };
-    const request = this.#request(method, target);
+    const request = { ...this.#request(method, target), host: new URL(origin).host };
     const query = this.user ? presign(request, this.user, this.region, this.now(), seconds) : request.query;
-    return location.origin + this.#url(target, query);
+    return origin + this.#url(target, query);
   }
 
   /**

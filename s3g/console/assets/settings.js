@@ -1,10 +1,12 @@
 // The settings of a bucket. Each is a document of S3: a form for the common cases, and the whole
 // document for the rest.
 
-import { choice, count, field, h, iconButton, icon, problem, select, size } from './dom.js';
+import { choice, count, field, h, iconButton, icon, problem, radios, readOnly, select, size } from './dom.js';
 import { deleteBucket, versioningDocument } from './buckets.js';
 import { tabs } from './objects.js';
+import { publicAccess, publicForm } from './public_access.js';
 import { replicationCard } from './replication.js';
+import { settingActions } from './rights.js';
 import { S3Error } from './s3.js';
 import { duration } from './undo.js';
 import { build, children, format, parse, text } from './xml.js';
@@ -13,7 +15,8 @@ export async function settingsPage(app, { bucket }) {
   await app.s3.send('HEAD', { bucket });
   const cards = (await Promise.all([versioning, undo, policy, quota, redundancy, lifecycle, encryption, cors, notifications].map(setting => card(app, bucket, setting(bucket, app))))).filter(Boolean);
   if (cards.length < 2) throw new S3Error(403, 'AccessDenied', 'Only the owner of this bucket can see and change its settings.');
-  cards.push(...await replicationCard(app, bucket), others(app, bucket), h('section', { class: 'card' }, h('h2', {}, 'Delete bucket'),
+  cards.push(...await replicationCard(app, bucket), others(app, bucket));
+  if (app.may('s3:DeleteBucket')) cards.push(h('section', { class: 'card' }, h('h2', {}, 'Delete bucket'),
     h('p', { class: 'dim' }, 'This deletes the bucket and, if you want, everything in it.'),
     h('div', { class: 'actions' }, h('button', { type: 'button', class: 'danger', onclick: () => deleteBucket(app, bucket) }, 'Delete bucket…'))));
   return [
@@ -34,7 +37,8 @@ const index = cards => h('nav', { class: 'tabs index', 'aria-label': 'Settings o
 /**
  * Returns the card of a setting, which has a title, a description, the name of the document, and
  * form. form receives the document, "" if there is none. It returns null if the form cannot
- * represent the document, or fields and read, which returns the new document. empty replaces an empty
+ * represent the document, or fields and read, which returns the new document, or save.
+ * empty replaces an empty
  * document, if the setting cannot be deleted. Returns null if the user may not read the setting.
  */
 async function card(app, bucket, { title, about, name, form, json, empty = '' }) {
@@ -45,7 +49,7 @@ async function card(app, bucket, { title, about, name, form, json, empty = '' })
   const fail = error => status.replaceChildren(problem(error));
   const show = async () => {
     const doc = await app.s3.document({ bucket }, name);
-    const simple = form?.(doc);
+    const simple = await form?.(doc);
     const editor = asDocument || !simple ? wholeDocument(title, doc, json) : simple;
     mode.replaceChildren(asDocument ? 'Edit as form' : `Edit as ${json ? 'JSON' : 'XML'}`);
     mode.hidden = !simple;
@@ -55,7 +59,7 @@ async function card(app, bucket, { title, about, name, form, json, empty = '' })
       event.preventDefault();
       save.disabled = true;
       try {
-        await app.s3.setDocument({ bucket }, name, editor.read() || empty);
+        await (editor.save?.() ?? app.s3.setDocument({ bucket }, name, editor.read() || empty));
         await show();
         status.replaceChildren(h('p', { class: 'good' }, 'Saved.'));
       } catch (error) {
@@ -64,6 +68,7 @@ async function card(app, bucket, { title, about, name, form, json, empty = '' })
       }
     } }, !simple && form && h('p', { class: 'dim' }, 'The form does not show all of these settings. Edit the document instead.'),
     editor.fields, h('div', { class: 'actions' }, mode, save)));
+    if (!app.may(settingActions[name])) readOnly(body);
   };
   const start = () => show().then(() => true, error => {
     body.replaceChildren(problem(error, start));
@@ -79,15 +84,6 @@ function wholeDocument(title, doc, json) {
   const area = h('textarea', { spellcheck: 'false', rows: Math.min(Math.max(pretty.split('\n').length, 6), 24) });
   area.value = pretty;
   return { fields: field(`${title}: ${json ? 'JSON' : 'XML'} document`, area, 'An empty document removes the setting.'), read: () => area.value.trim() };
-}
-
-/** Returns a group of radio buttons and read, which returns the chosen value. */
-function radios(name, options, value) {
-  const inputs = options.map(([v]) => h('input', { type: 'radio', name, value: v, checked: v === value }));
-  return {
-    element: h('fieldset', {}, h('legend', { class: 'hidden' }, name), options.map(([, label, hint], i) => choice(inputs[i], label, hint))),
-    read: () => inputs.find(i => i.checked)?.value ?? '',
-  };
 }
 
 const versioning = () => ({
@@ -119,30 +115,10 @@ const undo = () => ({
   },
 });
 
-/** Returns the policy that allows everyone some actions. */
-const publicPolicy = (bucket, list) => JSON.stringify({
-  Version: '2012-10-17',
-  Statement: [
-    { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: `arn:aws:s3:::${bucket}/*` },
-    ...list ? [{ Effect: 'Allow', Principal: '*', Action: 's3:ListBucket', Resource: `arn:aws:s3:::${bucket}` }] : [],
-  ],
-});
-
 const policy = (bucket, app) => ({
   title: 'Access', name: 'policy', json: true,
-  about: app.secure ? 'The bucket policy decides what other users may do.' : 'The bucket policy has no effect while the server is in open mode.',
-  form(doc) {
-    const documents = { private: '', read: publicPolicy(bucket, false), list: publicPolicy(bucket, true) };
-    const same = policy => JSON.stringify(policy && JSON.parse(policy)) === JSON.stringify(doc && JSON.parse(doc));
-    const current = Object.keys(documents).find(name => same(documents[name]));
-    if (!current) return null;
-    const { element, read } = radios('Access', [
-      ['private', 'Private', 'Only the owner and the users in its access control list'],
-      ['read', 'Anyone can download objects', 'Only with the exact name of an object'],
-      ['list', 'Anyone can list and download objects'],
-    ], current);
-    return { fields: element, read: () => documents[read()] };
-  },
+  about: app.secure ? 'What anyone may do without an access key. The JSON of the bucket policy can also name users.' : 'The bucket policy has no effect while the server is in open mode.',
+  form: async () => publicForm(app, bucket, await publicAccess(app.s3, bucket, '')),
 });
 
 const units = [['20', 'MiB'], ['30', 'GiB'], ['40', 'TiB']];
@@ -258,6 +234,10 @@ const cors = () => ({
       const values = name => children(rule, name).map(e => e.textContent);
       const input = name => h('input', { value: values(name).join(', '), spellcheck: 'false' });
       const origins = input('AllowedOrigin'), headers = input('AllowedHeader'), exposed = input('ExposeHeader');
+      if (!rule) { // uploads send a content type, and those in parts read the ETag
+        headers.value = '*';
+        exposed.value = 'ETag';
+      }
       origins.required = true;
       origins.placeholder = 'https://www.example.com';
       const boxes = methods.map(m => h('input', { type: 'checkbox', checked: rule ? values('AllowedMethod').includes(m) : m === 'GET' }));

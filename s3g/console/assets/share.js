@@ -1,17 +1,19 @@
 // Links to objects, for people without an access key.
 
 import { copy, field, guard, h, icon, notify, select, time } from './dom.js';
-import { S3 } from './s3.js';
+import { endpoint, S3 } from './s3.js';
 
 const hour = 3600, day = 24 * hour; // seconds
 
 /** Returns a link to an object, and its end: the time until when it is valid, if it is not valid forever. */
 async function link(app, target, seconds) {
-  const plain = new S3(app.s3.region, app.secure).link(target);
+  const unsigned = new S3(app.s3.region, app.secure);
   const anyone = { method: 'HEAD', credentials: 'omit', cache: 'no-store' };
-  if (!app.s3.user || await fetch(plain, anyone).then(r => r.ok, () => false)) return { url: plain };
+  if (!app.s3.user || await fetch(unsigned.link(target), anyone).then(r => r.ok, () => false)) {
+    return { url: unsigned.link(target, 0, 'GET', endpoint) };
+  }
   const end = Math.min(Date.now() + seconds * 1000, app.s3.user.expires ?? Infinity);
-  return { url: app.s3.link(target, seconds), end };
+  return { url: app.s3.link(target, seconds, 'GET', endpoint), end };
 }
 
 /** Says who can use a link. */

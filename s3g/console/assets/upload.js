@@ -28,7 +28,7 @@ export function acceptDrops(app) {
     e.preventDefault();
     const page = new URLSearchParams(location.search);
     const bucket = !page.get('view') && !document.querySelector('dialog[open]') && page.get('bucket');
-    if (bucket) listener(e, bucket, page.get('prefix') ?? '');
+    if (bucket && (app.visitor || app.may('s3:PutObject'))) listener(e, bucket, page.get('prefix') ?? '');
     else e.dataTransfer.dropEffect = 'none';
   });
   const show = (_, bucket, prefix) => {

@@ -28,13 +28,16 @@ export async function versionTable(app, target, changed) {
     h('td', { class: 'size' }, o.deleted ? 'Deleted' : size(o.size)),
     h('td', { class: 'tools' },
       o.latest && !o.deleted && h('span', { class: 'badge' }, 'Current'),
-      marker(o) && h('button', { type: 'button', onclick: () => restore(app, target.bucket, [o]) }, 'Restore'),
-      !o.latest && !o.deleted && h('button', { type: 'button', onclick: () => restoreVersion(o) }, 'Restore'),
+      marker(o) && app.may('s3:DeleteObjectVersion') &&
+        h('button', { type: 'button', onclick: () => restore(app, target.bucket, [o]) }, 'Restore'),
+      !o.latest && !o.deleted && app.may('s3:PutObject') &&
+        h('button', { type: 'button', onclick: () => restoreVersion(o) }, 'Restore'),
       !o.deleted && [
         current && !o.latest &&
           iconButton('compare', 'Compare this version', () => guard(() => compareVersion(app, target, o))),
         iconButton('download', 'Download this version', () => download(app, target.bucket, target.key, o.version))],
-      !marker(o) && iconButton('trash', 'Delete this version', () => deleteVersion(app, target, o, all, changed)))));
+      !marker(o) && app.may('s3:DeleteObjectVersion') &&
+        iconButton('trash', 'Delete this version', () => deleteVersion(app, target, o, all, changed)))));
   return h('table', { class: 'list small versions' },
     h('thead', {}, h('tr', {}, h('th', {}, 'Modified'), h('th', { class: 'size' }, 'Size'),
       h('th', {}, h('span', { class: 'hidden' }, 'Actions')))),

@@ -43,7 +43,7 @@ func (s *Service) isScrape(r *http.Request) bool {
 	}
 	auth := r.Header.Get("Authorization")
 	return r.Method == http.MethodGet && (auth == "" || strings.HasPrefix(auth, bearer)) && !request.Presigned(r) &&
-		request.VirtualBucket(r.Host, s.Domains) == ""
+		request.VirtualBucket(r.Context(), r.Host, s.Domains) == ""
 }
 
 // GetMetrics responds with the metrics of all servers in this process.

@@ -71,7 +71,7 @@ func (s *Service) path(r *http.Request) string {
 		return ""
 	}
 	if !strings.Contains(r.Header.Get("Authorization"), "//s3/aws4_request") ||
-		request.VirtualBucket(r.Host, s.Domains) != "" {
+		request.VirtualBucket(r.Context(), r.Host, s.Domains) != "" {
 		return ""
 	}
 	return path

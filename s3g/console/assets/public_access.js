@@ -1,0 +1,78 @@
+// What anyone may do without an access key. The gateway decides that, and proposes the changes of the bucket policy.
+
+import { ask, h, radios } from './dom.js';
+import { endpoint } from './s3.js';
+import { children, parse, text } from './xml.js';
+
+const verbs = { List: 'list', Read: 'download', Write: 'upload' };
+const rightsOf = access => Object.keys(verbs).filter(right => access[right]);
+const words = new Intl.ListFormat('en');
+
+export const isPublic = access => access.More || rightsOf(access).length > 0;
+
+/** Returns what is public in a bucket or a folder. */
+export const publicAccess = (s3, bucket, prefix, more) =>
+  s3.json({ bucket, query: { 'ozone-public': '', prefix, ...more } });
+
+/** Describes access that is public. */
+function sentence(access) {
+  const allowed = rightsOf(access).map(right => verbs[right]);
+  return allowed.length ? `Anyone can ${words.format(allowed)} objects.` : 'Some objects or requests are public.';
+}
+
+/** Returns the badge for access that is public. */
+export const publicBadge = access =>
+  h('span', { class: 'badge warn', title: sentence(access) }, rightsOf(access).length ? 'Public' : 'Partly public');
+
+/** Returns fields that show the access, and save, which applies the choice. */
+export function publicForm(app, bucket, access) {
+  const current = rightsOf(access).join() || (access.More ? '' : 'none');
+  const { element, read } = radios('Access', [
+    ['none', 'Private', 'Also closes the folders in it. Objects with a public access control list stay public.'],
+    ['Read', 'Anyone can download objects', 'Only with the exact name of an object'],
+    ['List,Read', 'Anyone can list and download objects'],
+  ], current);
+  element.querySelector('input').required = true;
+  const folder = f => h('p', {},
+    h('a', { href: app.url({ bucket, prefix: f.Prefix }) }, h('bdi', {}, f.Prefix)), ': ', sentence(f));
+  const state = isPublic(access) && h('p', {}, publicBadge(access), ' ', sentence(access),
+    access.ByACL && ' The access control list of the bucket is public.');
+  return {
+    fields: [state, access.Folders.map(folder), element],
+    save: () => setPublic(app.s3, bucket, access.Prefix, read()),
+  };
+}
+
+/** Gives everyone the rights, and fails if other rules of the bucket lead to another result. */
+async function setPublic(s3, bucket, prefix, rights) {
+  const proposal = await publicAccess(s3, bucket, prefix, { propose: rights });
+  await s3.setDocument({ bucket }, 'policy', proposal.Policy);
+  if (proposal.ByACL && !prefix) await removePublicGrants(s3, bucket);
+  const result = await publicAccess(s3, bucket, prefix);
+  if (rights === 'none' ? isPublic(result) : rightsOf(result).join() !== rights) {
+    throw new Error('Saved, but the rules of a folder above or of the bucket lead to another result: ' +
+      `${isPublic(result) ? sentence(result) : 'Nothing is public.'} Change them in the settings of the bucket.`);
+  }
+}
+
+async function removePublicGrants(s3, bucket) {
+  const acl = parse(await s3.document({ bucket }, 'acl'));
+  for (const grant of children(children(acl, 'AccessControlList')[0], 'Grant')) {
+    if (text(grant, 'Grantee', 'URI').endsWith('/AllUsers')) grant.remove();
+  }
+  await s3.setDocument({ bucket }, 'acl', new XMLSerializer().serializeToString(acl));
+}
+
+/** Opens the dialog that makes a folder public or private. */
+export async function publicDialog(app, bucket, prefix) {
+  const form = publicForm(app, bucket, await publicAccess(app.s3, bucket, prefix));
+  const address = `${endpoint}/${bucket}/${prefix.split('/').map(encodeURIComponent).join('/')}NAME`;
+  ask({
+    title: `Public access to ${prefix || bucket}`, action: 'Save',
+    content: [form.fields, h('p', { class: 'dim' }, 'Public objects are at ', h('code', {}, address), '.')],
+    async submit() {
+      await form.save();
+      await app.show();
+    },
+  });
+}
