@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net"
@@ -14,7 +15,7 @@ import (
 
 // StoreConfig returns the configuration for calls to a store. If neither --om, nor host, which comes from a URI,
 // nor a setting names the address, it is that of the store that runs on this machine. The admin key of such a
-// store needs no setting either. If several run, the one at the usual address is used, and a line says so.
+// store needs no setting either. If several run, a line says which one is used.
 func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	c, err := s.Config()
 	if err != nil {
@@ -35,6 +36,10 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	if s.om == "" && host == "" && !c.IsSet(OMAddressKey) {
 		switch {
 		case len(stores) == 1:
+			if chosen < 0 && s.Listens != nil && s.Listens(addresses[0]) { // containers do not announce themselves
+				fmt.Fprintf(s.Err, "Using the store in %s. All that are running: %s, --om %s (perhaps in Docker)\n",
+					stores[0].Data, choices(stores), ForPeople(addresses[0]))
+			}
 			chosen = 0
 		case chosen < 0:
 			return nil, ozerr.New(ozerr.InvalidArgument, "several stores are running, choose one: %s", choices(stores))
@@ -63,6 +68,13 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 		}
 	}
 	return c, nil
+}
+
+// listens reports whether a program on this machine accepts connections at an address.
+func listens(address string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+	defer cancel()
+	return dialOnce(ctx, address) == nil
 }
 
 // choices lists the flag for each store.

@@ -6,6 +6,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 )
 
@@ -27,6 +29,8 @@ type Environment struct {
 	Vars     []string  // as os.Environ
 	Home     string    // the user's home directory, "" if unknown
 	User     string    // the name under which commands call the store
+	// Listens reports whether a program accepts connections at an address; nil: only announced stores are found.
+	Listens func(address string) bool
 	// Running lists the folders where the stores of this machine announce themselves, see discovery.Dirs.
 	Running []string
 	Connect Connector
@@ -47,7 +51,7 @@ func SystemEnvironment() Environment {
 	home, _ := os.UserHomeDir()
 	return Environment{
 		In: os.Stdin, Out: Text(os.Stdout), Err: Text(os.Stderr),
-		Vars: os.Environ(), Home: home, User: loginName(), Running: discovery.Dirs(home),
+		Vars: os.Environ(), Home: home, User: loginName(), Running: discovery.Dirs(home), Listens: listens,
 		Connect: ConnectWithin(OMBudget),
 	}
 }
@@ -144,9 +148,21 @@ func (s *Session) OnURI(parse func(string) (URI, error),
 			return err
 		}
 		return s.WithCluster(cmd.Context(), a.Host, func(ctx context.Context, c Cluster) error {
-			return f(ctx, a, c, args)
+			return suggestS3Bucket(ctx, c, a, f(ctx, a, c, args))
 		})
 	}
+}
+
+// suggestS3Bucket adds advice to the error if photos/docs was read as a volume and a bucket, and photos is a bucket.
+func suggestS3Bucket(ctx context.Context, c Cluster, a URI, err error) error {
+	if !errors.Is(err, ozerr.VolumeNotFound) || a.Bucket == "" {
+		return err
+	}
+	if _, missing := c.GetBucket(ctx, client.S3Bucket(a.Volume), ""); missing != nil {
+		return err
+	}
+	return ozerr.New(ozerr.VolumeNotFound, "volume %s does not exist; for a path in the bucket, begin with s3://%[1]s/",
+		a.Volume)
 }
 
 // AddGlobalFlags defines the flags that every command has and stores their values in s.

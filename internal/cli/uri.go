@@ -9,13 +9,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
 )
 
-// URI is an argument that names a volume, a bucket or a key. The forms are Ozone's:
+// URI is an argument that names a volume, a bucket or a key. The forms are Ozone's, and S3's:
 //
 //	o3://host:port/volume/bucket/key   an om by host and port
 //	o3://host/volume/bucket/key        … by host, on the default port
 //	o3:///volume/bucket/key            the configured om
 //	/volume/bucket/key                 likewise
 //	volume/bucket/key                  likewise
+//	s3://bucket/key                    the same as /s3v/bucket/key
+//	bucket                             the same as /s3v/bucket, where a bucket is expected
 //
 // Everything after the bucket's slash is the key, byte for byte: "?", "#", "%" and further
 // slashes have no special meaning.
@@ -28,7 +30,12 @@ type URI struct {
 func parseURI(s string) (URI, error) {
 	var a URI
 	rest := s
-	if scheme, after, ok := cutScheme(s); ok {
+	if scheme, after, ok := cutScheme(s); scheme == "s3" || scheme == "s3a" {
+		if strings.Trim(after, "/") == "" {
+			return a, badURI(s, "the bucket name is empty")
+		}
+		rest = S3Volume + "/" + after
+	} else if ok {
 		if err := checkScheme(scheme, s); err != nil {
 			return a, err
 		}
@@ -62,10 +69,8 @@ func checkScheme(scheme, uri string) error {
 	case "http", "https":
 		return badURI(uri,
 			"the shell does not speak HTTP; use o3://host:port/volume/bucket/key, or an S3 client for the S3 endpoint")
-	case "s3", "s3a":
-		return badURI(uri, "the S3 bucket NAME is /"+S3Volume+"/NAME here")
 	default:
-		return badURI(uri, "unknown scheme "+scheme+"://; use o3://")
+		return badURI(uri, "unknown scheme "+scheme+"://; use s3:// or o3://")
 	}
 }
 
@@ -96,6 +101,9 @@ func ParseRoot(s string) (URI, error) {
 // something below it.
 func parseAt(s string, level Level, below bool) (URI, error) {
 	a, err := parseURI(s)
+	if level >= BucketLevel && IsBareName(s) {
+		a.Volume, a.Bucket = S3Volume, a.Volume
+	}
 	switch {
 	case err != nil:
 	case a.Volume == "":
@@ -103,13 +111,27 @@ func parseAt(s string, level Level, below bool) (URI, error) {
 	case level >= BucketLevel && a.Bucket == "":
 		err = badURI(s, "bucket name is required")
 	case level == KeyLevel && a.Key == "":
-		err = badURI(s, "key name is required")
+		err = badURI(s, "key name is required, as in s3://bucket/key or /volume/bucket/key")
 	case level == VolumeLevel && a.Bucket != "":
 		err = badURI(s, "delimiters (/) are not allowed in a volume name")
 	case level == BucketLevel && !below && strings.Trim(a.Key, "/") != "":
 		err = badURI(s, "delimiters (/) are not allowed in a bucket name")
 	}
 	return a, err
+}
+
+// IsBareName reports whether an argument is a single name, such as photos or photos/.
+func IsBareName(s string) bool {
+	name := strings.TrimSuffix(s, "/")
+	return name != "" && !strings.Contains(name, "/")
+}
+
+// BucketName returns the name in photos or s3://photos, for commands that reach a bucket through S3.
+func BucketName(s string) string {
+	if name := strings.TrimPrefix(s, "s3://"); IsBareName(name) {
+		return strings.TrimSuffix(name, "/")
+	}
+	return s
 }
 
 // ParseVolume parses an argument that must name a volume.
@@ -153,9 +175,6 @@ func (a URI) KeyRef() client.KeyRef {
 // ParseS3Bucket parses an argument that names a bucket by its S3 name, or by volume and
 // bucket.
 func ParseS3Bucket(s string) (URI, error) {
-	if name, ok := strings.CutPrefix(s, "s3://"); ok {
-		return ParseBucket("/" + S3Volume + "/" + name)
-	}
 	a, err := parseURI(s)
 	if err == nil && a.Volume != "" && a.Bucket == "" {
 		a.Volume, a.Bucket = "", a.Volume

@@ -19,6 +19,7 @@ func TestParseURI(t *testing.T) {
 		{"o3:///", "", "", "", ""},
 		{"o3://om", "om", "", "", ""},
 		{"o3://om:9862/", "om:9862", "", "", ""},
+		{"s3://b/dir/k", "", "s3v", "b", "dir/k"},
 		{"vol", "", "vol", "", ""},
 		{"/vol/", "", "vol", "", ""},
 		{"vol/b", "", "vol", "b", ""},
@@ -50,7 +51,7 @@ func TestParseURI(t *testing.T) {
 
 func TestParseURIRefuses(t *testing.T) {
 	for _, in := range []string{
-		"http://host/vol", "https://host/vol", "s3://bucket/key", "o3fs://b.vol/key", "://vol",
+		"http://host/vol", "https://host/vol", "s3://", "s3:///key", "o3fs://b.vol/key", "://vol",
 		"o3://om:/vol", "o3://a:b:c/vol", "vol//key",
 	} {
 		if a, err := parseURI(in); !errors.Is(err, ozerr.InvalidArgument) {
@@ -66,8 +67,11 @@ func TestParseLevels(t *testing.T) {
 	}
 	tests := map[string]string{ // argument → parsers that take it
 		"":         "root",
-		"v":        "volume s3",
-		"v/":       "volume s3",
+		"v":        "volume bucket prefix s3",
+		"v/":       "volume bucket prefix s3",
+		"/v":       "volume s3",
+		"s3://b":   "bucket prefix s3",
+		"s3://b/k": "prefix key",
 		"v/b":      "bucket prefix s3",
 		"v/b/":     "bucket prefix s3",
 		"v/b/k":    "prefix key",

@@ -67,6 +67,9 @@ func printStatus(out io.Writer, status client.ClusterStatus) error {
 	}
 	if status.CheckFigures() == nil {
 		b.WriteString(describeFigures(s, status.Encoding))
+		if !status.HasBackup() {
+			b.WriteString("Backup     no continuous backup; \"ozone backup --help\" says how to set one up\n")
+		}
 	} else {
 		fmt.Fprintf(&b, "Disks      %s\n", countDisks(s.Disks))
 	}

@@ -71,6 +71,7 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 			for _, arg := range args[1:] {
 				r.folders = append(r.folders, cli.ExpandFolders(arg)...)
 			}
+			r.bucket = cli.BucketName(r.bucket)
 			if err := r.checkOptions(); err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package freon
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,11 @@ func (k *keyLoad) addFlags(cmd *cobra.Command) {
 	k.loadOptions.addFlags(cmd)
 	cmd.Flags().StringVarP(&k.Volume, "volume", "v", "vol1", "`volume`, created if it does not exist")
 	cmd.Flags().StringVarP(&k.Bucket, "bucket", "b", "bucket1", "`bucket`, created if it does not exist")
+	cmd.PersistentPreRun = func(*cobra.Command, []string) {
+		if strings.HasPrefix(k.Bucket, "s3://") {
+			k.BucketRef = client.S3Bucket(cli.BucketName(k.Bucket))
+		}
+	}
 }
 
 // key returns the n-th key of the run.
@@ -31,11 +37,13 @@ func (k *keyLoad) key(n int64) client.KeyRef {
 
 // ensureBucket creates the volume and the bucket if they do not exist.
 func (k *keyLoad) ensureBucket(ctx context.Context, c cli.Cluster) error {
-	err := c.CreateVolume(ctx, k.Volume, "")
-	if err != nil && !errors.Is(err, ozerr.VolumeAlreadyExists) {
+	o := client.CreateBucketOptions{Volume: k.Volume, Bucket: k.Bucket}
+	if k.Volume == "" {
+		o.Volume, o.S3 = cli.S3Volume, true
+	} else if err := c.CreateVolume(ctx, k.Volume, ""); err != nil && !errors.Is(err, ozerr.VolumeAlreadyExists) {
 		return err
 	}
-	_, err = c.CreateBucket(ctx, client.CreateBucketOptions{Volume: k.Volume, Bucket: k.Bucket})
+	_, err := c.CreateBucket(ctx, o)
 	if errors.Is(err, ozerr.BucketAlreadyExists) || errors.Is(err, ozerr.BucketAlreadyOwned) {
 		return nil
 	}

@@ -106,6 +106,7 @@ func newS3KeyLoadCommand(s *cli.Session) *cobra.Command {
 	}
 	o.addFlags(cmd)
 	f := cmd.Flags()
+	cmd.PersistentPreRun = func(*cobra.Command, []string) { o.bucket = cli.BucketName(o.bucket) }
 	f.StringVarP(&o.bucket, "bucket", "b", "bucket1", "`bucket`, created if it does not exist")
 	f.VarP(sizeValue(&o.size), "size", "s", "`size` of a key, or of a part of a multipart upload")
 	f.BoolVar(&o.multipart, "multi-part-upload", false, "write every key as a multipart upload")

@@ -22,6 +22,7 @@ const long = `Work with keys as "hadoop fs" does with files. Paths are of the fo
   /vol1/bucket1/dir/file                      at the configured metadata server
   ofs://om.example.com/vol1/bucket1/dir/file  at that metadata server
   o3fs://bucket1.vol1/dir/file                in one bucket
+  s3://photos/dir/file                        in an S3 bucket
 
   ozone fs -mkdir -p /vol1/bucket1/logs
   ozone fs -put -f app.log /vol1/bucket1/logs/

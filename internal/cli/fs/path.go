@@ -28,6 +28,13 @@ func parse(arg string) (place, error) {
 	case "ofs", "o3":
 		p.Host = authority
 		return p.at(rest), nil
+	case "s3", "s3a":
+		if authority == "" {
+			return place{}, fmt.Errorf("%s: expected s3://bucket/path", arg)
+		}
+		p.inBucket, p.Volume, p.Bucket = true, cli.S3Volume, authority
+		p.Key = strings.TrimPrefix(path.Clean("/"+rest), "/")
+		return p, nil
 	case "o3fs":
 		parts := strings.SplitN(authority, ".", 3)
 		if len(parts) < 2 {
@@ -40,7 +47,7 @@ func parse(arg string) (place, error) {
 		p.Key = strings.TrimPrefix(path.Clean("/"+rest), "/")
 		return p, nil
 	}
-	return place{}, fmt.Errorf("%s: unknown scheme; use /volume/bucket/path, ofs:// or o3fs://", arg)
+	return place{}, fmt.Errorf("%s: unknown scheme; use /volume/bucket/path, s3://, ofs:// or o3fs://", arg)
 }
 
 // omOf returns the om that the paths name, "" if none does. A command works with only one.

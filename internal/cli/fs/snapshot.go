@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
 )
@@ -14,7 +15,11 @@ const errNoBucket = problem("Only buckets have snapshots")
 func onBucket(do func(context.Context, *files, place, []string) error) func(context.Context, *files, flags,
 	[]string) error {
 	return func(ctx context.Context, f *files, _ flags, args []string) error {
-		p, err := parse(args[0])
+		bucket := args[0]
+		if cli.IsBareName(bucket) {
+			bucket = "s3://" + bucket
+		}
+		p, err := parse(bucket)
 		if err != nil {
 			return err
 		}

@@ -26,9 +26,11 @@ func TestRunningStore(t *testing.T) {
 		t.Cleanup(func() { _ = store.Close() })
 		return store
 	}
+	inDocker := false
 	ozone := func(line string) outcome {
 		var out, errs bytes.Buffer
 		env := cli.Environment{In: strings.NewReader(""), Out: &out, Err: &errs, User: "alice", Running: dirs, Connect: cli.ConnectWithin(cli.OMBudget)}
+		env.Listens = func(string) bool { return inDocker }
 		code := run(t.Context(), env, strings.Fields(line))
 		return outcome{out.String(), errs.String(), code}
 	}
@@ -38,6 +40,12 @@ func TestRunningStore(t *testing.T) {
 			t.Errorf("%s: %s", command, r)
 		}
 	}
+
+	inDocker = true
+	if r := ozone("sh volume list"); !strings.Contains(r.err, "Using the store in "+secure.DataDir()) || !strings.Contains(r.err, ":9862") {
+		t.Errorf("beside a cluster in Docker: %s", r)
+	}
+	inDocker = false
 
 	open := start("false")
 	if r := ozone("sh volume list"); r.code != 255 || !strings.Contains(r.err, "--om "+open.OMAddress()+" ("+open.DataDir()+")") ||

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
 )
 
 const (
@@ -21,8 +22,16 @@ const (
 func TestCommandReference(t *testing.T) {
 	var page strings.Builder
 	fmt.Fprintf(&page, "# Commands\n\nDo not edit this page: `%s` generates it from the help texts. "+
-		"`ozone mc --help` lists the commands of the built-in S3 client.\n", updateReference)
-	writeReference(&page, newRootCommand(&cli.Session{}))
+		"[Everyday tasks](everyday.md) has examples.\n", updateReference)
+	root, client := newRootCommand(&cli.Session{}), mc.Commands()
+	entrance, _, err := root.Find([]string{"mc"}) // which passes its arguments to a separate tree of commands
+	if err != nil {
+		t.Fatal(err)
+	}
+	client.Short, client.Long = entrance.Short, entrance.Long
+	root.RemoveCommand(entrance)
+	root.AddCommand(client)
+	writeReference(&page, root)
 	if *update {
 		if err := os.WriteFile(referencePage, []byte(page.String()), 0o644); err != nil {
 			t.Fatal(err)

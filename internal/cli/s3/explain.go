@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,7 @@ met. Without --user the request is anonymous. A role is given by its ARN.
 
   ozone s3 explain --user alice --action s3:GetObject --resource bucket1/key1`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			d, err := access.Explain(ctx, c, user, action, resource)
+			d, err := access.Explain(ctx, c, user, action, strings.TrimPrefix(resource, "s3://"))
 			if iam.HasCode(err, "NoSuchEntity") {
 				return ozerr.New(ozerr.UserNotFound, "user %s does not exist", user)
 			}

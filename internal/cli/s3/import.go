@@ -62,7 +62,9 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 			if o.Keys != "" && len(buckets) != 1 {
 				return cli.Usagef("--keys needs exactly one bucket")
 			}
-			o.Buckets = buckets
+			for _, bucket := range buckets {
+				o.Buckets = append(o.Buckets, cli.BucketName(bucket))
+			}
 			if acceptFile != "" {
 				lines, err := os.ReadFile(acceptFile)
 				if err != nil {

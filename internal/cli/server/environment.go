@@ -128,7 +128,6 @@ func (e *environment) credentials() (credentials, error) {
 	for _, pair := range [][2]string{
 		{"MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"},
 		{"MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"},
-		{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"},
 	} {
 		access, err := e.secret(pair[0])
 		if err != nil {
@@ -158,6 +157,7 @@ func (e *environment) settings() (map[string]string, error) {
 	for key, value := range map[string]string{
 		"mini.s3g.region":       e.get("MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"),
 		"ozone.s3g.domain.name": e.get("MINIO_DOMAIN"),
+		"mini.s3g.public.url":   e.get("MINIO_SERVER_URL"),
 		"mini.s3g.cors.origins": e.get("MINIO_API_CORS_ALLOW_ORIGIN"),
 
 		"ozone.om.open.mpu.expire.threshold":         e.get("MINIO_API_STALE_UPLOADS_EXPIRY"),

@@ -79,7 +79,7 @@ created if necessary. If it is the only one, empty folders in it become buckets.
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&o.address, "address", "", "`host:port` of S3 (default :9000)")
-	f.StringVar(&o.consoleAddress, "console-address", "", "another `host:port` for browsers")
+	f.StringVar(&o.consoleAddress, "console-address", "", "`host:port` of the web console (default: that of S3)")
 	f.StringVarP(&o.certsDir, "certs-dir", "S", "",
 		"`folder` with public.crt and private.key for HTTPS (default ~/.minio/certs)")
 	f.StringVar(&o.TablesDir, "metadata-dir", "",

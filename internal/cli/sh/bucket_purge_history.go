@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -93,7 +92,7 @@ func purge(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.Bucket
 // printBackupNote says how long a backup of the whole store keeps what was purged.
 func printBackupNote(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 	status, err := c.Status(ctx)
-	if !slices.ContainsFunc(status.Jobs, func(j client.JobStatus) bool { return j.Job == client.BackupJob }) {
+	if !status.HasBackup() {
 		return err
 	}
 	return s.Printf("The backup keeps the data for mini.backup.keep, which is 30 days by default, and two more days; " +

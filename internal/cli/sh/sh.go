@@ -16,6 +16,8 @@ A volume holds buckets, a bucket holds keys. They are named by URIs:
   o3:///vol1/bucket1/dir/key             the same
   o3://host:9862/vol1/bucket1/dir/key    at that metadata server
   o3://host/vol1/bucket1/dir/key         at that metadata server, on the default port
+  s3://photos/dir/key                    in the S3 bucket photos
+  photos                                 that bucket itself
 
 Everything after the bucket is the key; "?", "#" and "%" have no special meaning.
 

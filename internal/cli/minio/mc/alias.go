@@ -79,6 +79,10 @@ func (s *session) save(c *configuration) error {
 
 // find returns the alias name: the one in the variable MC_HOST_name, or the configured one.
 func (s *session) find(name string) (alias, bool, error) {
+	if name == "s3:" { // s3://photos would otherwise be a folder on this machine
+		return alias{}, false, errors.New(`mc works with several stores, so write ALIAS/BUCKET in place of ` +
+			`s3://BUCKET; "mc alias list" shows the aliases`)
+	}
 	if value := s.getenv("MC_HOST_" + name); value != "" {
 		a, err := parseHost(value)
 		if err != nil {
@@ -252,7 +256,8 @@ func (s *session) newAliasRemoveCommand() *cobra.Command {
 }
 
 func noAlias(name string) error {
-	return fmt.Errorf("there is no alias %q; add it with: mc alias set %s URL ACCESSKEY SECRETKEY", name, name)
+	return fmt.Errorf("there is no alias %q; a bucket is written as ALIAS/BUCKET, and an alias is added with: "+
+		"mc alias set %[1]s URL ACCESSKEY SECRETKEY", name)
 }
 
 // known is find for an alias that must exist.

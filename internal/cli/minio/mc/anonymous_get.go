@@ -57,7 +57,9 @@ func accessWord(public authz.PublicAccess) string {
 func remarks(t target, public api.PublicAccess) string {
 	var lines strings.Builder
 	if accessWord(public.PublicAccess) == "custom" {
-		fmt.Fprintf(&lines, "Anyone can %s.\n", describe(public.PublicAccess))
+		if public.Rights != (authz.Rights{}) || len(public.Folders) == 0 {
+			fmt.Fprintf(&lines, "Anyone can %s.\n", describe(public.PublicAccess))
+		}
 		for _, folder := range public.Folders {
 			fmt.Fprintf(&lines, "In `%s/%s/%s`, anyone can %s.\n", t.alias, t.bucket, folder.Prefix, describe(folder))
 		}

@@ -196,10 +196,19 @@ func (s *session) newCORSCommand() *cobra.Command {
 			}
 			c, err := cors.ParseBucketCorsConfig(bytes.NewReader(content))
 			if err != nil {
-				return err
+				return fmt.Errorf("%s must be XML, as \"mc cors set --help\" shows it: %w", args[0], err)
 			}
 			return s.confirm(t.SetBucketCors(ctx, t.bucket, c), "Set bucket CORS config successfully.\n")
 		})
+	set.Long = `Replace the rules with those in an XML file such as this one:
+
+  <CORSConfiguration><CORSRule>
+    <AllowedOrigin>https://www.example.com</AllowedOrigin>
+    <AllowedMethod>GET</AllowedMethod>
+    <AllowedMethod>PUT</AllowedMethod>
+    <AllowedHeader>*</AllowedHeader>
+    <ExposeHeader>ETag</ExposeHeader>
+  </CORSRule></CORSConfiguration>`
 	get := s.bucketCommand("get ALIAS/BUCKET", "Print the rules", func(ctx context.Context, t target) error {
 		c, err := t.GetBucketCors(ctx, t.bucket)
 		if err == nil && c == nil {

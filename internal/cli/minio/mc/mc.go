@@ -52,9 +52,12 @@ func Main(ctx context.Context, args []string, in io.Reader, out, errs io.Writer,
 	return 0
 }
 
+// Commands returns the tree of mc's commands, for the reference.
+func Commands() *cobra.Command { return new(session).newRootCommand() }
+
 // HasCommand reports whether mc has a command with that name.
 func HasCommand(name string) bool {
-	return slices.ContainsFunc(new(session).newRootCommand().Commands(), func(c *cobra.Command) bool {
+	return slices.ContainsFunc(Commands().Commands(), func(c *cobra.Command) bool {
 		return c.Name() == name || c.HasAlias(name)
 	})
 }

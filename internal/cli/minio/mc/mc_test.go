@@ -98,6 +98,7 @@ func TestInitScript(t *testing.T) {
 	c.fails("rb --force my/bucket/logs", "not a bucket")
 	c.must("rb --force my/bucket my/other")
 	c.fails("stat my/bucket", "does not exist")
+	c.fails("cp mc.go s3://bucket/", "ALIAS/BUCKET")
 	c.must("alias rm my")
 	c.fails("ls my", `no alias "my"`)
 }
