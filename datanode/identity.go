@@ -205,6 +205,9 @@ func (id *identity) excludeMissing(fresh []string, known map[string]bool) (rest 
 
 // warnRemoved logs directories that were in use and are not configured any more.
 func (id *identity) warnRemoved(configured []string, known map[string]bool) {
+	if len(known) == 1 { // this list was read from the only directory, which is therefore here, perhaps at a new path
+		return
+	}
 	for _, dir := range slices.Sorted(maps.Keys(known)) {
 		if !slices.Contains(configured, dir) {
 			id.log.Error().Str("dir", dir).

@@ -143,9 +143,13 @@ func (r *tutorialReader) do(commands string) { r.script.WriteString(commands + "
 func (r *tutorialReader) follow(page string) {
 	text, err := os.ReadFile("../docs/" + page)
 	check(r.t, err)
-	blocks := regexp.MustCompile("(?ms)^```(sh|text)\n(.*?)\n```").FindAllStringSubmatch(string(text), -1)
+	r.followText(string(text))
+}
+
+func (r *tutorialReader) followText(text string) {
+	blocks := regexp.MustCompile("(?ms)^```(sh|text)\n(.*?)\n```").FindAllStringSubmatch(text, -1)
 	if len(blocks) == 0 {
-		r.t.Fatalf("%s has no commands", page)
+		r.t.Fatalf("%.40q has no commands", text)
 	}
 	for _, block := range blocks {
 		switch language, content := block[1], block[2]; {
