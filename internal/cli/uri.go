@@ -182,11 +182,3 @@ func ParseS3Bucket(s string) (URI, error) {
 	}
 	return ParseBucket(s)
 }
-
-// ParseAnyPrefix is ParsePrefix, but also accepts an S3 bucket as people write it: photos, or s3://photos/prefix.
-func ParseAnyPrefix(s string) (URI, error) {
-	if rest, ok := strings.CutPrefix(s, "s3://"); ok || !strings.Contains(strings.TrimSuffix(s, "/"), "/") {
-		s = "/" + S3Volume + "/" + rest
-	}
-	return ParsePrefix(s)
-}

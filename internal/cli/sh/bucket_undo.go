@@ -86,7 +86,7 @@ func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f.BoolVar(&u.keepSettings, "keep-settings", false, "accept the other settings of a bucket that was created again")
 	cmd.MarkFlagsMutuallyExclusive("settings", "keep-settings")
 	f.BoolVar(&u.dryRun, "dry-run", false, "list what would change, and change nothing")
-	cmd.RunE = u.s.OnURI(cli.ParseAnyPrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
+	cmd.RunE = u.s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 		u.store = c
 		return u.run(ctx, a, f.Arg(0))
 	})
