@@ -82,7 +82,7 @@ GOTEST := $(shell command -v gotestsum || echo go run gotest.tools/gotestsum@v1.
 # The race detector needs a C compiler.
 RACE := $(if $(CI)$(shell command -v cc),-race)
 # These tests use real clients, the browser and compose.
-END_TO_END := TestContainers|TestSecureLocalRun|TestConsole|TestDocuments|TestGoldenData|TestUndoWithAWSCLI
+END_TO_END := TestContainers|TestComposeHA|TestConsole|TestDocuments|TestEverydayTasks|TestGoldenData
 export RAPID_SEED ?= 1
 
 test: rules short conformance end-to-end failed-seeds lint ## the gate; with CI=true, a missing tool is a failure
