@@ -165,6 +165,9 @@ func suggestS3Bucket(ctx context.Context, c Cluster, a URI, err error) error {
 		a.Volume)
 }
 
+// NamedOM returns the value of --om, which a command that is printed as advice needs too.
+func (s *Session) NamedOM() string { return s.om }
+
 // AddGlobalFlags defines the flags that every command has and stores their values in s.
 func AddGlobalFlags(root *cobra.Command, s *Session) {
 	f := root.PersistentFlags()

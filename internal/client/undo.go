@@ -122,6 +122,8 @@ type UndoPlan struct {
 	Steps    []UndoStep
 	Next     []byte // empty on the last page
 	Warnings undowarning.List
+	// Began is when the first page was planned. As UndoOptions.Until, it limits an undo to what its preview has shown.
+	Began Moment
 }
 
 // UndoStep brings back one version, or deletes one.
@@ -177,7 +179,8 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		return step
 	})
 	warnings, err := c.undoWarnings(ctx, ref, o, plan)
-	return UndoPlan{Steps: steps, Next: plan.GetNext(), Warnings: warnings}, err
+	began := Moment{Index: plan.GetBeganIndex()}
+	return UndoPlan{Steps: steps, Next: plan.GetNext(), Warnings: warnings, Began: began}, err
 }
 
 // Restored is the result of Restore.

@@ -46,10 +46,21 @@ func addToSeries(list *ompb.AccidentList, r removal) {
 	}
 	list.Open = append(list.Open, s)
 	s.Whole = extended(s.Whole, change)
+	alike, other := s.Deletions, s.Overwrites
 	if r.Overwritten {
-		addToBurst(list, s.Overwrites, change)
-	} else {
-		addToBurst(list, s.Deletions, change)
+		alike, other = other, alike
+	}
+	addToBurst(list, alike, change)
+	countInBurst(other, change)
+}
+
+// countInBurst lets a change of the other kind wait too. It does not sustain the burst, but the undo of the burst's
+// period reverts it, and the list must not hide that.
+func countInBurst(b *ompb.Burst, change *ompb.Accident) {
+	if len(b.Waiting) > 0 {
+		extended(b.Waiting[len(b.Waiting)-1], change)
+	} else if b.Found != nil {
+		b.Waiting = append(b.Waiting, proto.CloneOf(change))
 	}
 }
 

@@ -365,3 +365,26 @@ func TestWipeOfVersionsIncludesItsDeleteMarkers(t *testing.T) {
 		})
 	}
 }
+
+func TestBurstCountsAllThatItsUndoReverts(t *testing.T) {
+	a := &busyApplication{machine: undoMachine(t)}
+	for _, key := range []string{"before", "early", "late", "after"} {
+		a.write(key)
+	}
+	for range 20 {
+		a.addSegment()
+	}
+	a.now += int64(time.Hour)
+	for i, key := range a.segments {
+		if other, ok := map[int]string{0: "before", 3: "early", 15: "late"}[i]; ok {
+			a.write(other)
+		}
+		a.after(time.Millisecond, remove("bkt", key))
+	}
+	a.write("after")
+	all, described := a.accidents("")
+	burst := all[len(all)-1]
+	if steps := a.plan(undoOf(burst)).Steps; len(steps) != 22 || burst.Overwritten != 2 || burst.Prefix != "" {
+		t.Errorf("the last of %q has %d steps", described, len(steps))
+	}
+}

@@ -40,6 +40,7 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 		u.warnings.Add(undowarning.Warning{Kind: undowarning.LostNewObjects})
 	}
 	u.addKeys(u.resume(r.After))
+	u.plan.BeganIndex = u.Began
 	for _, w := range u.warnings {
 		warning := &ompb.UndoWarning{Kind: string(w.Kind), Count: w.Count, First: w.First}
 		u.plan.Warnings = append(u.plan.Warnings, warning)

@@ -29,7 +29,7 @@ func (p *planner) endOfLastWrite() uint64 {
 			until = max(until, next.Version.CurrentSince)
 		}
 	}
-	if next.isUnfilled() && next.Version.CurrentSince <= until {
+	if since := next.Version.GetCurrentSince(); next.isUnfilled() && p.At < since && since <= until {
 		return next.End.Index
 	}
 	return until

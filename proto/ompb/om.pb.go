@@ -17562,7 +17562,7 @@ func (x *Series) GetOverwrites() *Burst {
 type Burst struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Found         *Accident              `protobuf:"bytes,1,opt,name=found,proto3" json:"found,omitempty"`                               // unset: no burst is going on
-	Waiting       []*Accident            `protobuf:"bytes,2,rep,name=waiting,proto3" json:"waiting,omitempty"`                           // single changes that may still become part of a burst
+	Waiting       []*Accident            `protobuf:"bytes,2,rep,name=waiting,proto3" json:"waiting,omitempty"`                           // changes that may still become part of a burst
 	LatestNs      []int64                `protobuf:"varint,3,rep,packed,name=latest_ns,json=latestNs,proto3" json:"latest_ns,omitempty"` // the times of the latest changes, the oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -18055,6 +18055,7 @@ type UndoPlan struct {
 	LostDeletions bool                   `protobuf:"varint,5,opt,name=lost_deletions,json=lostDeletions,proto3" json:"lost_deletions,omitempty"` // an exact undo cannot send all deletions that the targets of replication have missed
 	AtIndex       uint64                 `protobuf:"varint,810,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                 // the raft indexes of PlanUndo.at and PlanUndo.until
 	UntilIndex    uint64                 `protobuf:"varint,811,opt,name=until_index,json=untilIndex,proto3" json:"until_index,omitempty"`
+	BeganIndex    uint64                 `protobuf:"varint,7,opt,name=began_index,json=beganIndex,proto3" json:"began_index,omitempty"` // the raft index at which the first page was planned
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18141,6 +18142,13 @@ func (x *UndoPlan) GetAtIndex() uint64 {
 func (x *UndoPlan) GetUntilIndex() uint64 {
 	if x != nil {
 		return x.UntilIndex
+	}
+	return 0
+}
+
+func (x *UndoPlan) GetBeganIndex() uint64 {
+	if x != nil {
+		return x.BeganIndex
 	}
 	return 0
 }
@@ -24373,7 +24381,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"single_key\x18\n" +
 	" \x01(\bR\tsingleKeyJ\x04\b\t\x10\n" +
-	"\"\xcc\x02\n" +
+	"\"\xed\x02\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -24385,7 +24393,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0elost_deletions\x18\x05 \x01(\bR\rlostDeletions\x12\x1a\n" +
 	"\bat_index\x18\xaa\x06 \x01(\x04R\aatIndex\x12 \n" +
 	"\vuntil_index\x18\xab\x06 \x01(\x04R\n" +
-	"untilIndexJ\x04\b\x03\x10\x04J\x06\b\xd6\x03\x10\xd7\x03J\x06\b\xd7\x03\x10\xd8\x03J\x06\b\xec\x04\x10\xed\x04J\x06\b\xed\x04\x10\xee\x04\"M\n" +
+	"untilIndex\x12\x1f\n" +
+	"\vbegan_index\x18\a \x01(\x04R\n" +
+	"beganIndexJ\x04\b\x03\x10\x04J\x06\b\xd6\x03\x10\xd7\x03J\x06\b\xd7\x03\x10\xd8\x03J\x06\b\xec\x04\x10\xed\x04J\x06\b\xed\x04\x10\xee\x04\"M\n" +
 	"\vUndoWarning\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x14\n" +

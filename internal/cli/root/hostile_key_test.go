@@ -25,14 +25,11 @@ import (
 
 // TestHostileKey lets a thief send random requests, and follows docs/ransomware.md with the printed commands. The oracle
 // is S3 itself: none of the thief's credentials works, nobody reads more than before, and no new right or setting is left.
-//
-//	OZONE_TEST_SEEDS=4-99 go test ./internal/cli/root -run TestHostileKey
 func TestHostileKey(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	first, last := uint64(1), uint64(3)
-	_, _ = fmt.Sscanf(os.Getenv("OZONE_TEST_SEEDS"), "%d-%d", &first, &last)
-	for seed := first; seed <= last; seed++ {
+	first := testenv.Seed(t)
+	for seed := first; seed < first+3; seed++ {
 		stolen := []string{"readwrite", "AdministratorAccess", "root"}[seed%3]
 		t.Run(fmt.Sprint(stolen, ",seed=", seed), func(t *testing.T) {
 			t.Parallel()

@@ -78,7 +78,7 @@ func TestUndoOfOneObjectOrFolder(t *testing.T) {
 	w.ozone("undo -y s3://photos/dir", "1\n", 0)
 	w.ozone("undo -y photos/both/", "1\n", 0)
 	w.wantKeys("both/c", "dir/a")
-	w.ozone("undo -y photos/both --at 1h", "", 0)
+	w.ozone("undo -y photos/both --at 1h --om om2", "", 0, `For the folder, name "both/"`, "--exact --om")
 	w.wantKeys("both", "both/c", "dir/a")
 }
 
@@ -91,6 +91,8 @@ func TestUndoRefusesWhatItCannotFind(t *testing.T) {
 	}
 	w.ozone("undo -y photos/intact", "", 255, "no earlier content")
 	w.ozone("undo -y photos/hello.txt --by bob", "", 255, "no earlier content", "by bob")
+	w.put("bob", "intact")
+	w.ozone("undo -y photos/intact --at 1h", "", 255, "leave out --at")
 	w.ozone("sh snapshot create s3v/photos late", "", 0)
 	w.ozone("undo -y photos --at late --until 1h", "", 255, "ends before it begins")
 	w.wantKeys("intact")

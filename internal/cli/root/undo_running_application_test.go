@@ -57,3 +57,26 @@ func TestUndoFailsForAKeyThatIsWrittenMeanwhile(t *testing.T) {
 	w.ozone("undo photos -y", "1\n", 255, "Restored 1 key", "such as manifest", "stop those clients")
 	w.follow(w.ozone("undo photos -y", "1\n", 0), "To revert the later changes too", "Restored 1 key")
 }
+
+func TestUndoLeavesWhatWasWrittenAfterItsPreview(t *testing.T) {
+	for written, exitCode := range map[string]int{"new": 0, "untouched": 0, "manifest": 255} {
+		store := ozonetest.Start(t)
+		c, replies := connect(t, store)
+		other, _ := connect(t, store)
+		w, app := &theft{t, c, client.S3Bucket("photos")}, &theft{t, other, client.S3Bucket("photos")}
+		var hasWritten atomic.Bool
+		replies.edit = func(r *ompb.Response) {
+			if r.GetUndoPlan() != nil && !hasWritten.Swap(true) {
+				app.put("bob", written)
+			}
+		}
+		w.ozone("sh bucket create s3v/photos", "", 0)
+		w.putAll("app", "manifest", "segment", "untouched")
+		w.ozone("sh snapshot create s3v/photos before", "", 0)
+		w.deleteAll("app", "manifest", "segment")
+		w.ozone("undo photos --at before --exact", "yes\n", exitCode, "Would restore 2 keys")
+		if o, err := c.StatObject(t.Context(), w.key(written), ""); err != nil || o.Owner != "bob" {
+			t.Errorf("%s is the object of %q: %v", written, o.Owner, err)
+		}
+	}
+}

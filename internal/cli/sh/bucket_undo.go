@@ -67,6 +67,7 @@ type undo struct {
 	asks, yes, dryRun      bool
 	settings, keepSettings bool
 	options                client.UndoOptions
+	endsAtPreview          bool // options.Until is the time of the preview, and not one that the user has named
 
 	store  cli.Cluster
 	place  cli.URI
@@ -175,6 +176,9 @@ func (u *undo) confirmAndRestore(ctx context.Context) error {
 		if err := u.confirm(); err != nil {
 			return err
 		}
+		if u.options.Until.IsZero() { // the user has not agreed to revert what was written during the question
+			u.options.Until, u.endsAtPreview = preview.began, true
+		}
 	}
 	return u.report(ctx, u.restore(ctx))
 }
@@ -213,6 +217,9 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	}
 	if u.settings {
 		words = append(words, "--settings")
+	}
+	if om := cmp.Or(u.place.Host, u.s.NamedOM()); om != "" {
+		words = append(words, "--om", cli.ShellQuote(om))
 	}
 	return strings.Join(words, " ")
 }

@@ -1,8 +1,10 @@
 package sh
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/cli"
@@ -22,28 +24,34 @@ func (u *undo) findPlace(ctx context.Context, a cli.URI, argument string) (err e
 	if err != nil && !errors.Is(err, ozerr.BucketNotFound) {
 		return err
 	}
-	missing := err
 	u.place = a
-	if a.Key != "" && !strings.HasSuffix(a.Key, "/") {
-		isObject, err := u.exists(ctx, client.UndoOptions{Prefix: a.Key, SingleKey: true})
-		if err != nil {
-			return err
-		}
-		if isObject && u.options.Prefix == "" {
-			u.options.Prefix, u.options.SingleKey = a.Key, true
-			return missing
-		}
-		a.Key += "/"
-	}
-	u.options.Prefix = a.Key + u.options.Prefix
-	if a.Key == "" || missing != nil {
-		return missing
-	}
-	if isFolder, err := u.exists(ctx, client.UndoOptions{Prefix: a.Key}); isFolder || err != nil {
-		return err
+	found, failed := u.selectKeys(ctx, a.Key)
+	if found || failed != nil || err != nil {
+		return cmp.Or(failed, err)
 	}
 	return ozerr.New(ozerr.KeyNotFound, "neither the bucket %s nor its history has an object or a folder %q: "+
-		"check the name, or restore a backup if the undo window has passed", a.Bucket, u.place.Key)
+		"check the name, or restore a backup if the undo window has passed", a.Bucket, a.Key)
+}
+
+// selectKeys limits the undo to the object with a name, or else to the folder. It reports whether either exists.
+func (u *undo) selectKeys(ctx context.Context, name string) (found bool, err error) {
+	if name == "" {
+		return true, nil
+	}
+	folder := strings.TrimSuffix(name, "/") + "/"
+	isFolder, err := u.exists(ctx, client.UndoOptions{Prefix: folder})
+	if err == nil && name != folder && u.options.Prefix == "" {
+		u.options.SingleKey, err = u.exists(ctx, client.UndoOptions{Prefix: name, SingleKey: true})
+	}
+	if !u.options.SingleKey {
+		u.options.Prefix = folder + u.options.Prefix
+		return isFolder, err
+	}
+	u.options.Prefix = name
+	if isFolder {
+		fmt.Fprintf(u.s.Out, "This undo is for the object %q. For the folder, name %q.\n", name, folder)
+	}
+	return true, err
 }
 
 // exists reports whether the bucket, its history, or an earlier bucket with its name has the selected keys.

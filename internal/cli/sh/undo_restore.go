@@ -28,6 +28,7 @@ type outcome struct {
 	firstRaced       string        // the first key that a client has written during the undo
 	failure          error         // of the first step that failed
 	err              error         // that has ended the undo
+	began            client.Moment // when the plan was made
 	before, after    client.Moment // the first and the last change
 	by               string        // whom the history names for them
 
@@ -79,7 +80,7 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 		if result.err = cmp.Or(running.Wait(), err); result.err != nil {
 			return result
 		}
-		o.After = plan.Next
+		o.After, result.began = plan.Next, plan.Began
 		result.warnings.Add(plan.Warnings...)
 		running.Go(func() error { return f(result, plan.Steps) })
 	}
@@ -139,7 +140,7 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	if found {
 		u.summarize(o)
 	} else if len(o.warnings) == 0 && !o.namedSettings {
-		fmt.Fprintf(u.s.Out, "Nothing to undo after %s.\n", describeMoment(u.options.At))
+		fmt.Fprintf(u.s.Out, "Nothing to undo%s after %s.\n", u.ofUser(), describeMoment(u.options.At))
 	}
 	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
 		fmt.Fprintf(u.s.Out, "The bucket is a fork that expires at %s, unless it has a snapshot.\n",
@@ -178,6 +179,11 @@ func (u *undo) verdict(o *outcome) error {
 	case o.raced > 0 && !o.preview && u.options.DeletedID == 0:
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
+	case o.warnings.Has(undowarning.KeepsLater) && u.endsAtPreview:
+		return ozerr.New(ozerr.PreconditionFailed, "clients have changed keys since the preview: if you need the "+
+			"earlier objects, stop those clients and repeat the undo")
+	case o.warnings.Has(undowarning.Newer) && u.options.SingleKey:
+		return ozerr.New(ozerr.KeyNotFound, "the object did not exist then: leave out --at for its last content")
 	case o.warnings.Has(undowarning.ChangedSince), o.warnings.Has(undowarning.Superseded):
 		return ozerr.New(ozerr.InvalidBucketState, "not all objects are back: see the advice above")
 	case o.warnings.Has(undowarning.Uncovered) && u.options.By != "":

@@ -61,7 +61,7 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	if w.Count == 1 && cli.OneLine(w.First) == w.First {
 		ofAll.Prefix, ofAll.SingleKey, caution = w.First, true, ""
 	}
-	withPreview := undo{command: "ozone undo", bucket: u.bucket}
+	withPreview := undo{s: u.s, command: "ozone undo", place: u.place, bucket: u.bucket}
 	return "\nTo revert the later changes too: " + withPreview.commandLine(ofAll) + caution
 }
 

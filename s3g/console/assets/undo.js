@@ -99,6 +99,7 @@ async function preview(s3, bucket, options) {
   const found = { changes: [], warnings: new Map() };
   for await (const page of pages(s3, bucket, { ...options, preview: true })) {
     found.changes.push(...page.Changes);
+    found.until = options.until || page.Began; // what is written while the user decides must stay
     found.otherSettings ||= !!page.Settings;
     addWarnings(found.warnings, page, options);
     if ((found.more = !!page.Next) && found.changes.length >= previewed) break;
@@ -107,7 +108,7 @@ async function preview(s3, bucket, options) {
 }
 
 /** Returns the elements that show a preview, and selection, which returns the keys that the user has chosen in it. */
-function previewList({ changes, more, warnings }, enable) {
+function previewList({ changes, more, warnings, until }, enable) {
   const possible = changes.filter(c => !c.Error), denied = skipped(changes.filter(c => c.Error));
   const every = h('input', { type: 'checkbox', checked: true }), boxes = new Map(), sum = h('strong');
   const chosen = c => (boxes.get(c.Key) ?? every).checked;
@@ -134,6 +135,7 @@ function previewList({ changes, more, warnings }, enable) {
       denied && h('p', { class: 'warn' }, denied), sentences(warnings).map(text => h('p', { class: 'warn' }, text)),
       possible.length > 0 && list,
     ].flat().filter(Boolean),
+    until,
     selection: () => ({ [every.checked ? 'Skip' : 'Only']: [...boxes].filter(([, box]) => box.checked !== every.checked).map(([key]) => key) }),
   };
 }
@@ -180,7 +182,7 @@ export async function undoDialog(app, bucket, prefix, given) {
       choices.elements, !given?.deleted && !given?.exact && choice(exact, 'Also delete objects that were created in that period, and cut off appends'), allChoice, found, trustChoice,
     ],
     async submit(progress) {
-      await undo(app, bucket, { ...options(), trusted: trusted.checked, selection: shown.selection() }, progress);
+      await undo(app, bucket, { ...options(), until: shown.until, trusted: trusted.checked, selection: shown.selection() }, progress);
       app.folder ? app.refresh() : app.go({ bucket, prefix });
     },
   });
