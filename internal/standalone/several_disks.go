@@ -59,7 +59,7 @@ type diskServers struct {
 func (c *Cluster) startOnDisks(ctx context.Context) error {
 	scheme, _ := client.ParseScheme(c.scheme())
 	err := c.openDisks(ctx, disks.Options{Paths: c.opts.DataDirs, Parity: scheme.Parity, Keys: c.completeKeys,
-		Fstab: c.opts.fstab, Log: c.opts.Log})
+		TablesDir: c.opts.TablesDir, Fstab: c.opts.fstab, Log: c.opts.Log})
 	if err != nil {
 		return err
 	}

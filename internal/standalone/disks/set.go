@@ -45,6 +45,8 @@ type Options struct {
 	Role *machines.Role
 	// DefaultFolders are where a single server on this machine has its data unless it is told otherwise. See Survey.
 	DefaultFolders []string
+	// TablesDir is the folder that the user has chosen for om's tables, or "". A copy of the store must not share it.
+	TablesDir string
 
 	Fstab string // for tests; "" is /etc/fstab
 	Log   zerolog.Logger

@@ -77,35 +77,11 @@ func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err e
 				paths = append(paths, m.Path)
 			}
 		}
-		if err := s.checkMoved(labelled, paths); err != nil {
+		if paths, err = s.checkMoved(ctx, labelled, paths); err != nil {
 			return s, nil, err
 		}
 	}
 	return s, labelled, nil
-}
-
-// checkMoved refuses to look for added disks at their recorded paths if a named folder is in a new place. That folder
-// may be a copy, whose label leads to the disks of the original. If there is nothing to look for, checkMoved makes the
-// labels forget which disks were added, so that no later start follows those paths either.
-func (s *Set) checkMoved(labelled []*Disk, recorded []string) error {
-	for _, d := range labelled {
-		m := s.auth.state.member(d.label.Disk)
-		if m == nil || !slices.Contains(s.o.Paths, d.Path) || slices.Contains(s.o.Paths, m.Path) {
-			continue
-		}
-		if len(recorded) > 0 {
-			return ozerr.New(ozerr.InvalidRequest, "%s was at %s before, and its store also has disks that the "+
-				"command line does not name: %s. Nothing was changed. If this is a copy of the store, copy those "+
-				"folders too, and name their copies. If the store has moved, name all its disks, even lost ones",
-				d.Path, m.Path, strings.Join(recorded, " "))
-		}
-		s.auth.state = s.auth.state.clone()
-		for i := range s.auth.state.Members {
-			s.auth.state.Members[i].Added = false
-		}
-		break
-	}
-	return nil
 }
 
 func (s *Set) examinePaths(ctx context.Context, paths []string) error {

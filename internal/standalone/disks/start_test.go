@@ -314,14 +314,38 @@ func TestCopyLeavesTheAddedDiskOfItsOriginalAlone(t *testing.T) {
 	s.starts()
 }
 
-func TestMovedStoreNamesItsLostAddedDisk(t *testing.T) {
+func TestMovedStoreStartsWithoutItsLostAddedDisk(t *testing.T) {
 	s := newShelf(t, 2)
 	added := s.path(2) + "-added"
 	s.must(s.set.Add(t.Context(), added, false))
 	s.stop()
-	s.must(os.RemoveAll(added), os.Rename(s.path(1), s.path(1)+"-moved"))
+	s.must(os.Rename(s.path(1), s.path(1)+"-moved"))
 	s.o.Paths[0] += "-moved"
-	s.refuses("name all its disks, even lost ones")
-	s.o.Paths = append(s.o.Paths, added)
+	s.refuses("name all its disks")
+	s.must(os.RemoveAll(added))
 	s.starts()
+}
+
+func TestCopyOfOneDiskJoinsTheOthersOnlyWithoutItsOriginal(t *testing.T) {
+	s := newShelf(t, 3)
+	s.stop()
+	original := s.path(1)
+	s.o.Paths[0] += "-copy"
+	s.must(os.CopyFS(s.path(1), os.DirFS(original)))
+	s.refuses("first unmount or rename " + original)
+	s.must(os.Rename(original, original+"-old"), os.Symlink(s.path(1), original)) // a second name is no copy
+	s.starts()
+	s.want("+++")
+}
+
+func TestCopyDoesNotShareTheTablesOfItsOriginal(t *testing.T) {
+	s, copied := newShelf(t, 2), emptyShelf(t, 2)
+	s.must(s.set.change(t.Context(), func(next *state) { next.Tables = "tables-original" }))
+	s.stop()
+	s.must(os.CopyFS(copied.path(1), os.DirFS(s.path(1))), os.CopyFS(copied.path(2), os.DirFS(s.path(2))))
+	copied.o.TablesDir, copied.records = t.TempDir(), slices.Clone(s.records)
+	s.must(os.Mkdir(filepath.Join(copied.o.TablesDir, "tables-original"), 0o700))
+	copied.refuses("folders of the original store: " + copied.o.TablesDir)
+	copied.o.TablesDir = t.TempDir()
+	copied.starts()
 }

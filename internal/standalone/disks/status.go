@@ -102,7 +102,7 @@ func (s *Set) whyMissing(m Member) error {
 	isThere := func(o Member) bool { return o.ID != m.ID && (o.ID == d.ID() || slices.Contains(o.Nodes, d.node)) }
 	switch {
 	case d == nil:
-		return errors.New("it is in none of the folders")
+		return errors.New("it is in none of the folders; if it is mounted, add it to the command line")
 	case errors.Is(d.Trouble(), errRemoved):
 		return errors.New(`the folder has another disk, which was removed; "ozone admin disk add" takes it back`)
 	case d.Trouble() != nil:
