@@ -233,3 +233,29 @@ func TestUndoRefillsAnUndeletedBucketAndNamesTheDeletionsOfOthers(t *testing.T) 
 	}
 	w.reads("root", "/bucket/k", treasure)
 }
+
+func TestRestoreIsOfferedOnlyToThoseWhoMayRestore(t *testing.T) {
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "")
+	w.ok("root", "PUT /bucket?policy", policyOf("Deny * PutObject /private/*"))
+	w.ok("root", "PUT /bucket/k", treasure)
+	w.ok("root", "DELETE /bucket/k", "")
+	w.ok("root", "DELETE /bucket", "")
+	undelete := func(who string, offered bool) string {
+		t.Helper()
+		list := w.ok(who, "GET /?ozone-deleted", "")
+		if !strings.Contains(list, fmt.Sprintf(`"MayRestore":%t`, offered)) {
+			t.Errorf("%s gets %s; want the offer: %t", who, list, offered)
+		}
+		return "POST /bucket?ozone-undelete=" + between(list, `"ID":"`, `"`)
+	}
+	for _, insufficient := range []string{"s3:CreateBucket", "s3:PutBucketPolicy"} {
+		who := w.clerk("s3:List*", "ozone:*", insufficient)
+		w.denied(who, undelete(who, false), "")
+	}
+	w.ok("root", "PUT /bucket", "")
+	undelete(w.clerk("s3:List*", "s3:*Object", "ozone:*"), true) // an undo fills the new bucket
+	w.ok("root", "DELETE /bucket", "")
+	who := w.clerk("s3:*", "ozone:*")
+	w.ok(who, undelete(who, true), "")
+}

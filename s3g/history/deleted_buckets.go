@@ -17,12 +17,13 @@ import (
 
 // deletedBucket is a bucket in the response to ListDeletedBuckets.
 type deletedBucket struct {
-	ID        uint64 `json:",string"`
-	Name      string
-	Deleted   time.Time
-	DeletedBy string
-	Bytes     uint64
-	Full      string // the moment before it was emptied
+	ID         uint64 `json:",string"`
+	Name       string
+	Deleted    time.Time
+	DeletedBy  string
+	Bytes      uint64
+	Full       string // the moment before it was emptied
+	MayRestore bool   // the caller has the permissions to bring the bucket back
 }
 
 // ListDeletedBuckets handles GET ?ozone-deleted: the deleted buckets that ListBuckets would show, and whose past
@@ -35,10 +36,21 @@ func (s *Service) ListDeletedBuckets(w http.ResponseWriter, r *request.Request, 
 	list := []deletedBucket{}
 	for _, b := range all {
 		if h := b.History; s.allowDeleted(r.Unrecorded(), on, b) == nil {
-			list = append(list, deletedBucket{b.ID, b.Name, h.Deleted, h.DeletedBy, h.Bytes, h.Full.String()})
+			list = append(list, deletedBucket{
+				b.ID, b.Name, h.Deleted, h.DeletedBy, h.Bytes, h.Full.String(), s.mayRestore(r.Unrecorded(), on, b),
+			})
 		}
 	}
 	return request.WriteJSON(w, list)
+}
+
+// mayRestore reports whether the caller may undelete b or, if its name is in use again, undo changes in that bucket.
+func (s *Service) mayRestore(r *request.Request, on *request.Resource, b client.Bucket) bool {
+	if present, err := s.Store.GetBucket(r.Context(), client.S3Bucket(b.Name), ""); err == nil {
+		return s.Access.Decide(r, on, access.Need{Action: authz.Undo, Bucket: present}) == nil
+	}
+	create := access.Need{Action: "s3:CreateBucket", Bucket: client.Bucket{Name: b.Name}}
+	return s.Access.Decide(r, on, create) == nil && s.allowUndelete(r, on, b) == nil
 }
 
 // findDeleted returns the deleted bucket with the name that r addresses, and with an id.

@@ -217,7 +217,8 @@ export async function deletedBuckets(app) {
   const all = await app.s3.json({ query: { 'ozone-deleted': '' } }).catch(() => []);
   const row = b => h('tr', { class: 'deleted' }, h('td', { class: 'name' }, icon('bucket'), b.Name),
     h('td', { class: 'size' }, size(b.Bytes), h('span', { class: 'narrow' }, ' of history')), h('td', { class: 'date' }, time(b.Deleted)),
-    h('td', { class: 'tools' }, h('button', { type: 'button', 'aria-label': `Restore ${b.Name}`, onclick: () => undelete(app, b) }, 'Restore')));
+    h('td', { class: 'tools' }, b.MayRestore &&
+      h('button', { type: 'button', 'aria-label': `Restore ${b.Name}`, onclick: () => undelete(app, b) }, 'Restore')));
   return all.length > 0 && h('section', { 'aria-label': 'Deleted buckets' }, h('div', { class: 'title' }, h('h2', {}, 'Deleted buckets')),
     h('div', { class: 'card' }, h('table', { class: 'list flow' },
       h('thead', {}, h('tr', {}, h('th', {}, 'Name'), h('th', { class: 'size' }, 'History'), h('th', { class: 'date' }, 'Deleted'),
