@@ -52,7 +52,7 @@ func consoleAccess(t *testing.T, ctx context.Context) {
 	admin, anyone := sender{t, c.Endpoint(), "admin", "admin-secret"}, sender{t: t, endpoint: c.Endpoint()}
 	admin.expects(true, "PUT /photos", "", "x-amz-acl", "public-read-write")
 	admin.expects(true, "PUT /other", "")
-	for _, key := range []string{"cat", "docs/a", "docs/old/b"} {
+	for _, key := range []string{"cat", "spare", "docs/a", "docs/old/b"} {
 		admin.expects(true, "PUT /photos/"+key, "12345")
 	}
 	b := newTab(t, ctx)
@@ -87,7 +87,9 @@ func publicFolder(b *tab, anyone sender) {
 	b.click("Buckets")
 	b.sees("Public")
 	b.click("Settings of photos")
-	b.sees("Anyone can list and upload objects.")
+	b.sees("Anyone can list, upload, overwrite, and delete objects.")
+	anyone.expects(true, "PUT /photos/spare", "overwritten")
+	anyone.expects(true, "DELETE /photos/spare", "")
 	b.shot("access-settings")
 	card := b.within(`section[aria-label="Access"]`)
 	card.click("Private")
@@ -137,7 +139,7 @@ func bucketKeys(b *tab, admin, anyone sender) (reader sender) {
 	}{
 		{"Read and write", true, true, true},
 		{"Read, upload and overwrite, but not delete", true, true, false},
-		{"Upload only", false, true, false},
+		{"Upload and overwrite only", false, true, false},
 		{"Read", true, false, false},
 	} {
 		b.click("Connect")
@@ -157,6 +159,7 @@ func bucketKeys(b *tab, admin, anyone sender) (reader sender) {
 		s.expects(promise.write, "PUT /photos/x", "y")
 		s.expects(promise.write, "PUT /photos/x", "y", "x-amz-acl", "private") // as rclone sends it
 		s.expects(promise.write, "POST /photos/x?uploads", "")
+		s.expects(promise.delete, "PUT /photos/x", "y", "x-amz-tagging", "expire=yes") // a lifecycle rule may match
 		s.expects(promise.delete, "DELETE /photos/x?tagging", "")
 		s.expects(promise.delete, "PUT /photos/y?renameObject", "", "x-amz-rename-source", "/photos/x")
 		s.expects(promise.delete, "DELETE /photos/x", "")

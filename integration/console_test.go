@@ -586,7 +586,7 @@ func accessManagement(b *tab) (key, secret string) {
 	b.fill("Policy document", `{"Statement": {"Effect": "Allow", "Action": "s3"}}`)
 	b.sees("“s3” is not an action.")
 	b.shot("create-policy")
-	b.choose("Allow", "Upload only")
+	b.choose("Allow", "Upload and overwrite only")
 	b.sees("The document is valid.")
 	b.click("Create")
 	b.sees("Built in")

@@ -331,6 +331,11 @@ func AccessBucket(b client.Bucket) authz.Bucket {
 	return q
 }
 
+// AccessObject returns what decisions need of an existing object.
+func AccessObject(o *client.Object) *authz.Object {
+	return &authz.Object{Owner: ObjectOwner(o), Grants: grantsOf(o.ACL)}
+}
+
 // decided records a decision for the audit log, and returns AccessDenied for a denial.
 func (a *Control) decided(r *request.Request, q *authz.Question, d authz.Decision) error {
 	if !d.Allowed && r.Client.UntrustedProxy {

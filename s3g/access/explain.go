@@ -62,7 +62,7 @@ func Explain(ctx context.Context, store Explainer, who, action, resource string)
 		return authz.Decision{}, err
 	}
 	if err == nil {
-		q.Object = &authz.Object{Owner: ObjectOwner(&o), Grants: grantsOf(o.ACL)}
+		q.Object = AccessObject(&o)
 	}
 	return q.Decide(), nil
 }

@@ -157,6 +157,6 @@ func (q *Question) grantee() string {
 
 // everyoneMayWrite reports whether the ACL of the bucket is in effect, and lets anonymous callers write.
 func (b *Bucket) everyoneMayWrite() bool {
-	return !b.IgnorePublicACLs && b.Ownership != BucketOwnerEnforced &&
+	return b.HonorsPublicACLs() &&
 		slices.ContainsFunc(b.Grants, func(g Grant) bool { return g.URI == identity.AllUsers && g.gives("", Write) })
 }

@@ -27,6 +27,8 @@ func (r Rights) include(action string) bool {
 type PublicAccess struct {
 	Prefix string
 	Rights
+	Delete      bool // anyone may delete objects, which Write usually includes
+	ListUploads bool // anyone may see the names of unfinished uploads
 	// More reports whether more than Rights is public: for some of the keys, under conditions, or by other actions.
 	More bool
 }
@@ -36,10 +38,10 @@ func (p PublicAccess) Any() bool { return p.More || p.Rights != Rights{} }
 
 // PublicAccess asks Decide what callers without a signature may do below a prefix.
 func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
-	p := PublicAccess{Prefix: prefix, Rights: b.publicRights(prefix, budget)}
+	p := b.plainAccess(prefix, budget)
 	p.More = slices.ContainsFunc(slices.Concat(objectActions, bucketActions), func(action string) bool {
-		// Clients need these two actions on the whole bucket for any public folder.
-		if action == locateBucket || (action == listUploads && prefix != "") || p.include(action) {
+		// Clients need this action on the whole bucket for any public folder.
+		if action == locateBucket || p.include(action) {
 			return false
 		}
 		return Question{Action: action, Bucket: b, ConditionKeys: prefixKey{}, Budget: budget}.MayBeAllowed(prefix)
@@ -47,18 +49,44 @@ func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
 	return p
 }
 
-// publicRights returns what a plain request may do with a key for which the policy makes no exception.
-func (b Bucket) publicRights(prefix string, budget *Budget) Rights {
+// plainAccess returns what a plain request may do with a key for which the policy makes no exception.
+func (b Bucket) plainAccess(prefix string, budget *Budget) PublicAccess {
 	allowed := func(action, key string, keys prefixKey) bool {
 		q := Question{Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: keys, Budget: budget}
 		return q.Decide().Allowed
 	}
-	key := prefix + "\x00"
-	return Rights{
-		Read:  allowed("s3:GetObject", key, nil),
-		List:  allowed(listBucket, "", prefixKey{prefix}),
-		Write: allowed("s3:PutObject", key, nil),
+	showsPrefix := func(listed string) bool { // the listing of a folder above also has the names below the prefix
+		return strings.HasPrefix(prefix, listed) && allowed(listBucket, "", prefixKey{listed})
 	}
+	key := prefix + "\x00"
+	return PublicAccess{
+		Prefix: prefix,
+		Rights: Rights{
+			Read:  allowed("s3:GetObject", key, nil),
+			List:  showsPrefix(prefix) || slices.ContainsFunc(b.Policy.publicPrefixes(b.Name), showsPrefix),
+			Write: allowed("s3:PutObject", key, nil),
+		},
+		Delete:      allowed("s3:DeleteObject", key, nil),
+		ListUploads: allowed(listUploads, "", nil),
+	}
+}
+
+// HonorsPublicACLs reports whether an ACL can make the bucket or one of its objects public.
+func (b Bucket) HonorsPublicACLs() bool {
+	return !b.IgnorePublicACLs && b.Ownership != BucketOwnerEnforced
+}
+
+// PublicByACL reports whether the ACL of an object allows callers without a signature more than the bucket does.
+func (b Bucket) PublicByACL(key string, o *Object, budget *Budget) bool {
+	allowed := func(action string, o *Object) bool {
+		q := Question{Action: action, Bucket: b, Key: key, Object: o, ConditionKeys: prefixKey{}, Budget: budget}
+		q.someRequest, q.prefix = true, key // as in MayBeAllowed, a Deny counts only if it applies to all requests
+		return q.Decide().Allowed
+	}
+	actions := []string{"s3:GetObject", "s3:GetObjectAcl", "s3:PutObjectAcl"}
+	return slices.ContainsFunc(actions, func(action string) bool {
+		return allowed(action, o) && !allowed(action, &Object{})
+	})
 }
 
 // PublicFolders returns the rights at each longer prefix that the policy names, if there are any rights.
@@ -68,7 +96,7 @@ func (b Bucket) PublicFolders(prefix string, budget *Budget) []PublicAccess {
 		if name == prefix || !strings.HasPrefix(name, prefix) {
 			continue
 		}
-		if folder := (PublicAccess{Prefix: name, Rights: b.publicRights(name, budget)}); folder.Any() {
+		if folder := b.plainAccess(name, budget); folder.Any() {
 			folders = append(folders, folder)
 		}
 	}

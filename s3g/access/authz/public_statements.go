@@ -117,7 +117,7 @@ func (p *editedPolicy) removeBucketActions(arn string, all bool) {
 	needed := map[string]bool{
 		locateBucket: slices.ContainsFunc(p.public, (*minioStatement).hasObjects),
 		listUploads: slices.ContainsFunc(p.public, func(s *minioStatement) bool {
-			return slices.Contains(s.Action, "s3:PutObject")
+			return slices.Contains(s.Action, "s3:PutObject") && slices.Contains(s.Resource, arn+"/*")
 		}),
 	}
 	for _, s := range p.public {
@@ -134,7 +134,8 @@ func (p *editedPolicy) removeBucketActions(arn string, all bool) {
 	}
 }
 
-// grant adds the statements for rights, in the form that MinIO's client recognizes.
+// grant adds the statements for rights, in the form that MinIO's client can remove. That client leaves a
+// StringLike condition in place, so a listing must have exactly the prefix of the folder.
 func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 	if rights == (Rights{}) {
 		return
@@ -143,13 +144,15 @@ func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 	if rights.List && prefix == "" {
 		p.allow(set{listBucket}, arn, nil)
 	} else if rights.List {
-		p.allow(set{listBucket}, arn, map[string]map[string]set{"StringLike": {"s3:prefix": {prefix + "*"}}})
+		p.allow(set{listBucket}, arn, map[string]map[string]set{"StringEquals": {"s3:prefix": {prefix}}})
 	}
 	if rights.Read {
 		p.allow(readActions, arn+"/"+prefix+"*", nil)
 	}
-	if rights.Write {
+	if rights.Write && prefix == "" { // this action cannot be limited to a folder
 		p.allow(set{listUploads}, arn, nil)
+	}
+	if rights.Write {
 		p.allow(writeActions, arn+"/"+prefix+"*", nil)
 	}
 }
@@ -157,13 +160,13 @@ func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 // allow extends a statement with the same actions, because the size of a policy is limited, or adds a statement.
 func (p *editedPolicy) allow(actions set, resource string, condition map[string]map[string]set) {
 	for _, s := range p.public {
-		switch like := s.Condition["StringLike"]; {
+		switch equals := s.Condition["StringEquals"]; {
 		case !slices.Equal(s.Action, actions):
 		case reflect.DeepEqual(s.Condition, condition):
 			s.Resource = slices.Compact(slices.Sorted(slices.Values(append(s.Resource, resource))))
 			return
-		case condition != nil && like != nil && len(s.Condition) == 1:
-			like["s3:prefix"] = append(like["s3:prefix"], condition["StringLike"]["s3:prefix"]...)
+		case condition != nil && equals != nil && len(s.Condition) == 1:
+			equals["s3:prefix"] = append(equals["s3:prefix"], condition["StringEquals"]["s3:prefix"]...)
 			return
 		}
 	}

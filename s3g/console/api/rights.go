@@ -7,9 +7,11 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
+	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
 // PublicAccess is the response to GET ?ozone-public.
@@ -19,6 +21,9 @@ type PublicAccess struct {
 	ByACL    bool                 // the ACL of the bucket makes something public
 	OpenMode bool                 // the store enforces none of this
 	Policy   string               // the proposed bucket policy; "": none
+
+	ByObjectACL bool // the prefix is the key of an object, whose ACL makes more public
+	ObjectACLs  bool // the ACLs of other objects can make more public than this response says
 }
 
 // GetPublicAccess handles GET ?ozone-public of a bucket: what callers without a signature may do below "prefix". With
@@ -33,13 +38,32 @@ func (c *Service) GetPublicAccess(w http.ResponseWriter, r *request.Request, sto
 	response := PublicAccess{
 		PublicAccess: b.PublicAccess(prefix, r.Budget), Folders: b.PublicFolders(prefix, r.Budget),
 		ByACL: withoutPolicy.PublicAccess("", r.Budget).Any(), OpenMode: !c.Access.Secure,
+		ObjectACLs: b.HonorsPublicACLs(),
 	}
+	if response.ByObjectACL, err = c.namesPublicObject(r, b, prefix); err != nil {
+		return err
+	}
+	response.More = response.More || response.ByObjectACL
 	if r.Query.Has("propose") {
 		if response.Policy, err = c.proposePolicy(r, prefix); err != nil {
 			return err
 		}
 	}
 	return request.WriteJSON(w, response)
+}
+
+// namesPublicObject reports whether prefix is the key of an object that its own ACL makes public.
+func (c *Service) namesPublicObject(r *request.Request, b authz.Bucket, prefix string) (bool, error) {
+	if prefix == "" || strings.HasSuffix(prefix, "/") {
+		return false, nil
+	}
+	o, err := c.Store.GetObject(r.Context(), client.KeyRef{BucketRef: r.BucketRef(), Key: prefix}, "")
+	if storage.Absent(err) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	return b.PublicByACL(prefix, access.AccessObject(&o), r.Budget), nil
 }
 
 func (c *Service) proposePolicy(r *request.Request, prefix string) (string, error) {

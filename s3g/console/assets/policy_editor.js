@@ -24,7 +24,7 @@ const allowIn = (bucket, ...actions) =>
 export const templates = {
   'Read and write': bucket => document(allowIn(bucket, reading, writing, deleting, tagging)),
   'Read': bucket => document(allowIn(bucket, reading)),
-  'Upload only': bucket => document(allow([...uploading, 's3:GetBucketLocation'], ...arns(bucket))),
+  'Upload and overwrite only': bucket => document(allow([...uploading, 's3:GetBucketLocation'], ...arns(bucket))),
   'Read, upload and overwrite, but not delete': bucket =>
     document(allowIn(bucket, reading, writing), { Effect: 'Deny', Action: deleting, Resource: arns(bucket) }),
 };

@@ -17,6 +17,8 @@ export const publicAccess = (s3, bucket, prefix, more) =>
 /** Describes access that is public. */
 function sentence(access) {
   const allowed = rightsOf(access).map(right => verbs[right]);
+  if (access.Write) allowed.push('overwrite');
+  if (access.Delete) allowed.push('delete');
   return allowed.length ? `Anyone can ${words.format(allowed)} objects.` : 'Some objects or requests are public.';
 }
 

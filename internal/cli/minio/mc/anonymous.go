@@ -86,13 +86,21 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, word string) e
 	}
 	wanted, notes := cli.AnonymousAccess[word], remarks(t, public)
 	tooOpen := (public.Write && !wanted.Write) || (wanted == authz.Rights{} && public.Any())
+	tooClosed := (wanted.Read && !public.Read) || (wanted.List && !public.List) || (wanted.Write && !public.Write)
 	switch {
+	case tooOpen && public.ByObjectACL:
+		return fmt.Errorf("the object still has a public ACL: run \"aws s3api put-object-acl --bucket %s --key KEY "+
+			"--acl private\" with the key %q", t.bucket, public.Prefix)
 	case tooOpen && public.ByACL:
 		return fmt.Errorf("anyone can still %s, and the bucket has a public ACL: choose Private in the console, or "+
 			"run \"aws s3api put-bucket-acl --bucket %s --acl private\"", describe(public.PublicAccess), t.bucket)
 	case tooOpen:
 		return fmt.Errorf("anyone can still %s: close the folder above that \"mc anonymous list %s/%s\" shows, or "+
 			"edit the policy with get-json and set-json", describe(public.PublicAccess), t.alias, t.bucket)
+	case tooClosed:
+		return fmt.Errorf("the policy is saved, but the access is `%s`, not `%s`: turn off RestrictPublicBuckets in "+
+			"the bucket's public access block, or remove the Deny that get-json shows; \"set private\" withdraws "+
+			"the saved rights", accessWord(public.PublicAccess), word)
 	case public.Rights != wanted:
 		notes = fmt.Sprintf("Together with the other rules of the bucket, the access is `%s`.\n%s",
 			accessWord(public.PublicAccess), notes)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/console/api"
@@ -20,8 +22,8 @@ func (s *session) getAnonymous(ctx context.Context, t target) error {
 		return err
 	}
 	word := accessWord(public.PublicAccess)
-	return s.print(document{"bucket": t.String(), "permission": word}, "Access permission for `%s` is `%s`\n%s",
-		t, word, remarks(t, public))
+	fields := document{"bucket": t.String(), "permission": word, "objectACLsNotCovered": public.ObjectACLs}
+	return s.print(fields, "Access permission for `%s` is `%s`\n%s", t, word, remarks(t, public))
 }
 
 func (s *session) listAnonymous(ctx context.Context, t target) error {
@@ -56,16 +58,23 @@ func accessWord(public authz.PublicAccess) string {
 // remarks returns lines with what the word for the access does not say.
 func remarks(t target, public api.PublicAccess) string {
 	var lines strings.Builder
-	if accessWord(public.PublicAccess) == "custom" {
-		if public.Rights != (authz.Rights{}) || len(public.Folders) == 0 {
-			fmt.Fprintf(&lines, "Anyone can %s.\n", describe(public.PublicAccess))
-		}
+	custom := accessWord(public.PublicAccess) == "custom"
+	explained := len(public.Folders) > 0 || public.ByObjectACL
+	if public.Write || (custom && (public.Read || public.List || public.ListUploads || !explained)) {
+		fmt.Fprintf(&lines, "Anyone can %s.\n", describe(public.PublicAccess))
+	}
+	if custom {
 		for _, folder := range public.Folders {
 			fmt.Fprintf(&lines, "In `%s/%s/%s`, anyone can %s.\n", t.alias, t.bucket, folder.Prefix, describe(folder))
 		}
 	}
+	if public.ByObjectACL {
+		fmt.Fprintf(&lines, "The ACL of the object `%s` gives access to anyone.\n", t)
+	}
 	if public.OpenMode {
 		lines.WriteString("This has no effect while the store is in open mode, in which anyone can do everything.\n")
+	} else if public.ObjectACLs {
+		lines.WriteString("This does not cover the ACLs of the objects below this path, which can allow more.\n")
 	}
 	return lines.String()
 }
@@ -80,15 +89,21 @@ func describe(public authz.PublicAccess) string {
 		verbs = append(verbs, "download")
 	}
 	if public.Write {
-		verbs = append(verbs, "upload")
+		verbs = append(verbs, "upload", "overwrite")
+	}
+	if public.Delete {
+		verbs = append(verbs, "delete")
+	}
+	if public.ListUploads && !public.List {
+		verbs = append(verbs, "see the names of unfinished uploads")
 	}
 	if len(verbs) == 0 {
 		return "make certain requests"
 	}
-	if public.More {
+	if public.More && public.Rights != (authz.Rights{}) {
 		verbs = append(verbs, "make certain other requests")
 	}
-	return strings.Join(verbs, " and ")
+	return english.WordSeries(verbs, "and")
 }
 
 // publicAccess asks the store what is public at t. Other kinds of stores do not answer, so their policy is evaluated.
@@ -126,6 +141,7 @@ func (s *session) publicAccess(ctx context.Context, t target) (public api.Public
 const presignedFor = 15 * time.Minute
 
 func publicByPolicy(ctx context.Context, t target, prefix string) (public api.PublicAccess, err error) {
+	public.ObjectACLs = true // the store may have them
 	content, err := t.GetBucketPolicy(ctx, t.bucket)
 	if err != nil || content == "" {
 		return public, err
@@ -134,5 +150,6 @@ func publicByPolicy(ctx context.Context, t target, prefix string) (public api.Pu
 	if b.Policy, err = authz.Parse([]byte(content), ""); err != nil {
 		return public, fmt.Errorf("%w; \"mc anonymous get-json\" prints the policy", err)
 	}
-	return api.PublicAccess{PublicAccess: b.PublicAccess(prefix, nil), Folders: b.PublicFolders(prefix, nil)}, nil
+	public.PublicAccess, public.Folders = b.PublicAccess(prefix, nil), b.PublicFolders(prefix, nil)
+	return public, nil
 }

@@ -7,6 +7,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -44,9 +45,38 @@ func (p photos) succeeds(r *http.Request) bool {
 	return response.StatusCode == http.StatusOK
 }
 
+// gets reports whether an unsigned GET succeeds.
+func (p photos) gets(path string) bool {
+	return p.succeeds(httptest.NewRequest("GET", p.endpoint+"/photos"+path, nil))
+}
+
+// put sends a PUT with the root credentials, and with a canned ACL unless acl is empty.
+func (p photos) put(path, acl, body string) {
+	r := httptest.NewRequest("PUT", p.endpoint+"/photos"+path, strings.NewReader(body))
+	r.Header = http.Header{"X-Amz-Content-Sha256": {"UNSIGNED-PAYLOAD"}}
+	if acl != "" {
+		r.Header.Set("X-Amz-Acl", acl)
+		r.Body = http.NoBody
+	}
+	if !p.succeeds(signer.SignV4(*r, "minioadmin", "secret-password", "", "us-east-1")) {
+		p.Fatalf("PUT %s was refused", path)
+	}
+}
+
+// block turns on one setting of the public access block.
+func (p photos) block(setting string) {
+	p.put("?publicAccessBlock", "",
+		"<PublicAccessBlockConfiguration><"+setting+">true</"+setting+"></PublicAccessBlockConfiguration>")
+}
+
 // tried returns which unsigned requests succeed in a folder: l for a listing, r for reading and w for writing.
 func (p photos) tried(folder string) (letters string) {
-	for _, try := range [][3]string{{"l", "GET", "?prefix=" + folder}, {"r", "GET", folder + "a"}, {"w", "PUT", folder + "b"}} {
+	for _, listed := range photoFolders { // a listing without a delimiter includes the folders below
+		if strings.HasPrefix(folder, listed) && p.gets("?prefix="+listed) {
+			letters = "l"
+		}
+	}
+	for _, try := range [][3]string{{"r", "GET", folder + "a"}, {"w", "PUT", folder + "b"}} {
 		if p.succeeds(httptest.NewRequest(try[1], p.endpoint+"/photos/"+try[2], nil)) {
 			letters += try[0]
 		}
@@ -89,6 +119,12 @@ func TestAnonymousAccessIsAsSet(t *testing.T) {
 				t.Fatalf("with %v, %q allows %q and is shown as %s; want %q", set, folder, got, shown, want)
 			}
 		}
+		if p.gets("?uploads") != strings.Contains(set[""], "w") {
+			t.Fatalf("with %v, anyone can list the uploads of the bucket: %t", set, p.gets("?uploads"))
+		}
+		if word == "download" && !p.gets("?prefix="+at) {
+			t.Fatalf("with %v, %q itself cannot be listed", set, at)
+		}
 		if exact := p.tried(at) == letters[word]; exact != (code == 0 && !strings.Contains(out, "Together with")) {
 			t.Fatalf("with %v, %s for %q: %d %s%s", set, word, at, code, out, errs)
 		}
@@ -126,11 +162,7 @@ func TestAnonymousAccessWrittenByOthers(t *testing.T) {
 	p.setStatements(allow + `"Action":"s3:GetObject","Resource":"ARN/*","Condition":{"StringEquals":{"aws:username":"x"}}}`)
 	p.contains("anonymous get s/photos", "`private`")
 
-	r := httptest.NewRequest("PUT", p.endpoint+"/photos?acl", nil)
-	r.Header = http.Header{"X-Amz-Acl": {"public-read"}, "X-Amz-Content-Sha256": {"UNSIGNED-PAYLOAD"}}
-	if !p.succeeds(signer.SignV4(*r, "minioadmin", "secret-password", "", "us-east-1")) {
-		t.Fatal("the ACL was refused")
-	}
+	p.put("?acl", "public-read", "")
 	p.contains("anonymous get s/photos", "`custom`", "Anyone can list.")
 	p.fails("anonymous set none s/photos", "put-bucket-acl")
 }
@@ -148,4 +180,83 @@ func TestAnonymousAccessInAnotherKindOfStore(t *testing.T) {
 	p.must("anonymous set download other/photos/docs/")
 	p.contains("anonymous list other/photos", "photos/docs/* => readonly")
 	p.fails("anonymous set none other/photos/docs/old/", "anyone can still list and download")
+}
+
+func TestAnonymousUploadsAreDescribed(t *testing.T) {
+	p := newPhotos(t)
+	p.must("anonymous set upload s/photos/in/")
+	p.contains("anonymous get s/photos/in/", "`upload`", "Anyone can upload, overwrite and delete.")
+	const allow = `{"Effect":"Allow","Principal":"*",`
+	p.setStatements(allow + `"Action":"s3:PutObject","Resource":"ARN/in/*"},` +
+		allow + `"Action":"s3:ListBucketMultipartUploads","Resource":"ARN"}`)
+	p.contains("anonymous get s/photos/docs/", "`custom`", "Anyone can see the names of unfinished uploads.")
+	p.must("anonymous set private s/photos/docs/")
+	if p.gets("?uploads") {
+		t.Error("anyone can list the uploads of a private folder")
+	}
+	p.contains("anonymous get s/photos/in/", "Anyone can upload and overwrite.")
+}
+
+func TestAnonymousAccessByObjectACL(t *testing.T) {
+	p := newPhotos(t)
+	p.put("/a?acl", "public-read", "")
+	p.contains("anonymous get s/photos/a", "`custom`", "The ACL of the object")
+	p.fails("anonymous set private s/photos/a", "put-object-acl")
+	for _, place := range []string{"s/photos", "s/photos/docs/", "s/photos/docs", "s/photos/docs/a"} {
+		p.contains("anonymous get "+place, "`private`", "does not cover the ACLs")
+		p.contains("anonymous set private "+place, "does not cover the ACLs")
+	}
+	p.put("/a?acl", "private", "")
+	p.must("anonymous set private s/photos/a")
+	p.put("/a?acl", "public-read", "")
+	p.block("IgnorePublicAcls")
+	if out := p.must("anonymous get s/photos/a"); !strings.HasSuffix(out, "`private`\n") || p.gets("/a") {
+		t.Errorf("while public ACLs are ignored: %s", out)
+	}
+}
+
+func TestAnonymousRightsWithoutEffect(t *testing.T) {
+	p := newPhotos(t)
+	p.setStatements(`{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"ARN/in/*"}`)
+	p.fails("anonymous set download s/photos/in/", "Deny")
+	p.block("RestrictPublicBuckets")
+	p.fails("anonymous set download s/photos", "RestrictPublicBuckets")
+	p.fails("anonymous set upload s/photos/docs/", "RestrictPublicBuckets")
+	p.must("anonymous set private s/photos")
+}
+
+// Each of the two clients closes the folders that either of them has opened.
+func TestAnonymousAccessWithMinIOClient(t *testing.T) {
+	version, _ := exec.CommandContext(t.Context(), "mc", "--version").Output()
+	if !strings.Contains(string(version), "MinIO, Inc.") {
+		t.Skip("MinIO's mc is not in PATH")
+	}
+	p, config := newPhotos(t), t.TempDir()
+	ours := func(command string) { p.must(command) }
+	theirs := func(command string) {
+		args := append([]string{"--config-dir", config}, strings.Fields(command)...)
+		if out, err := exec.CommandContext(t.Context(), "mc", args...).CombinedOutput(); err != nil {
+			t.Fatalf("mc %s: %v: %s", command, err, out)
+		}
+	}
+	theirs("alias set s " + p.endpoint + " minioadmin secret-password")
+	for word, letters := range map[string]string{"download": "lr", "upload": "w", "public": "lrw"} {
+		for i, c := range []struct{ first, second, closing func(string) }{
+			{ours, ours, theirs}, {theirs, theirs, ours}, {ours, theirs, theirs}, {theirs, ours, theirs},
+		} {
+			expect := func(want string) {
+				if got := p.tried("docs/") + "," + p.tried("in/"); got != want {
+					t.Fatalf("%s, case %d: the folders allow %q; want %q", word, i, got, want)
+				}
+			}
+			c.first("anonymous set " + word + " s/photos/docs/")
+			c.second("anonymous set " + word + " s/photos/in/")
+			expect(letters + "," + letters)
+			c.closing("anonymous set none s/photos/docs/")
+			expect("," + letters)
+			c.closing("anonymous set none s/photos/in/")
+			expect(",")
+			p.contains("anonymous get s/photos", "`private`")
+		}
+	}
 }
