@@ -12,8 +12,8 @@ import (
 // has its own goroutine, because a provider can take long to respond.
 func (s *Server) watchSignIn(ctx context.Context) {
 	service, probe := s.gateway.access.IAM, time.Tick(probeEvery)
-	recorded, failing := !s.cfg.Secure, false
-	for !recorded || s.cfg.SingleSignOn.ConfigURL != "" {
+	recorded, agreed, failing := !s.cfg.Secure, false, false
+	for s.cfg.Secure || s.cfg.SingleSignOn.ConfigURL != "" {
 		recorded = recorded || (s.ready() == nil && s.recordSecrets(ctx))
 		service.CheckSignOn(ctx)
 		reason := service.SignOnTrouble()
@@ -21,6 +21,9 @@ func (s *Server) watchSignIn(ctx context.Context) {
 			s.log.Warn().Str("provider", s.cfg.SingleSignOn.ConfigURL).Str("reason", reason).Msg("single sign-on fails")
 		}
 		failing = reason != ""
+		if recorded && service.HasHadSeveralRootPasswords() && (!agreed || service.RootPasswordsDiffer(ctx)) {
+			agreed = s.compareRootPasswords(ctx)
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -37,6 +40,15 @@ func (s *Server) recordSecrets(ctx context.Context) bool {
 			`of root are inactive: enable those that you know with "mc admin user svcacct enable"`)
 	}
 	return err == nil
+}
+
+// compareRootPasswords records and reports whether all gateways have this gateway's root password. A revocation of root
+// needs to know until when the former password has worked.
+func (s *Server) compareRootPasswords(ctx context.Context) bool {
+	service := s.gateway.access.IAM
+	_, changed := service.RootPasswordChange()
+	agree, err := s.store.GatewaysShareRootPassword(ctx, changed)
+	return err == nil && service.RecordRootAgreement(ctx, agree) == nil && agree
 }
 
 func (s *Server) signOnProblems() []client.Problem {

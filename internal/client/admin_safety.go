@@ -150,6 +150,17 @@ func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial,
 	return trial, err
 }
 
+// GatewaysShareRootPassword reports whether all running gateways with a root have the password that was new at a time.
+func (c *Client) GatewaysShareRootPassword(ctx context.Context, changed time.Time) (bool, error) {
+	gateways, err := c.RunningGateways(ctx)
+	for _, g := range gateways {
+		if g.RootName != "" && g.RootPasswordNs != toNS(changed) {
+			return false, nil
+		}
+	}
+	return len(gateways) > 0, err
+}
+
 // RunningGateways returns the last announcement of each gateway that takes requests.
 func (c *Client) RunningGateways(ctx context.Context) ([]*ompb.AnnounceGateway, error) {
 	state, err := c.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})

@@ -169,6 +169,9 @@ type Tx struct {
 func (tx *Tx) PutIdentity(i *Identity) {
 	maps.DeleteFunc(i.AccessKeyDetails, func(id string, _ AccessKeyDetails) bool { return i.key(id) == nil })
 	maps.DeleteFunc(i.LastUsed, func(id string, _ time.Time) bool { return id != i.Name && i.key(id) == nil })
+	if old := tx.Identity(i.Kind, i.Name); old != nil && i.Kind == User {
+		i.Reactivated = i.reactivatedAfter(old, tx.Now)
+	}
 	tx.root.stamp(i)
 	tx.put(string(i.Kind)+"/"+i.Name, i, i.AccessKeys)
 	tx.changed = append(tx.changed, i)

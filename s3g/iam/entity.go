@@ -67,6 +67,8 @@ type Identity struct {
 	RootProof string `json:",omitempty"`
 	// LastUsed is when the access keys of a user last signed a request, by id. See last_use.go.
 	LastUsed map[string]time.Time `json:",omitempty"`
+	// Reactivated is when access keys of a user were last enabled again, by id. Their earlier sessions stay ended.
+	Reactivated map[string]time.Time `json:",omitempty"`
 	// Owner is the user's own name if the user was created with "ozone s3": such a user owns what
 	// it creates, and may create buckets. Everything else belongs to the account.
 	Owner string `json:",omitempty"`
@@ -160,6 +162,20 @@ func (i *Identity) edit() *Identity {
 		c.AccessKeyDetails = map[string]AccessKeyDetails{}
 	}
 	return &c
+}
+
+// reactivatedAfter returns the value of Reactivated for an identity that replaces old.
+func (i *Identity) reactivatedAfter(old *Identity, now time.Time) map[string]time.Time {
+	times := map[string]time.Time{}
+	for _, k := range append([]client.AccessKey{{ID: i.Name}}, i.AccessKeys...) {
+		before := old.key(k.ID)
+		if (old.Disabled && !i.Disabled) || (before != nil && before.Inactive && !k.Inactive) {
+			times[k.ID] = now
+		} else if earlier, ok := old.Reactivated[k.ID]; ok {
+			times[k.ID] = earlier
+		}
+	}
+	return times
 }
 
 // AccessKeyIndex returns the index of the access key with that id in AccessKeys, -1 if the user has none.

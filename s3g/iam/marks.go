@@ -10,9 +10,11 @@ import (
 // Mark is a document that says when something has happened to the credentials of the whole store.
 type Mark struct {
 	Time  time.Time
-	Proof []byte `json:",omitempty"` // of the client secret
+	Proof []byte `json:",omitempty"` // of the client secret, or of the root password of the latest start
 	// FirstUses says when each root password was new, by its proof. The time of the first password is zero.
 	FirstUses map[string]time.Time `json:",omitempty"`
+	// OthersEnded is since when no gateway has had another root password. It is zero while the gateways differ.
+	OthersEnded time.Time `json:",omitzero"`
 }
 
 // The names of the marks.
@@ -20,7 +22,7 @@ const (
 	ExportMark       = markKind + "export"        // a caller has read the secrets of all users
 	RoleSessionsMark = markKind + "role-sessions" // the sessions of roles that had begun until then have ended
 	signOnMark       = markKind + "client-secret" // single sign-on refuses older identity tokens
-	rootMark         = markKind + "root-password" // the store has recorded its first root password
+	RootMark         = markKind + "root-password" // the store has recorded its first root password
 )
 
 // MarkExport records in the history of IAM that the caller learns the secrets of all users.
@@ -73,7 +75,7 @@ func (s *Service) recordRootPassword(tx *Tx) {
 	if s.cfg.RootAccessKey == "" {
 		return
 	}
-	stored, exists := tx.marks[rootMark]
+	stored, exists := tx.marks[RootMark]
 	mark, firstUse := Mark{Time: s.now(), FirstUses: map[string]time.Time{}}, time.Time{}
 	if exists {
 		mark.Time, firstUse = stored.Time, s.now()
@@ -82,15 +84,47 @@ func (s *Service) recordRootPassword(tx *Tx) {
 	proof := tx.root.proofIn(mark)
 	if _, known := mark.FirstUses[proof]; !known {
 		mark.FirstUses[proof] = firstUse
-		tx.put(rootMark, mark, nil)
 	}
+	if string(stored.Proof) != proof {
+		mark.Proof, mark.OthersEnded = []byte(proof), s.now()
+		tx.put(RootMark, mark, nil)
+	}
+}
+
+// HasHadSeveralRootPasswords reports whether another gateway may have another root password.
+func (s *Service) HasHadSeveralRootPasswords() bool {
+	return s.cfg.RootAccessKey != "" && len(s.dir.state.Load().marks[RootMark].FirstUses) > 1
+}
+
+// RootPasswordsDiffer reports whether IAM says that another root password is in use.
+func (s *Service) RootPasswordsDiffer(ctx context.Context) bool {
+	state, err := s.dir.State(ctx, 0)
+	mark := state.marks[RootMark]
+	return err == nil && (mark.OthersEnded.IsZero() || string(mark.Proof) != state.root.proofIn(mark))
+}
+
+// RecordRootAgreement stores whether all running gateways have the root password of this one.
+func (s *Service) RecordRootAgreement(ctx context.Context, agree bool) error {
+	return s.dir.Update(ctx, func(tx *Tx) error {
+		mark := tx.marks[RootMark]
+		switch proof := tx.root.proofIn(mark); {
+		case agree && (mark.OthersEnded.IsZero() || string(mark.Proof) != proof):
+			mark.Proof, mark.OthersEnded = []byte(proof), s.now()
+		case !agree && !mark.OthersEnded.IsZero():
+			mark.OthersEnded = time.Time{}
+		default:
+			return nil
+		}
+		tx.put(RootMark, mark, nil)
+		return nil
+	})
 }
 
 // RootPasswordChange returns the name of root, and when this gateway's root password was new to the store. The time is
 // zero for the first password, and until the gateway has read IAM.
 func (s *Service) RootPasswordChange() (name string, changed time.Time) {
 	state := s.dir.state.Load()
-	if mark, ok := state.marks[rootMark]; ok {
+	if mark, ok := state.marks[RootMark]; ok {
 		if changed, ok = mark.FirstUses[state.root.proofIn(mark)]; !ok { // RecordSecrets has yet to succeed
 			changed = s.started
 		}

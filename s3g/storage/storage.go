@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -22,6 +23,7 @@ func Absent(err error) bool {
 type Cluster interface {
 	ReportProblems(ctx context.Context, source string, problems []client.Problem) error
 	AnnounceGateway(ctx context.Context, a client.Announcement) (client.KeyTrial, error)
+	GatewaysShareRootPassword(ctx context.Context, changed time.Time) (bool, error)
 	NeedsEncryptionKey(ctx context.Context, of client.DataKey) (bool, error)
 	RewrapStep(ctx context.Context, from client.RewrapPosition, rewrap client.Rewrapper) client.RewrapProgress
 	ListNodes(ctx context.Context) ([]client.NodeInfo, error)

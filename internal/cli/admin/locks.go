@@ -122,7 +122,7 @@ func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
 		}
 		if done.DefaultRemains {
 			fmt.Fprintf(out, "%s: this key's change of the default retention still applies to new versions; "+
-				"take it back with \"ozone undo\", and release again\n", ref.Bucket)
+				"take it back with \"ozone undo --settings\", and release again\n", ref.Bucket)
 		}
 	}
 	return versions, err

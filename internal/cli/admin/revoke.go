@@ -85,6 +85,10 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 			return err
 		}
 	}
+	if at, ok := r.plan.RootLockedOut(); ok {
+		fmt.Fprintf(r.s.Out, "The root password of %s is trusted. If the theft was later, change the password again.\n",
+			at.Format(time.DateTime))
+	}
 	found, err := r.list(ctx)
 	printFindings(r.s.Out, found)
 	switch err = cmp.Or(err, r.checkHistory()); {
@@ -94,7 +98,7 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
 			"run the commands above, except for changes that you want to keep, and then repeat this command")
 	case len(found) > 0:
-		return r.s.Done(nil, "The key is locked out, and no command is left to run. Check the lines above.\n")
+		return r.s.Done(nil, "The key is locked out, and nothing is known to be open. Check the lines above.\n")
 	}
 	return r.s.Done(nil, "The access is closed.\n")
 }
@@ -128,38 +132,6 @@ func (r *revocation) disable(ctx context.Context) error {
 	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
 		"disable the listed users or change the root password, and repeat the command")
-}
-
-// checkLockedOut says what to do if the thief may still sign in under a name that the revocation cannot disable.
-func (r *revocation) checkLockedOut(ctx context.Context, hasChanges bool) (found []theft.Finding, _ error) {
-	add := func(class theft.Class, subject, text string) {
-		found = append(found, theft.Finding{Class: class, Text: subject + ": " + text})
-	}
-	gateways, err := r.c.RunningGateways(ctx)
-	for _, gateway := range gateways {
-		if gateway.RootName == r.name && gateway.RootPasswordNs < r.since.UnixNano() {
-			add(theft.Access, "gateway "+gateway.Title(), "the root password is not new; change it, and restart")
-		} else if gateway.RootName == r.name && !r.plan.IsRoot {
-			add(theft.Access, "gateway "+gateway.Title(), "it has only just started, so the list may be incomplete")
-		}
-	}
-	switch unknown := !r.plan.Found && !hasChanges && len(r.shown) == 0; {
-	case err != nil, len(found) > 0, r.plan.IsRoot, r.plan.LocksOut:
-	case unknown && (!r.lockedOut || !r.plan.MayExist()):
-		return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
-			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
-			`or the value of MINIO_ROOT_USER for root`, r.name)
-	case unknown:
-		add(theft.ToCheck, r.name, "nothing is open under exactly this name")
-	case r.lockedOut:
-	case r.plan.IsRole:
-		add(theft.Access, r.name, "the thief may also have a key that can assume this role, or may have assumed "+
-			"other roles; revoke those or rule that out, and add --locked-out")
-	default:
-		add(theft.Access, r.name, "this is no user, access key or root of a running gateway; "+
-			"lock it out, and add --locked-out")
-	}
-	return found, err
 }
 
 // checkHistory returns an error if the store has forgotten some of what has happened since the theft.

@@ -19,7 +19,7 @@ func (r *revocation) list(ctx context.Context) ([]theft.Finding, error) {
 	if err != nil {
 		return found, err
 	}
-	signIns, err := r.checkLockedOut(ctx, len(found) > 0)
+	signIns, err := r.plan.SignIns(len(found)+len(r.shown) > 0, r.lockedOut)
 	found = append(signIns, found...)
 	if err != nil || len(closable(found)) > 0 || len(r.plan.Steps) > 0 {
 		return found, err
@@ -87,7 +87,7 @@ func closable(found []theft.Finding) []theft.Finding {
 
 func printFindings(out io.Writer, found []theft.Finding) {
 	headings := [...]string{
-		theft.Access:  "Changes that may give others access:",
+		theft.Access:  "Changes that may give or deny others access:",
 		theft.Harm:    "Changes that may harm objects:",
 		theft.ToCheck: "Changes to check yourself:",
 	}
@@ -102,6 +102,6 @@ func printFindings(out io.Writer, found []theft.Finding) {
 		}
 	}
 	if slices.ContainsFunc(found, func(f theft.Finding) bool { return len(f.Commands) > 0 }) {
-		fmt.Fprintln(out, "\nFor aws, set AWS_ENDPOINT_URL to this store, and use an administrator's key.")
+		fmt.Fprintln(out, "\nFor aws, set AWS_ENDPOINT_URL to this store, and use the key of root.")
 	}
 }

@@ -190,9 +190,9 @@ func TestRevokeOfANameThatItCannotDisable(t *testing.T) {
 	a := newAttack(t, 1, "readwrite")
 	a.need(a.send(a.root, "PUT /photos?policy", allow(`"Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::photos/*"`)))
 	w, since := a.operator(), sinceNow()
-	a.need(a.send(signer{}, "PUT /photos/a?tagging", publicTag))
+	a.need(a.send(signer{}, "PUT /photos/a?acl", "", "X-Amz-Acl", "public-read"))
 	w.ozone("admin revoke stranger -y"+since, "", 255, "--locked-out")
-	out := w.ozone("admin revoke stranger --locked-out"+since, "", 255, "put-object-tagging")
+	out := w.ozone("admin revoke stranger --locked-out"+since, "", 255, "put-object-acl")
 	a.need(out, !strings.Contains(out, "--locked-out"))
 }
 

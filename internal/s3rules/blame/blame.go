@@ -46,6 +46,9 @@ func (l *Ledger) Note(before, after []Item, bySuspect bool) {
 		} else {
 			delete(l.removed, item)
 		}
+		if !bySuspect && item.IsSingle && !item.IsDocument { // the owner has chosen to have none of its values
+			maps.DeleteFunc(l.removed, func(old Item, _ bool) bool { return old.SameName(item) })
+		}
 	}
 }
 

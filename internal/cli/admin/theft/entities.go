@@ -49,6 +49,17 @@ func parse(d client.IAMDocument) (e entity) {
 
 func (e entity) title() string { return string(e.Kind) + " " + e.Name }
 
+// reference returns the Item.Name with which others refer to a group or a policy.
+func (e entity) reference() string {
+	switch e.Kind {
+	case iam.Group:
+		return e.Name
+	case "policy":
+		return e.policy.ARN()
+	}
+	return ""
+}
+
 // items returns everything about an entity that can decide a request.
 func (e entity) items() []blame.Item {
 	items := slices.DeleteFunc(blame.Statements(e.Trust), func(s blame.Item) bool { return s.Value == denyEverybody })
@@ -112,6 +123,9 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 	before, after := parse(client.IAMDocumentFrom(change.Before)), parse(client.IAMDocumentFrom(change.After))
 	id := cmp.Or(after.id, before.id)
 	h := cmp.Or(t.entities[id], &history{})
+	if hostile && !h.touched {
+		t.originals[before.reference()] = before
+	}
 	t.entities[id], h.touched = h, h.touched || hostile
 	if after.id == "" {
 		h.title, h.deleted = before.title(), hostile && before.id != ""

@@ -1,8 +1,10 @@
 package theft
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,25 +12,22 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// fewVersions is how many versions of a bucket get a line each for their ACLs, for their tags, and as uploads.
+// fewVersions is how many versions of a bucket get a line each for their ACLs.
 const fewVersions = 3
 
 // bucketSearch collects the findings in one bucket.
 type bucketSearch struct {
 	name, path   string
 	everyVersion bool
+	tagClass     Class
 
-	found               []Finding
-	acls, tags, uploads versionFindings
-	past, written       uint64
-}
-
-type versionFindings struct {
-	count int
-	first []Finding
+	found, acls                     []Finding
+	granting, tagged, past, written int // numbers of versions
 }
 
 // InBucket returns the thief's changes of a bucket that are still in effect. deletedID is 0 for a present bucket. Many
@@ -41,6 +40,9 @@ func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, 
 	}
 	s := &bucketSearch{name: b.Name, path: word("/" + b.Volume + "/" + cmp.Or(b.LinkSource, b.Name)),
 		everyVersion: everyVersion}
+	if deletedID == 0 {
+		s.tagClass = p.classOfTags(ctx, c, b)
+	}
 	err := c.VisitOpenings(ctx, client.S3Bucket(b.Name), query, s.addPage)
 	found := s.result()
 	if deletedID != 0 && len(found) > 0 {
@@ -50,76 +52,95 @@ func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, 
 	return about("bucket "+b.Name, found), err
 }
 
+// classOfTags says what the tags of objects can do in a bucket. A setting that cannot be read may depend on tags.
+func (p *Plan) classOfTags(ctx context.Context, c *client.Client, b client.Bucket) Class {
+	asksTags := func(policy []byte) bool { return bytes.Contains(bytes.ToLower(policy), []byte("existingobjecttag")) }
+	isUnread := func(err error) bool { return err != nil && !errors.Is(err, ozerr.DocumentNotFound) }
+	for _, d := range p.present {
+		if asksTags(d.Content) {
+			return Access
+		}
+	}
+	policy, err := c.GetBucketDocument(ctx, client.S3Bucket(b.Name), "policy", "")
+	if isUnread(err) || asksTags(policy.Content) {
+		return Access
+	}
+	lifecycle, err := c.GetBucketDocument(ctx, client.S3Bucket(b.Name), "lifecycle", "")
+	rules, _ := expiration.Decode(lifecycle.Content) // only valid rules are stored
+	hasTags := func(r *expiration.Rule) bool { return len(r.Tags) > 0 }
+	if isUnread(err) || slices.ContainsFunc(rules.GetRules(), hasTags) {
+		return Harm
+	}
+	return ToCheck
+}
+
 func (s *bucketSearch) addPage(page *ompb.Openings) {
 	if page.Created {
 		s.found = append(s.found, toCheck("created; it may have copies of other objects"))
 	}
 	if page.Expires {
-		s.found = append(s.found, closable(Harm, "the fork expires with all its objects, unless it has a snapshot",
+		s.found = append(s.found, finding(Harm, "the fork expires with all its objects, unless it has a snapshot",
 			"ozone sh snapshot create "+s.path))
 	}
 	for _, name := range page.DeletedSnapshots {
-		s.found = append(s.found, closable(Harm, "the deleted snapshot "+name+" expires, unless it is renamed",
+		s.found = append(s.found, finding(Harm, "the deleted snapshot "+name+" expires, unless it is renamed",
 			"ozone sh snapshot rename "+s.path+" "+word(name)+" "+word("kept-"+name)))
 	}
 	for _, setting := range page.Settings {
-		s.found = append(s.found, s.settingFindings(setting)...)
+		if setting.Name == "policy" { // comes first, because a denial can block the other commands
+			s.found = slices.Insert(s.found, 0, s.policyFinding(setting))
+		} else {
+			s.found = append(s.found, s.settingFinding(setting))
+		}
 	}
 	for _, v := range page.Versions {
 		s.addVersion(v)
 	}
-	s.past, s.written = s.past+page.PastVersions, s.written+page.Written
+	s.past, s.written = s.past+int(page.PastVersions), s.written+int(page.Written)
 }
 
 func (s *bucketSearch) addVersion(v *ompb.OpenVersion) {
-	add := func(to *versionFindings, text, operation string, flags ...string) {
-		to.count++
-		if to.count <= fewVersions || s.everyVersion {
-			flags = append([]string{"key", v.Key}, flags...)
-			to.first = append(to.first, closable(Access, v.Key+" "+text, s.aws(operation, flags...)))
-		}
-	}
 	if v.UploadId != "" {
-		add(&s.uploads, "has an unfinished upload with grants, tags or locks",
-			"abort-multipart-upload", "upload-id", v.UploadId)
+		s.found = append(s.found, finding(Access, v.Key+" has an unfinished upload with grants, tags or locks",
+			s.aws("abort-multipart-upload", "key", v.Key, "upload-id", v.UploadId)))
 	}
 	if len(v.Grants) > 0 {
-		add(&s.acls, "grants "+strings.Join(v.Grants, ", "),
-			"put-object-acl", "version-id", v.VersionId, "acl", "private")
+		s.granting++
+		if s.granting <= fewVersions || s.everyVersion {
+			s.acls = append(s.acls, finding(Access, v.Key+" grants "+strings.Join(v.Grants, ", "),
+				s.aws("put-object-acl", "key", v.Key, "version-id", v.VersionId, "acl", "private")))
+		}
 	}
-	if v.Tags != nil {
+	if v.Tags != nil && s.tagClass == ToCheck && !s.everyVersion {
+		s.tagged++
+	} else if v.Tags != nil {
+		text := fmt.Sprintf("%s has the tags %s in place of %s", v.Key, v.Tags.Added, v.Tags.Removed)
 		earlier := `{"TagSet":[` + strings.Join(slices.Concat(v.Tags.Others, v.Tags.Removed), ",") + "]}"
-		add(&s.tags, fmt.Sprintf("has the tags %s in place of %s", v.Tags.Added, v.Tags.Removed),
-			"put-object-tagging", "version-id", v.VersionId, "tagging", earlier)
+		s.found = append(s.found, finding(s.tagClass, text,
+			s.aws("put-object-tagging", "key", v.Key, "version-id", v.VersionId, "tagging", earlier)))
 	}
 }
 
 func (s *bucketSearch) result() []Finding {
-	found := slices.Concat(s.found,
-		s.acls.summary("versions have new grants", s.disableACLs()...),
-		s.tags.summary("versions have changed tags"),
-		s.uploads.summary("unfinished uploads have grants, tags or locks"))
+	if s.granting > len(s.acls) {
+		text := fmt.Sprintf("%d versions have new grants (%s, and so on); --verbose prints a command for each, "+
+			"and these turn off all ACLs of the bucket", s.granting, s.acls[0].Text)
+		s.acls = []Finding{finding(Access, text, s.disableACLs()...)}
+	}
+	found := slices.Concat(s.found, s.acls)
+	if s.tagged > 0 {
+		found = append(found, toCheck("changed tags of %s, on which no policy or lifecycle rule depends; "+
+			"--verbose prints a command for each", english.Plural(s.tagged, "version", "")))
+	}
 	if s.written > 0 {
 		found = append(found, toCheck(`its policy may share %s that the key's users have written or copied there; `+
-			`"ozone undo" rolls the bucket back`, english.Plural(int(s.written), "version", "")))
+			`"ozone undo" rolls the bucket back`, english.Plural(s.written, "version", "")))
 	}
 	if s.past > 0 {
 		found = append(found, toCheck("an undo can bring back %s with the key's grants or tags, "+
-			"so repeat this command after an undo", english.Plural(int(s.past), "version", "")))
+			"so repeat this command after an undo", english.Plural(s.past, "version", "")))
 	}
 	return found
-}
-
-// summary returns one finding in place of many. The commands, if there are any, disable all ACLs.
-func (v versionFindings) summary(text string, commands ...string) []Finding {
-	if v.count == len(v.first) {
-		return v.first
-	}
-	text = fmt.Sprintf("%d %s (%s, and so on); --verbose prints a command for each", v.count, text, v.first[0].Text)
-	if len(commands) > 0 {
-		text += ", and these turn off all ACLs of the bucket"
-	}
-	return []Finding{closable(Access, text, commands...)}
 }
 
 func (s *bucketSearch) disableACLs() []string {

@@ -1,15 +1,44 @@
 package theft
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
+
+// SignIns says what to do if the thief may still sign in under a name that the plan cannot disable. lockedOut is the
+// operator's word that the thief cannot.
+func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
+	t := p.trace
+	add := func(subject, text string) { found = append(found, Finding{Class: Access, Text: subject + ": " + text}) }
+	for _, gateway := range t.oldGateways {
+		add("gateway "+gateway, "the root password is not new; change it, and restart")
+	}
+	user := parse(p.present[userPrefix+t.name])
+	switch unknown := user.id == "" && !t.isRole && !hasChanges; {
+	case t.isRoot, t.owners[t.name] != "", user.id != "" && !user.OfRoot:
+	case unknown && lockedOut && isWebIdentity(t.name):
+		return []Finding{toCheck("%s: nothing is open under exactly this name", t.name)}, nil
+	case unknown:
+		return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
+			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
+			`or the value of MINIO_ROOT_USER for root`, t.name)
+	case lockedOut:
+	case t.isRole:
+		add(t.name, "the thief may also have a key that can assume this role, or may have assumed "+
+			"other roles; revoke those or rule that out, and add --locked-out")
+	default:
+		add(t.name, "this is no user, access key or root of a running gateway; lock it out, and add --locked-out")
+	}
+	return found, nil
+}
 
 // InIAM returns the thief's changes of IAM that are in effect once the plan is carried out.
 func (p *Plan) InIAM() (found []Finding) {
@@ -19,9 +48,9 @@ func (p *Plan) InIAM() (found []Finding) {
 	for _, e := range p.entities {
 		delete(gone, e.id)
 		if h := t.entities[e.id]; h != nil && e.Kind == "policy" {
-			ofPolicies = append(ofPolicies, about(e.title(), e.findings(h))...)
+			ofPolicies = append(ofPolicies, about(e.title(), t.findings(e, h))...)
 		} else if h != nil {
-			found = append(found, about(e.title(), e.findings(h))...)
+			found = append(found, about(e.title(), t.findings(e, h))...)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
@@ -39,12 +68,12 @@ func (p *Plan) InIAM() (found []Finding) {
 	return append(found, ofPolicies...)
 }
 
-func (e entity) findings(h *history) (found []Finding) {
+func (t *trace) findings(e entity, h *history) (found []Finding) {
 	switch {
 	case h.created && e.Kind == "oidc-provider":
-		return []Finding{closable(Access, "created", e.aws("delete-open-id-connect-provider"))}
+		return []Finding{finding(Access, "created", e.aws("delete-open-id-connect-provider"))}
 	case h.created && e.Kind == "policy": // a token of single sign-on can name any policy
-		return []Finding{closable(Access, "created", append(e.deleteOldVersions(), e.aws("delete-policy"))...)}
+		return []Finding{finding(Access, "created", append(e.deleteOldVersions(), e.aws("delete-policy"))...)}
 	}
 	added, removed := h.Added(e.items()), h.Removed(e.items())
 	for _, item := range added {
@@ -52,22 +81,52 @@ func (e entity) findings(h *history) (found []Finding) {
 		if i := slices.IndexFunc(removed, item.SameName); i >= 0 {
 			verb, earlier = "changed", removed[i].Value
 		}
-		if commands := e.closeItem(item, earlier); commands != nil {
-			found = append(found, closable(Access, describe(verb, item), commands...))
-		} else if item.Kind != blame.Statement {
-			found = append(found, toCheck("%s", describe(verb, item)))
+		if item.Kind != blame.Statement {
+			found = append(found, finding(Access, describe(verb, item), e.closeItem(item, earlier)...))
 		}
 	}
 	for _, item := range removed {
-		switch {
-		case item.Kind == blame.Statement, slices.ContainsFunc(added, item.SameName):
-		case item.Kind == boundaryItem, item.Kind == inlineItem && strings.Contains(item.Value, `"Deny"`):
-			found = append(found, closable(Access, describe("removed", item), e.closeItem(item, item.Value)...))
-		default:
-			found = append(found, toCheck("%s", describe("removed", item)))
+		if item.Kind != blame.Statement && !slices.ContainsFunc(added, item.SameName) {
+			found = append(found, finding(Access, describe("removed", item), t.restoreLimits(e, item)...))
 		}
 	}
 	return append(found, e.trustFindings(added, removed)...)
+}
+
+// restoreLimits returns the commands that deny again what a removed item has denied. They use inline policies, because
+// a group or a managed policy may be gone, and may also allow something.
+func (t *trace) restoreLimits(e entity, removed blame.Item) (commands []string) {
+	if removed.Kind == boundaryItem {
+		return e.closeItem(removed, removed.Value)
+	}
+	for _, policy := range t.policiesOf(removed) {
+		denials := denialsAmong(blame.Values(blame.Statements(policy)))
+		document := blame.WithStatements(policy, denials)
+		inline := removed
+		if removed.Kind != inlineItem {
+			inline = blame.Item{Kind: inlineItem, Name: fmt.Sprintf("denials-%.4x", sha256.Sum256([]byte(document)))}
+		}
+		if len(denials) > 0 && e.Inline[inline.Name] != document {
+			commands = append(commands, e.closeItem(inline, document)...)
+		}
+	}
+	return commands
+}
+
+// policiesOf returns the policies that an item has imposed before the thief's changes.
+func (t *trace) policiesOf(item blame.Item) (policies []string) {
+	switch item.Kind {
+	case inlineItem, contentItem:
+		return []string{item.Value}
+	case groupItem, attachedItem:
+		if t.originals[item.Name].Disabled {
+			return []string{`{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"*","Resource":"*"}}`}
+		}
+		for _, part := range t.originals[item.Name].items() {
+			policies = append(policies, t.policiesOf(part)...)
+		}
+	}
+	return policies
 }
 
 func describe(verb string, item blame.Item) string {
@@ -84,7 +143,7 @@ func (e entity) trustFindings(added, removed []blame.Item) []Finding {
 	if len(statements(slices.Concat(added, removed))) == 0 || len(rest) == 0 {
 		return nil
 	}
-	return []Finding{closable(Access, "changed trust policy; the earlier one also enables the role again",
+	return []Finding{finding(Access, "changed trust policy; the earlier one also enables the role again",
 		e.aws("update-assume-role-policy", "policy-document", blame.WithStatements(e.Trust, rest)))}
 }
 

@@ -10,61 +10,39 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// settingFindings never returns a command that brings back a grant, an "Allow" or a lifecycle rule: the application
-// may have removed those for a good reason.
-func (s *bucketSearch) settingFindings(open *ompb.OpenSetting) []Finding {
-	if open.Name == "policy" {
-		return s.policyFindings(open)
-	} else if len(open.Items.Added) == 0 {
-		return []Finding{toCheck("%s: removed or reduced", open.Name)}
+// settingFinding never returns a command that brings back a grant or a lifecycle rule: the application may have removed
+// those for a good reason.
+func (s *bucketSearch) settingFinding(open *ompb.OpenSetting) Finding {
+	if len(open.Items.Added) == 0 {
+		return toCheck("%s: removed or reduced", open.Name)
 	}
 	text := "changed " + open.Name
 	if open.Name == bucketsetting.ACL || open.Name == bucketsetting.Targets {
 		text += ", with " + strings.Join(open.Items.Added, ", ")
 	}
 	if commands := s.closeAccess(open); commands != nil {
-		return []Finding{closable(Access, text, commands...)}
+		return finding(Access, text, commands...)
 	}
-	if open.Name == bucketsetting.Quota {
-		return []Finding{closable(Harm, text, s.setQuota(open.Before.GetQuota())...)}
-	}
-	if command := s.endHarm(open); command != "" {
-		return []Finding{closable(Harm, text, command)}
-	}
-	return []Finding{toCheck("%s", text)}
+	return finding(Harm, text, s.endHarm(open)...)
 }
 
-func (s *bucketSearch) policyFindings(open *ompb.OpenSetting) (found []Finding) {
-	only := func(effect string, all []string) []string {
-		return slices.DeleteFunc(slices.Clone(all), func(one string) bool { return blame.Effect(one) != effect })
+// policyFinding has the command that removes the thief's statements. Of the lost statements, only denials come back.
+func (s *bucketSearch) policyFinding(open *ompb.OpenSetting) Finding {
+	lostDenials := denialsAmong(open.Items.Removed)
+	if len(open.Items.Added)+len(lostDenials) == 0 {
+		return toCheck("the policy allows less; removed: %s", open.Items.Removed)
 	}
-	newAllows, lostAllows := only("Allow", open.Items.Added), only("Allow", open.Items.Removed)
-	newDenials, lostDenials := only("Deny", open.Items.Added), only("Deny", open.Items.Removed)
-	if len(newAllows)+len(lostDenials) > 0 {
-		rest := slices.Concat(open.Items.Others, lostDenials)
-		if len(lostDenials) == 0 { // otherwise the new ones may be weakened forms, with the same ids
-			rest = append(rest, newDenials...)
-		}
-		command := s.aws("delete-bucket-policy")
-		if present := open.Present.GetProperty().GetDocument().GetContent(); len(rest) > 0 {
-			command = s.aws("put-bucket-policy", "policy", blame.WithStatements(string(present), rest))
-		}
-		found = append(found, closable(Access, "the policy allows more"+difference(newAllows, lostDenials), command))
+	text := fmt.Sprintf("the policy has the statements %s in place of %s", open.Items.Added, open.Items.Removed)
+	rest := slices.Concat(open.Items.Others, lostDenials)
+	if len(rest) == 0 {
+		return finding(Access, text, s.aws("delete-bucket-policy"))
 	}
-	if len(newDenials)+len(lostAllows) > 0 {
-		found = append(found, toCheck("the policy allows less%s", difference(newDenials, lostAllows)))
-	}
-	return found
+	present := string(open.Present.GetProperty().GetDocument().GetContent())
+	return finding(Access, text, s.aws("put-bucket-policy", "policy", blame.WithStatements(present, rest)))
 }
 
-func difference(added, removed []string) (text string) {
-	if len(added) > 0 {
-		text += "; added: " + strings.Join(added, " ")
-	}
-	if len(removed) > 0 {
-		text += "; removed: " + strings.Join(removed, " ")
-	}
-	return text
+func denialsAmong(statements []string) []string {
+	return slices.DeleteFunc(slices.Clone(statements), func(one string) bool { return blame.Effect(one) != "Deny" })
 }
 
 // closeAccess returns the commands for a setting that can give access or send data elsewhere, and otherwise nil.
@@ -103,30 +81,33 @@ func blockingBoth(a, b *ompb.PublicAccessBlock) string {
 		a.GetRestrictPublicBuckets() || b.GetRestrictPublicBuckets())
 }
 
-// endHarm returns the command for a setting that decides how objects are kept, or "" if the change is harmless.
-func (s *bucketSearch) endHarm(open *ompb.OpenSetting) string {
+// endHarm returns the commands for a setting that decides how objects are kept, or nil if the change is harmless.
+func (s *bucketSearch) endHarm(open *ompb.OpenSetting) []string {
+	one := func(operation string, flags ...string) []string { return []string{s.aws(operation, flags...)} }
 	before, present := open.Before.GetProperty(), open.Present.GetProperty()
 	switch name := open.Name; {
 	case name == "lifecycle":
-		return s.aws("delete-bucket-lifecycle")
+		return one("delete-bucket-lifecycle")
 	case name == bucketsetting.Versioning && before.GetVersioning() == "Enabled":
-		return s.aws("put-bucket-versioning", "versioning-configuration", "Status=Enabled")
+		return one("put-bucket-versioning", "versioning-configuration", "Status=Enabled")
 	case name == bucketsetting.ObjectLock && before.GetObjectLock().GetMode()+present.GetObjectLock().GetMode() != "":
-		return s.aws("put-object-lock-configuration", "object-lock-configuration", lockOption(before.GetObjectLock()))
+		return one("put-object-lock-configuration", "object-lock-configuration", lockOption(before.GetObjectLock()))
 	case name == bucketsetting.Encryption && before.GetEncryption().GetAlgorithm() != "":
-		return s.aws("put-bucket-encryption", "server-side-encryption-configuration",
+		return one("put-bucket-encryption", "server-side-encryption-configuration",
 			encryptionOption(before.GetEncryption()))
+	case name == bucketsetting.Quota:
+		return s.setQuota(open.Before.GetQuota())
 	case name == bucketsetting.Redundancy:
 		earlier, program := before.GetReplicationConfig(), "ozone sh bucket set-replication-config "+s.path
 		switch earlier.GetScheme() {
 		case "":
-			return command(program, "replication", "default")
+			return []string{command(program, "replication", "default")}
 		case "none":
-			return command(program, "replication", earlier.Replication)
+			return []string{command(program, "replication", earlier.Replication)}
 		}
-		return command(program, "type", "EC", "replication", earlier.Scheme)
+		return []string{command(program, "type", "EC", "replication", earlier.Scheme)}
 	}
-	return ""
+	return nil
 }
 
 func (s *bucketSearch) setQuota(to *ompb.SetQuota) []string {

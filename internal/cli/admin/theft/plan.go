@@ -27,10 +27,6 @@ const denyEverybody = `{"Action":"sts:*","Effect":"Deny","Principal":"*","Sid":"
 // Plan is what remains to be disabled. An administrator can enable all of it again.
 type Plan struct {
 	Steps     []string  // for people; none: nothing remains
-	Found     bool      // IAM knows the name, or something has to be disabled
-	LocksOut  bool      // the name is that of a stored user or key, and not of root or a web identity
-	IsRoot    bool      // the name is that of root on a running gateway
-	IsRole    bool      // the name is that of a role
 	KnownFrom time.Time // the history has no earlier changes
 
 	trace     *trace
@@ -63,17 +59,15 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since, began ti
 	for _, name := range slices.Sorted(maps.Keys(p.present)) {
 		p.addDocument(p.present[name])
 	}
-	p.IsRole, p.IsRoot = t.isRole, t.isRoot
-	p.endRoleSessions(began)
-	user := parse(p.present[userPrefix+name])
-	p.Found = user.id != "" || t.owners[name] != "" || t.isRole || len(p.Steps) > 0
-	p.LocksOut = t.owners[name] != "" || (user.id != "" && !user.OfRoot)
+	p.endRoleSessions(began, markIn(state.Documents, iam.RoleSessionsMark))
 	p.suspects = t.suspectsInBuckets()
 	return p, nil
 }
 
-// MayExist reports whether a name that IAM does not know is plausible, because it is that of a web identity.
-func (p *Plan) MayExist() bool { return isWebIdentity(p.trace.name) }
+// RootLockedOut returns since when the changes of root are no longer the thief's, if there is such a time.
+func (p *Plan) RootLockedOut() (time.Time, bool) {
+	return time.Unix(0, p.trace.rootEndedNs), p.trace.rootEndedNs != 0
+}
 
 // HasUsed reports whether the thief may have acted as a user with an access key, which may be "", at any time.
 func (p *Plan) HasUsed(user, accessKey string) bool {
@@ -113,7 +107,7 @@ func (p *Plan) step(format string, args ...any) {
 func (p *Plan) addDocument(d client.IAMDocument) {
 	e, t, steps := parse(d), p.trace, len(p.Steps)
 	h := cmp.Or(t.entities[e.id], &history{})
-	isStolen := d.Name == userPrefix+t.name || e.id == t.stolenUser
+	isStolen := !e.OfRoot && (d.Name == userPrefix+t.name || e.id == t.stolenUser)
 	for i, k := range e.AccessKeys {
 		if !k.Inactive && (isStolen || k.ID == t.name || t.known[k.ID] != nil) {
 			p.step("%s: deactivate the access key %s", e.title(), k.ID)
@@ -161,11 +155,9 @@ func (e *entity) disable() {
 }
 
 // endRoleSessions is needed because a session outlasts the trust that began it, and can begin sessions of other roles.
-func (p *Plan) endRoleSessions(began time.Time) {
-	var ended iam.Mark
-	_ = json.Unmarshal(p.present[iam.RoleSessionsMark].Content, &ended) // the mark may not exist
+func (p *Plan) endRoleSessions(began time.Time, ended iam.Mark) {
 	changed, reason := p.trace.trustChanged, "has changed a role or an identity provider"
-	if p.IsRole && changed.Before(began) {
+	if p.trace.isRole && changed.Before(began) {
 		changed, reason = began, "may have used one to begin others"
 	}
 	disablesRole := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })

@@ -4,6 +4,8 @@ package theft
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,8 +15,9 @@ import (
 )
 
 const (
-	userPrefix = "user/"          // of the names of documents
-	secretLag  = 30 * time.Second // for which a gateway may accept a replaced secret
+	userPrefix     = "user/" // of the names of documents
+	providerPrefix = "oidc-provider/"
+	secretLag      = 30 * time.Second // for which a gateway may accept a replaced secret
 )
 
 // trace follows a thief through the history of IAM.
@@ -27,24 +30,28 @@ type trace struct {
 	known      map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
 	entities   map[string]*history      // by entity.id: the entities that have changed since the theft
 	deleted    map[deletion]entity      // see addDeletion
+	originals  map[string]entity        // by entity.reference: as they were before the thief's first change
 	issuers    []*ompb.Author           // who has given the stolen name a secret since the theft
 	exported   bool                     // the thief has read all secrets
-	// trustChanged is the time of the last change of a role or an identity provider that the thief has changed.
+	// trustChanged is the time of the thief's last change of a role or an identity provider.
 	trustChanged time.Time
 
 	isRole, admitsWebIdentities bool // see addRole
 	isRoot                      bool // see addRoot
+
+	oldGateways []string // which still have the stolen root password
+	rootEndedNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
 }
 
 // follow reads the history twice, because a key may have been used before the first change that names its user.
 func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
 	t.owners, t.known = map[string]string{}, map[string]*ompb.Suspect{}
-	t.entities, t.deleted = map[string]*history{}, map[deletion]entity{}
+	t.entities, t.deleted, t.originals = map[string]*history{}, map[deletion]entity{}, map[string]entity{}
 	t.suspect(t.name, t.since.UnixNano())
 	if isWebIdentity(t.name) {
 		t.suspects[0].AccessKey, t.suspects[0].User = "", t.name
 	}
-	if err := t.addRoot(ctx, c); err != nil {
+	if err := t.addRoot(ctx, c, present); err != nil {
 		return time.Time{}, err
 	}
 	_, err := c.VisitIAMHistory(ctx, t.since, func(by *ompb.Author, change *ompb.IAMChange) {
@@ -59,22 +66,39 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	for _, d := range present {
 		t.addKeys(d)
 		t.addRole(d)
+		e := parse(d)
+		t.originals[e.reference()] = e
 	}
 	return c.VisitIAMHistory(ctx, t.since, t.visit)
 }
 
 // addRoot suspects root under all its names if the stolen name is root's, because the operator may have changed that
 // name together with the password.
-func (t *trace) addRoot(ctx context.Context, c *client.Client) error {
+func (t *trace) addRoot(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
 	gateways, err := c.RunningGateways(ctx)
-	for _, gateway := range gateways {
-		if gateway.RootName == t.name {
-			t.isRoot = true
-			t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano()})
-			break
+	t.isRoot = slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == t.name })
+	if !t.isRoot {
+		return err
+	}
+	for _, g := range gateways {
+		if g.RootName != "" && g.RootPasswordNs < t.since.UnixNano() {
+			t.oldGateways = append(t.oldGateways, g.Title())
 		}
 	}
-	return err
+	if ended := markIn(present, iam.RootMark).OthersEnded; !ended.IsZero() && len(t.oldGateways) == 0 {
+		t.rootEndedNs = ended.UnixNano()
+	}
+	t.suspects[0].UntilNs = t.rootEndedNs
+	t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootEndedNs})
+	return nil
+}
+
+// markIn returns the zero mark if no document has the name.
+func markIn(documents []client.IAMDocument, name string) (mark iam.Mark) {
+	if i := slices.IndexFunc(documents, func(d client.IAMDocument) bool { return d.Name == name }); i >= 0 {
+		_ = json.Unmarshal(documents[i].Content, &mark) // only valid marks are stored
+	}
+	return mark
 }
 
 // isWebIdentity relies on the space between provider and subject, which no other kind of name has.
@@ -98,8 +122,8 @@ func (t *trace) addKeys(d client.IAMDocument) {
 		t.stolenUser = parse(d).id
 	}
 	for _, k := range d.Keys {
-		if user == t.name && t.owners[k.ID] != user {
-			t.suspect(k.ID, t.since.UnixNano())
+		if user == t.name {
+			t.learn(k.ID, t.since.UnixNano())
 		}
 		t.owners[k.ID] = user
 	}
@@ -108,13 +132,14 @@ func (t *trace) addKeys(d client.IAMDocument) {
 func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 	hostile, name := t.suspects.Include(by), change.After.GetName()
 	for _, key := range change.NewSecrets {
-		if !hostile && (key == t.name || t.owners[key] == t.name) {
+		isStolen := (key == t.name || t.owners[key] == t.name) && (t.rootEndedNs == 0 || by.DateNs < t.rootEndedNs)
+		switch {
+		case hostile:
+			t.learn(key, by.DateNs)
+		case isStolen:
 			t.issuers = append(t.issuers, by)
-		}
-		if hostile {
-			t.learn(key, by)
-		} else if s := t.known[key]; s != nil {
-			s.UntilNs = by.DateNs
+		case t.known[key] != nil:
+			t.known[key].UntilNs = by.DateNs
 			delete(t.known, key)
 		}
 	}
@@ -122,12 +147,12 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 	case name == iam.ExportMark && hostile:
 		t.exported = true
 		for key := range t.owners {
-			t.learn(key, by)
+			t.learn(key, by.DateNs)
 		}
 	case name != "" && !strings.HasPrefix(name, "mark/"):
 		h := t.noteChange(by, change, hostile)
-		if h.touched && !hostile && !change.ByRevocation && grantsSessions(name) {
-			t.trustChanged = time.Unix(0, by.DateNs) // the thief may have begun sessions until this repair
+		if h.touched && !hostile && strings.HasPrefix(name, providerPrefix) {
+			t.trustChanged = time.Unix(0, by.DateNs) // unlike a role, a provider was not disabled until its repair
 		}
 	}
 	if hostile && grantsSessions(name) {
@@ -141,20 +166,20 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 
 // grantsSessions reports whether the document with this name decides who may begin sessions of roles.
 func grantsSessions(name string) bool {
-	return strings.HasPrefix(name, ompb.RolePrefix) || strings.HasPrefix(name, "oidc-provider/")
+	return strings.HasPrefix(name, ompb.RolePrefix) || strings.HasPrefix(name, providerPrefix)
 }
 
-// learn notes that the thief knows the secret of an access key from a change on.
-func (t *trace) learn(accessKey string, by *ompb.Author) {
+// learn notes that the thief knows the secret of an access key from a time on.
+func (t *trace) learn(accessKey string, fromNs int64) {
 	if t.known[accessKey] == nil {
-		t.known[accessKey] = t.suspect(accessKey, by.DateNs)
+		t.known[accessKey] = t.suspect(accessKey, fromNs)
 	}
 }
 
 // suspectsInBuckets adds anonymous callers, because a thief who has opened a bucket needs no key there.
 func (t *trace) suspectsInBuckets() ompb.Suspects {
 	for _, s := range t.suspects {
-		if s.UntilNs != 0 {
+		if s.UntilNs != 0 && s.UntilNs != t.rootEndedNs { // no gateway caches the root password
 			s.UntilNs += int64(secretLag)
 		}
 	}

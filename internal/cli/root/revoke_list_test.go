@@ -1,0 +1,110 @@
+package root
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func deny(elements string) string { return strings.Replace(allow(elements), "Allow", "Deny", 1) }
+
+func TestRevokeRemovesADenialBeforeTheCommandsThatItBlocks(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	thief, since := a.loot[0], sinceNow()
+	a.need(a.send(thief, "PUT /photos?tagging", publicTag))
+	a.need(a.send(thief, "PUT /photos?acl", "", "X-Amz-Acl", "public-read"))
+	a.need(a.send(thief, "PUT /photos?policy",
+		deny(`"Principal":"*","Action":"s3:*","Resource":["arn:aws:s3:::photos","arn:aws:s3:::photos/*"]`)))
+	a.closeAll("admin revoke app -y" + since)
+	a.need(a.send(a.root, "GET /photos/a", ""))
+}
+
+func TestRevokeRestoresTheDenialsOfDeletedGroupsAndPolicies(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "AdministratorAccess")
+	iam := func(s signer, action string, parameters ...string) { a.need(a.query(s, "iam", action, parameters...)) }
+	denial := func(key string) string { return deny(`"Action":"s3:*","Resource":"arn:aws:s3:::photos/` + key + `"`) }
+	const managed = accountARN + "policy/managed"
+	iam(a.root, "AttachUserPolicy", "UserName", "guest", "PolicyArn", "arn:aws:iam::aws:policy/readwrite")
+	iam(a.root, "PutGroupPolicy", "GroupName", "staff", "PolicyName", "p", "PolicyDocument", denial("a"))
+	iam(a.root, "CreatePolicy", "PolicyName", "managed", "PolicyDocument", denial("b"))
+	iam(a.root, "AttachGroupPolicy", "GroupName", "staff", "PolicyArn", managed)
+	iam(a.root, "AddUserToGroup", "GroupName", "staff", "UserName", "guest")
+
+	thief, since := a.loot[0], sinceNow()
+	iam(thief, "DeleteGroupPolicy", "GroupName", "staff", "PolicyName", "p")
+	iam(thief, "RemoveUserFromGroup", "GroupName", "staff", "UserName", "guest")
+	iam(thief, "DetachGroupPolicy", "GroupName", "staff", "PolicyArn", managed)
+	iam(thief, "DeletePolicy", "PolicyArn", managed)
+	iam(thief, "DeleteGroup", "GroupName", "staff")
+	a.closeAll("admin revoke app -y"+since, "others access:\n  user guest: removed group staff")
+	for _, key := range []string{"a", "b", "c"} {
+		if _, reads := a.send(a.guest, "GET /photos/"+key, ""); reads != (key == "c") {
+			t.Errorf("%s can be read: %v", key, reads)
+		}
+	}
+}
+
+func TestRevokeFailsOnlyForTagsOnWhichSomethingDepends(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	a.need(a.send(a.root, "PUT /letters", ""))
+	w, revoke := a.operator(), "admin revoke app -y"+sinceNow()
+	for i := range 30 {
+		a.need(a.send(a.loot[0], fmt.Sprint("PUT /letters/", i), "x", "X-Amz-Tagging", "a=b"))
+	}
+	w.ozone(revoke, "", 0, "yourself:\n  bucket letters: changed tags of 30 versions")
+	a.need(a.send(a.root, "PUT /letters?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter>"+
+		"<Tag><Key>a</Key><Value>b</Value></Tag></Filter><Expiration><Days>3</Days></Expiration></Rule></LifecycleConfiguration>"))
+	w.ozone(revoke, "", 255, "may harm objects")
+	a.need(a.query(a.root, "iam", "PutUserPolicy", "UserName", "guest", "PolicyName", "p", "PolicyDocument",
+		allow(`"Action":"s3:GetObject","Resource":"*","Condition":{"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`)))
+	out := w.ozone(revoke, "", 255, "others access")
+	a.need(out, strings.Count(out, "put-object-tagging") == 30)
+}
+
+func TestRevokePrintsNoValueThatTheAWSCLIExpands(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "AdministratorAccess")
+	a.createRoleForAll("ci", "/")
+	provider := accountARN + "oidc-provider/" + strings.TrimPrefix(a.provider.URL, "http://")
+	thief, since := a.loot[0], sinceNow()
+	for _, key := range []string{"file%3A///etc/hostname", "fileb%3A///etc/hostname", "http%3A//127.0.0.1%3A1/"} {
+		a.need(a.send(thief, "PUT /photos/"+key, "x", "X-Amz-Acl", "public-read"))
+	}
+	a.need(a.query(thief, "iam", "AddClientIDToOpenIDConnectProvider", "OpenIDConnectProviderArn", provider,
+		"ClientID", "https://127.0.0.1:1/"))
+	a.closeAll("admin revoke app -y"+since, "file:///etc/hostname grants", "new client id")
+	a.need(fmt.Sprint(a.leaks()), len(a.leaks()) == 0)
+}
+
+func TestRepeatedRevokeIgnoresThePrintedRepairs(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "AdministratorAccess")
+	a.need(a.mc(a.root, "admin user svcacct add store bob --access-key lim --secret-key limited-secret"))
+	thief, since := a.loot[0], sinceNow()
+	a.need(a.mc(thief, "admin user svcacct edit store lim --expiry "+time.Now().AddDate(0, 1, 0).Format(time.DateOnly)))
+	a.need(a.query(thief, "iam", "UpdateAssumeRolePolicy", "RoleName", "job",
+		"PolicyDocument", allow(`"Principal":{"AWS":"*"},"Action":"sts:*"`)))
+	out := a.closeAll("admin revoke app -y"+since, "changed active access key lim", "end the sessions")
+	a.need(out, out == "The access is closed.\n")
+}
+
+func TestRevokedSessionsStayEnded(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	user, key := signer{AccessKey: "ann", Secret: a.store.Secret(t, "ann")}, a.loot[0]
+	for kind, s := range map[string]signer{"user": user, "user svcacct": key} {
+		begin := func() signer { return credentialsIn(a.need(a.query(s, "sts", "GetSessionToken"))) }
+		sessions := []signer{begin(), a.assume(s, accountARN+"role/job")}
+		a.operator().ozone("admin revoke -y "+s.AccessKey+sinceNow(), "", 0)
+		a.need(a.mc(a.root, "admin "+kind+" enable store "+s.AccessKey))
+		a.need(a.query(begin(), "sts", "GetCallerIdentity"))
+		for _, session := range sessions {
+			body, works := a.query(session, "sts", "GetCallerIdentity")
+			a.need(body, !works)
+		}
+	}
+}
