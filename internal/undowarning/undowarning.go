@@ -10,6 +10,7 @@ type Kind string
 const (
 	LockFile       Kind = "lock-file"
 	Newer          Kind = "newer"
+	ShortLived     Kind = "short-lived"
 	Filled         Kind = "filled"
 	Shared         Kind = "shared"
 	OfOthers       Kind = "of-others"
@@ -35,6 +36,8 @@ func (k Kind) Text(by string) string {
 		return "Left out as lock files"
 	case Newer:
 		return "Left as they are, because they were both created and overwritten in the period"
+	case ShortLived:
+		return "Included although they were created only after the period began, so they may be temporary files"
 	case Filled:
 		return "Not emptied, because these files had just been created at that point in time"
 	case Shared:

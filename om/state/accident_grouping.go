@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -36,7 +37,7 @@ func addToSeries(list *ompb.AccidentList, r removal) {
 		}
 		return hasEnded
 	})
-	s := &ompb.Series{Deletions: &ompb.Burst{}, Overwrites: &ompb.Burst{}}
+	s := &ompb.Series{}
 	if i := slices.IndexFunc(list.Open, func(s *ompb.Series) bool { return s.Whole.User == change.User }); i >= 0 {
 		s = list.Open[i]
 		list.Open = slices.Delete(list.Open, i, i+1)
@@ -46,57 +47,64 @@ func addToSeries(list *ompb.AccidentList, r removal) {
 	}
 	list.Open = append(list.Open, s)
 	s.Whole = extended(s.Whole, change)
-	alike, other := s.Deletions, s.Overwrites
-	if r.Overwritten {
-		alike, other = other, alike
-	}
-	addToBurst(list, alike, change)
-	countInBurst(other, change)
+	addToBurst(list, s, change)
 }
 
-// countInBurst lets a change of the other kind wait too. It does not sustain the burst, but the undo of the burst's
-// period reverts it, and the list must not hide that.
-func countInBurst(b *ompb.Burst, change *ompb.Accident) {
-	if len(b.Waiting) > 0 {
-		extended(b.Waiting[len(b.Waiting)-1], change)
-	} else if b.Found != nil {
-		b.Waiting = append(b.Waiting, proto.CloneOf(change))
+// addToBurst holds a change back until deletions or overwrites reach the rate of a burst. The waiting changes of both
+// kinds then join the burst, because the undo of its period reverts them all.
+func addToBurst(list *ompb.AccidentList, s *ompb.Series, change *ompb.Accident) {
+	dropWaitingBefore := func(ns int64) {
+		s.Waiting = slices.DeleteFunc(s.Waiting, func(a *ompb.Accident) bool { return a.FirstNs < ns })
 	}
-}
-
-// addToBurst holds a change back until the rate of a burst is reached. All changes that still wait then join the burst.
-func addToBurst(list *ompb.AccidentList, b *ompb.Burst, change *ompb.Accident) {
 	secondAgo := change.FirstNs - int64(time.Second)
-	if b.Found == nil || change.FirstNs-b.Found.LastNs > int64(burstPause) {
-		endBurst(list, b)
-		b.Waiting = slices.DeleteFunc(b.Waiting, func(a *ompb.Accident) bool { return a.FirstNs <= secondAgo })
+	if s.Burst == nil || change.FirstNs-s.Burst.LastNs > int64(burstPause) {
+		endBurst(list, s)
+		dropWaitingBefore(secondAgo)
 	}
-	b.Waiting = append(b.Waiting, change)
-	b.LatestNs = append(b.LatestNs[max(0, len(b.LatestNs)+1-burstRate):], change.FirstNs)
-	if len(b.LatestNs) == burstRate && b.LatestNs[0] > secondAgo {
-		for _, waiting := range b.Waiting {
-			b.Found = extended(b.Found, waiting)
-		}
-		b.Waiting = nil
+	s.Waiting = append(s.Waiting, change)
+	began := noteTime(s, change)
+	if began <= secondAgo {
+		return
+	}
+	if s.Burst == nil {
+		dropWaitingBefore(began)
+	}
+	for _, waiting := range s.Waiting {
+		s.Burst = extended(s.Burst, waiting)
+	}
+	s.Waiting = nil
+}
+
+// noteTime records the time of a change. It returns when the last burstRate changes of that kind began, or
+// math.MinInt64 if the series has fewer.
+func noteTime(s *ompb.Series, change *ompb.Accident) int64 {
+	times := &s.DeletionsNs
+	if change.Overwritten > 0 {
+		times = &s.OverwritesNs
+	}
+	*times = append(*times, change.FirstNs)
+	if len(*times) < burstRate {
+		return math.MinInt64
+	}
+	began := (*times)[0]
+	*times = (*times)[1:]
+	return began
+}
+
+func endBurst(list *ompb.AccidentList, s *ompb.Series) {
+	if s.Burst != nil {
+		s.Burst.IsBurst, s.Burst.IsPart = true, true
+		addAccident(list, s.Burst)
+		s.Burst = nil
 	}
 }
 
-func endBurst(list *ompb.AccidentList, b *ompb.Burst) {
-	if b.Found != nil {
-		b.Found.IsBurst, b.Found.IsPart = true, true
-		addAccident(list, b.Found)
-		b.Found = nil
-	}
-}
-
-// endSeries lists a series and its last bursts. A burst that has all objects of its series is not listed twice.
+// endSeries lists a series and its last burst. If their periods differ by less than a second, they are one line.
 func endSeries(list *ompb.AccidentList, s *ompb.Series) {
-	for _, b := range []*ompb.Burst{s.Deletions, s.Overwrites} {
-		if b.Found != nil && b.Found.Objects() == s.Whole.Objects() {
-			s.Whole.IsBurst = true
-		} else {
-			endBurst(list, b)
-		}
+	s.Whole.IsBurst = s.Burst != nil &&
+		max(s.Burst.FirstNs-s.Whole.FirstNs, s.Whole.LastNs-s.Burst.LastNs) < int64(time.Second)
+	if !s.Whole.IsBurst {
+		endBurst(list, s)
 	}
 	addAccident(list, s.Whole)
 }

@@ -381,10 +381,27 @@ func TestBurstCountsAllThatItsUndoReverts(t *testing.T) {
 		}
 		a.after(time.Millisecond, remove("bkt", key))
 	}
+	a.now += int64(2 * time.Second)
 	a.write("after")
 	all, described := a.accidents("")
 	burst := all[len(all)-1]
 	if steps := a.plan(undoOf(burst)).Steps; len(steps) != 22 || burst.Overwritten != 2 || burst.Prefix != "" {
 		t.Errorf("the last of %q has %d steps", described, len(steps))
+	}
+}
+
+func TestQuickOverwritesAndDeletionsAreOneLine(t *testing.T) {
+	a := &busyApplication{machine: undoMachine(t)}
+	for range 41 {
+		a.addSegment()
+	}
+	a.now += int64(time.Hour)
+	for _, key := range a.segments[:20] {
+		a.write(key)
+	}
+	a.after(2*time.Second, remove("bkt", a.segments[20:40]...))
+	a.write(a.segments[40])
+	if all, described := a.accidents(""); len(all) != 1 || all[0].Objects() != 41 {
+		t.Errorf("%q", described)
 	}
 }

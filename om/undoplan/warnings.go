@@ -21,6 +21,9 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 	case p.Purpose == MakeExact && p.Until == present && p.wasLastChangedByOther():
 		p.warn(undowarning.OfOthers)
 	}
+	if current != nil && p.Purpose == BringBack && p.periodAt(p.to).Version == nil {
+		p.warn(undowarning.ShortLived)
+	}
 	if p.Versioned && (p.restoresUncovered(current) || (current == nil && p.staysUncovered())) {
 		p.warn(undowarning.Uncovered)
 	}

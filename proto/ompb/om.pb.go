@@ -17499,10 +17499,13 @@ func (x *AccidentList) GetOpen() []*Series {
 
 // Series has the changes of one user since that user's last pause, while a list of accidents is being built.
 type Series struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Whole         *Accident              `protobuf:"bytes,1,opt,name=whole,proto3" json:"whole,omitempty"`
-	Deletions     *Burst                 `protobuf:"bytes,2,opt,name=deletions,proto3" json:"deletions,omitempty"`
-	Overwrites    *Burst                 `protobuf:"bytes,3,opt,name=overwrites,proto3" json:"overwrites,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Whole   *Accident              `protobuf:"bytes,1,opt,name=whole,proto3" json:"whole,omitempty"`
+	Burst   *Accident              `protobuf:"bytes,2,opt,name=burst,proto3" json:"burst,omitempty"`     // unset: no burst is going on
+	Waiting []*Accident            `protobuf:"bytes,3,rep,name=waiting,proto3" json:"waiting,omitempty"` // single changes that may still become part of a burst
+	// The times of the latest changes of each kind, the oldest first.
+	DeletionsNs   []int64 `protobuf:"varint,4,rep,packed,name=deletions_ns,json=deletionsNs,proto3" json:"deletions_ns,omitempty"`
+	OverwritesNs  []int64 `protobuf:"varint,5,rep,packed,name=overwrites_ns,json=overwritesNs,proto3" json:"overwrites_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17544,77 +17547,30 @@ func (x *Series) GetWhole() *Accident {
 	return nil
 }
 
-func (x *Series) GetDeletions() *Burst {
+func (x *Series) GetBurst() *Accident {
 	if x != nil {
-		return x.Deletions
+		return x.Burst
 	}
 	return nil
 }
 
-func (x *Series) GetOverwrites() *Burst {
-	if x != nil {
-		return x.Overwrites
-	}
-	return nil
-}
-
-// Burst is the state of the search for many changes in quick succession.
-type Burst struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Found         *Accident              `protobuf:"bytes,1,opt,name=found,proto3" json:"found,omitempty"`                               // unset: no burst is going on
-	Waiting       []*Accident            `protobuf:"bytes,2,rep,name=waiting,proto3" json:"waiting,omitempty"`                           // changes that may still become part of a burst
-	LatestNs      []int64                `protobuf:"varint,3,rep,packed,name=latest_ns,json=latestNs,proto3" json:"latest_ns,omitempty"` // the times of the latest changes, the oldest first
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Burst) Reset() {
-	*x = Burst{}
-	mi := &file_ompb_om_proto_msgTypes[177]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Burst) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Burst) ProtoMessage() {}
-
-func (x *Burst) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Burst.ProtoReflect.Descriptor instead.
-func (*Burst) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
-}
-
-func (x *Burst) GetFound() *Accident {
-	if x != nil {
-		return x.Found
-	}
-	return nil
-}
-
-func (x *Burst) GetWaiting() []*Accident {
+func (x *Series) GetWaiting() []*Accident {
 	if x != nil {
 		return x.Waiting
 	}
 	return nil
 }
 
-func (x *Burst) GetLatestNs() []int64 {
+func (x *Series) GetDeletionsNs() []int64 {
 	if x != nil {
-		return x.LatestNs
+		return x.DeletionsNs
+	}
+	return nil
+}
+
+func (x *Series) GetOverwritesNs() []int64 {
+	if x != nil {
+		return x.OverwritesNs
 	}
 	return nil
 }
@@ -17639,7 +17595,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17651,7 +17607,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17664,7 +17620,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *Accident) GetUser() string {
@@ -17758,7 +17714,7 @@ type FindUndoPlace struct {
 
 func (x *FindUndoPlace) Reset() {
 	*x = FindUndoPlace{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17770,7 +17726,7 @@ func (x *FindUndoPlace) String() string {
 func (*FindUndoPlace) ProtoMessage() {}
 
 func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17783,7 +17739,7 @@ func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUndoPlace.ProtoReflect.Descriptor instead.
 func (*FindUndoPlace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *FindUndoPlace) GetRef() *BucketRef {
@@ -17831,7 +17787,7 @@ type UndoPlace struct {
 
 func (x *UndoPlace) Reset() {
 	*x = UndoPlace{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17843,7 +17799,7 @@ func (x *UndoPlace) String() string {
 func (*UndoPlace) ProtoMessage() {}
 
 func (x *UndoPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17856,7 +17812,7 @@ func (x *UndoPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlace.ProtoReflect.Descriptor instead.
 func (*UndoPlace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *UndoPlace) GetExists() bool {
@@ -17912,7 +17868,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17924,7 +17880,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17937,7 +17893,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -18062,7 +18018,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18074,7 +18030,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18087,7 +18043,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -18165,7 +18121,7 @@ type UndoWarning struct {
 
 func (x *UndoWarning) Reset() {
 	*x = UndoWarning{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18177,7 +18133,7 @@ func (x *UndoWarning) String() string {
 func (*UndoWarning) ProtoMessage() {}
 
 func (x *UndoWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18190,7 +18146,7 @@ func (x *UndoWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoWarning.ProtoReflect.Descriptor instead.
 func (*UndoWarning) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *UndoWarning) GetKind() string {
@@ -18229,7 +18185,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18241,7 +18197,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18254,7 +18210,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -18326,7 +18282,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18338,7 +18294,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18351,7 +18307,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -18447,7 +18403,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18459,7 +18415,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18472,7 +18428,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -18518,7 +18474,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18530,7 +18486,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18543,7 +18499,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -18585,7 +18541,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18597,7 +18553,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18610,7 +18566,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -18672,7 +18628,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18684,7 +18640,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18697,7 +18653,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -18772,7 +18728,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18784,7 +18740,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18797,7 +18753,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -18849,7 +18805,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18861,7 +18817,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18874,7 +18830,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -18908,7 +18864,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18920,7 +18876,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18933,7 +18889,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -18985,7 +18941,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18997,7 +18953,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19010,7 +18966,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -19054,7 +19010,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19066,7 +19022,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19079,7 +19035,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -19123,7 +19079,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19135,7 +19091,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19148,7 +19104,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -19193,7 +19149,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19205,7 +19161,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19218,7 +19174,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -19258,7 +19214,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19270,7 +19226,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19283,7 +19239,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -19312,7 +19268,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19324,7 +19280,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19337,7 +19293,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -19430,7 +19386,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19442,7 +19398,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19455,7 +19411,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -19489,7 +19445,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19501,7 +19457,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19514,7 +19470,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -19576,7 +19532,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19588,7 +19544,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19601,7 +19557,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -19629,7 +19585,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19641,7 +19597,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19654,7 +19610,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -19690,7 +19646,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19702,7 +19658,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19715,7 +19671,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -19771,7 +19727,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19783,7 +19739,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19796,7 +19752,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -19826,7 +19782,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19838,7 +19794,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19851,7 +19807,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -19900,7 +19856,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19912,7 +19868,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19925,7 +19881,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -19954,7 +19910,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19966,7 +19922,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19979,7 +19935,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -20049,7 +20005,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20061,7 +20017,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20074,7 +20030,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{208}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -20105,7 +20061,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20117,7 +20073,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20130,7 +20086,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209}
+	return file_ompb_om_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *Author) GetUser() string {
@@ -20184,7 +20140,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20196,7 +20152,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20209,7 +20165,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -20296,7 +20252,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20308,7 +20264,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20321,7 +20277,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{211}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -20369,7 +20325,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20381,7 +20337,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20394,7 +20350,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -20461,7 +20417,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20473,7 +20429,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20486,7 +20442,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -20551,7 +20507,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20563,7 +20519,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20576,7 +20532,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -20624,7 +20580,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20636,7 +20592,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20649,7 +20605,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -20712,7 +20668,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20724,7 +20680,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20737,7 +20693,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -20773,7 +20729,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20785,7 +20741,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20798,7 +20754,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -20828,7 +20784,7 @@ type IAMChange struct {
 
 func (x *IAMChange) Reset() {
 	*x = IAMChange{}
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20840,7 +20796,7 @@ func (x *IAMChange) String() string {
 func (*IAMChange) ProtoMessage() {}
 
 func (x *IAMChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20853,7 +20809,7 @@ func (x *IAMChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMChange.ProtoReflect.Descriptor instead.
 func (*IAMChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+	return file_ompb_om_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *IAMChange) GetBefore() *IAMDocument {
@@ -20895,7 +20851,7 @@ type ListIAMChanges struct {
 
 func (x *ListIAMChanges) Reset() {
 	*x = ListIAMChanges{}
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20907,7 +20863,7 @@ func (x *ListIAMChanges) String() string {
 func (*ListIAMChanges) ProtoMessage() {}
 
 func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20920,7 +20876,7 @@ func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIAMChanges.ProtoReflect.Descriptor instead.
 func (*ListIAMChanges) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{219}
+	return file_ompb_om_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ListIAMChanges) GetSinceNs() int64 {
@@ -20948,7 +20904,7 @@ type IAMHistory struct {
 
 func (x *IAMHistory) Reset() {
 	*x = IAMHistory{}
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20960,7 +20916,7 @@ func (x *IAMHistory) String() string {
 func (*IAMHistory) ProtoMessage() {}
 
 func (x *IAMHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20973,7 +20929,7 @@ func (x *IAMHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHistory.ProtoReflect.Descriptor instead.
 func (*IAMHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{220}
+	return file_ompb_om_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *IAMHistory) GetChanges() []*SettingChange {
@@ -21008,7 +20964,7 @@ type Labels struct {
 
 func (x *Labels) Reset() {
 	*x = Labels{}
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21020,7 +20976,7 @@ func (x *Labels) String() string {
 func (*Labels) ProtoMessage() {}
 
 func (x *Labels) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21033,7 +20989,7 @@ func (x *Labels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Labels.ProtoReflect.Descriptor instead.
 func (*Labels) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{221}
+	return file_ompb_om_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *Labels) GetAcl() *ACL {
@@ -21062,7 +21018,7 @@ type LabelChange struct {
 
 func (x *LabelChange) Reset() {
 	*x = LabelChange{}
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21074,7 +21030,7 @@ func (x *LabelChange) String() string {
 func (*LabelChange) ProtoMessage() {}
 
 func (x *LabelChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21087,7 +21043,7 @@ func (x *LabelChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelChange.ProtoReflect.Descriptor instead.
 func (*LabelChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{222}
+	return file_ompb_om_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *LabelChange) GetBy() []*Author {
@@ -21124,7 +21080,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21136,7 +21092,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21149,7 +21105,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{223}
+	return file_ompb_om_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *Suspect) GetAccessKey() string {
@@ -21196,7 +21152,7 @@ type ListOpenings struct {
 
 func (x *ListOpenings) Reset() {
 	*x = ListOpenings{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21208,7 +21164,7 @@ func (x *ListOpenings) String() string {
 func (*ListOpenings) ProtoMessage() {}
 
 func (x *ListOpenings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21221,7 +21177,7 @@ func (x *ListOpenings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenings.ProtoReflect.Descriptor instead.
 func (*ListOpenings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{224}
+	return file_ompb_om_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ListOpenings) GetRef() *BucketRef {
@@ -21282,7 +21238,7 @@ type Openings struct {
 
 func (x *Openings) Reset() {
 	*x = Openings{}
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21294,7 +21250,7 @@ func (x *Openings) String() string {
 func (*Openings) ProtoMessage() {}
 
 func (x *Openings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21307,7 +21263,7 @@ func (x *Openings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Openings.ProtoReflect.Descriptor instead.
 func (*Openings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{225}
+	return file_ompb_om_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *Openings) GetCreated() bool {
@@ -21378,7 +21334,7 @@ type ChangedItems struct {
 
 func (x *ChangedItems) Reset() {
 	*x = ChangedItems{}
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21390,7 +21346,7 @@ func (x *ChangedItems) String() string {
 func (*ChangedItems) ProtoMessage() {}
 
 func (x *ChangedItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21403,7 +21359,7 @@ func (x *ChangedItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedItems.ProtoReflect.Descriptor instead.
 func (*ChangedItems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{226}
+	return file_ompb_om_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ChangedItems) GetAdded() []string {
@@ -21439,7 +21395,7 @@ type OpenSetting struct {
 
 func (x *OpenSetting) Reset() {
 	*x = OpenSetting{}
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21451,7 +21407,7 @@ func (x *OpenSetting) String() string {
 func (*OpenSetting) ProtoMessage() {}
 
 func (x *OpenSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21464,7 +21420,7 @@ func (x *OpenSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSetting.ProtoReflect.Descriptor instead.
 func (*OpenSetting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{227}
+	return file_ompb_om_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *OpenSetting) GetName() string {
@@ -21508,7 +21464,7 @@ type OpenVersion struct {
 
 func (x *OpenVersion) Reset() {
 	*x = OpenVersion{}
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21520,7 +21476,7 @@ func (x *OpenVersion) String() string {
 func (*OpenVersion) ProtoMessage() {}
 
 func (x *OpenVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21533,7 +21489,7 @@ func (x *OpenVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVersion.ProtoReflect.Descriptor instead.
 func (*OpenVersion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{228}
+	return file_ompb_om_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *OpenVersion) GetKey() string {
@@ -21582,7 +21538,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21594,7 +21550,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21607,7 +21563,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{229}
+	return file_ompb_om_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -21638,7 +21594,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21650,7 +21606,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21663,7 +21619,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{230}
+	return file_ompb_om_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -21733,7 +21689,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21745,7 +21701,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21758,7 +21714,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{231}
+	return file_ompb_om_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -21973,7 +21929,7 @@ type Routine struct {
 
 func (x *Routine) Reset() {
 	*x = Routine{}
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21985,7 +21941,7 @@ func (x *Routine) String() string {
 func (*Routine) ProtoMessage() {}
 
 func (x *Routine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21998,7 +21954,7 @@ func (x *Routine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routine.ProtoReflect.Descriptor instead.
 func (*Routine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{232}
+	return file_ompb_om_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *Routine) GetUser() string {
@@ -22054,7 +22010,7 @@ type NoteRoutine struct {
 
 func (x *NoteRoutine) Reset() {
 	*x = NoteRoutine{}
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22066,7 +22022,7 @@ func (x *NoteRoutine) String() string {
 func (*NoteRoutine) ProtoMessage() {}
 
 func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22079,7 +22035,7 @@ func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRoutine.ProtoReflect.Descriptor instead.
 func (*NoteRoutine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{233}
+	return file_ompb_om_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *NoteRoutine) GetBucketId() uint64 {
@@ -22118,7 +22074,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22130,7 +22086,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22143,7 +22099,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{234}
+	return file_ompb_om_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *Removal) GetKey() string {
@@ -22246,7 +22202,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22258,7 +22214,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22271,7 +22227,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{235}
+	return file_ompb_om_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -22333,7 +22289,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22345,7 +22301,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22388,7 +22344,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[254]
+	mi := &file_ompb_om_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22400,7 +22356,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[254]
+	mi := &file_ompb_om_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22413,7 +22369,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -22461,7 +22417,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[255]
+	mi := &file_ompb_om_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22473,7 +22429,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[255]
+	mi := &file_ompb_om_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22486,7 +22442,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -22516,7 +22472,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[256]
+	mi := &file_ompb_om_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22528,7 +22484,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[256]
+	mi := &file_ompb_om_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22541,7 +22497,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -22592,7 +22548,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[257]
+	mi := &file_ompb_om_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22604,7 +22560,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[257]
+	mi := &file_ompb_om_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22617,7 +22573,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -24323,17 +24279,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\taccidents\x18\x01 \x03(\v2\x12.ozone.om.AccidentR\taccidents\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12$\n" +
-	"\x04open\x18\x05 \x03(\v2\x10.ozone.om.SeriesR\x04openJ\x04\b\x04\x10\x05\"\x92\x01\n" +
+	"\x04open\x18\x05 \x03(\v2\x10.ozone.om.SeriesR\x04openJ\x04\b\x04\x10\x05\"\xd2\x01\n" +
 	"\x06Series\x12(\n" +
-	"\x05whole\x18\x01 \x01(\v2\x12.ozone.om.AccidentR\x05whole\x12-\n" +
-	"\tdeletions\x18\x02 \x01(\v2\x0f.ozone.om.BurstR\tdeletions\x12/\n" +
-	"\n" +
-	"overwrites\x18\x03 \x01(\v2\x0f.ozone.om.BurstR\n" +
-	"overwrites\"|\n" +
-	"\x05Burst\x12(\n" +
-	"\x05found\x18\x01 \x01(\v2\x12.ozone.om.AccidentR\x05found\x12,\n" +
-	"\awaiting\x18\x02 \x03(\v2\x12.ozone.om.AccidentR\awaiting\x12\x1b\n" +
-	"\tlatest_ns\x18\x03 \x03(\x03R\blatestNs\"\xb6\x02\n" +
+	"\x05whole\x18\x01 \x01(\v2\x12.ozone.om.AccidentR\x05whole\x12(\n" +
+	"\x05burst\x18\x02 \x01(\v2\x12.ozone.om.AccidentR\x05burst\x12,\n" +
+	"\awaiting\x18\x03 \x03(\v2\x12.ozone.om.AccidentR\awaiting\x12!\n" +
+	"\fdeletions_ns\x18\x04 \x03(\x03R\vdeletionsNs\x12#\n" +
+	"\roverwrites_ns\x18\x05 \x03(\x03R\foverwritesNs\"\xb6\x02\n" +
 	"\bAccident\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1f\n" +
 	"\vfirst_index\x18\x02 \x01(\x04R\n" +
@@ -24809,7 +24761,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 259)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 258)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -24993,126 +24945,125 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ListAccidents)(nil),             // 179: ozone.om.ListAccidents
 	(*AccidentList)(nil),              // 180: ozone.om.AccidentList
 	(*Series)(nil),                    // 181: ozone.om.Series
-	(*Burst)(nil),                     // 182: ozone.om.Burst
-	(*Accident)(nil),                  // 183: ozone.om.Accident
-	(*FindUndoPlace)(nil),             // 184: ozone.om.FindUndoPlace
-	(*UndoPlace)(nil),                 // 185: ozone.om.UndoPlace
-	(*PlanUndo)(nil),                  // 186: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 187: ozone.om.UndoPlan
-	(*UndoWarning)(nil),               // 188: ozone.om.UndoWarning
-	(*UndoStep)(nil),                  // 189: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 190: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 191: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 192: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 193: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 194: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 195: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 196: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 197: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 198: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 199: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 200: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 201: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 202: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 203: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 204: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 205: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 206: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 207: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 208: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 209: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 210: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 211: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 212: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 213: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 214: ozone.om.Author
-	(*Setting)(nil),                   // 215: ozone.om.Setting
-	(*SettingChange)(nil),             // 216: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 217: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 218: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 219: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 220: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 221: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 222: ozone.om.ReplaceLocks
-	(*IAMChange)(nil),                 // 223: ozone.om.IAMChange
-	(*ListIAMChanges)(nil),            // 224: ozone.om.ListIAMChanges
-	(*IAMHistory)(nil),                // 225: ozone.om.IAMHistory
-	(*Labels)(nil),                    // 226: ozone.om.Labels
-	(*LabelChange)(nil),               // 227: ozone.om.LabelChange
-	(*Suspect)(nil),                   // 228: ozone.om.Suspect
-	(*ListOpenings)(nil),              // 229: ozone.om.ListOpenings
-	(*Openings)(nil),                  // 230: ozone.om.Openings
-	(*ChangedItems)(nil),              // 231: ozone.om.ChangedItems
-	(*OpenSetting)(nil),               // 232: ozone.om.OpenSetting
-	(*OpenVersion)(nil),               // 233: ozone.om.OpenVersion
-	(*CopyFork)(nil),                  // 234: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 235: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 236: ozone.om.BucketHistory
-	(*Routine)(nil),                   // 237: ozone.om.Routine
-	(*NoteRoutine)(nil),               // 238: ozone.om.NoteRoutine
-	(*Removal)(nil),                   // 239: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 240: ozone.om.BeforeAppend
-	nil,                               // 241: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 242: ozone.om.ChangeTargets.Rules
-	nil,                               // 243: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 244: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 245: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 246: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 247: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 248: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 249: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 250: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 251: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 252: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 253: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 254: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 255: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 256: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 257: ozone.om.EncodingReport.BySchemeEntry
-	nil,                               // 258: ozone.om.GroupInfo.JoinedEntry
-	(*SettingsUndo_Step)(nil),         // 259: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 260: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 261: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 262: ozone.om.ReplaceLocks.Version
-	nil,                               // 263: ozone.om.Labels.TagsEntry
-	(*ListUnsent)(nil),                // 264: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 265: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 266: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 267: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 268: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 269: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 270: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 271: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 272: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 273: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 274: ozone.om.Mend
-	(*ReplaceDataKeys)(nil),           // 275: ozone.om.ReplaceDataKeys
-	(*CountKeyUses)(nil),              // 276: ozone.om.CountKeyUses
-	(*RecordKeyUses)(nil),             // 277: ozone.om.RecordKeyUses
-	(*ResealSecrets)(nil),             // 278: ozone.om.ResealSecrets
-	(*ReplaceSecrets)(nil),            // 279: ozone.om.ReplaceSecrets
-	(*commonpb.Error)(nil),            // 280: ozone.common.Error
-	(*BackupState)(nil),               // 281: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 282: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 283: ozone.om.KeyTrial
-	(*KeyUses)(nil),                   // 284: ozone.om.KeyUses
-	(*ResealedSecrets)(nil),           // 285: ozone.om.ResealedSecrets
-	(*JobLease)(nil),                  // 286: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 287: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 288: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 289: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 290: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 291: ozone.common.Block
-	(*commonpb.Node)(nil),             // 292: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 293: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 294: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 295: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 296: ozone.om.Safety
-	(*JobStatus)(nil),                 // 297: ozone.om.JobStatus
-	(*Finding)(nil),                   // 298: ozone.om.Finding
-	(*Place)(nil),                     // 299: ozone.om.Place
-	(*ReplicationRule)(nil),           // 300: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 301: google.protobuf.FieldOptions
+	(*Accident)(nil),                  // 182: ozone.om.Accident
+	(*FindUndoPlace)(nil),             // 183: ozone.om.FindUndoPlace
+	(*UndoPlace)(nil),                 // 184: ozone.om.UndoPlace
+	(*PlanUndo)(nil),                  // 185: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 186: ozone.om.UndoPlan
+	(*UndoWarning)(nil),               // 187: ozone.om.UndoWarning
+	(*UndoStep)(nil),                  // 188: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 189: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 190: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 191: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 192: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 193: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 194: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 195: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 196: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 197: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 198: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 199: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 200: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 201: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 202: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 203: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 204: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 205: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 206: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 207: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 208: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 209: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 210: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 211: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 212: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 213: ozone.om.Author
+	(*Setting)(nil),                   // 214: ozone.om.Setting
+	(*SettingChange)(nil),             // 215: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 216: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 217: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 218: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 219: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 220: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 221: ozone.om.ReplaceLocks
+	(*IAMChange)(nil),                 // 222: ozone.om.IAMChange
+	(*ListIAMChanges)(nil),            // 223: ozone.om.ListIAMChanges
+	(*IAMHistory)(nil),                // 224: ozone.om.IAMHistory
+	(*Labels)(nil),                    // 225: ozone.om.Labels
+	(*LabelChange)(nil),               // 226: ozone.om.LabelChange
+	(*Suspect)(nil),                   // 227: ozone.om.Suspect
+	(*ListOpenings)(nil),              // 228: ozone.om.ListOpenings
+	(*Openings)(nil),                  // 229: ozone.om.Openings
+	(*ChangedItems)(nil),              // 230: ozone.om.ChangedItems
+	(*OpenSetting)(nil),               // 231: ozone.om.OpenSetting
+	(*OpenVersion)(nil),               // 232: ozone.om.OpenVersion
+	(*CopyFork)(nil),                  // 233: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 234: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 235: ozone.om.BucketHistory
+	(*Routine)(nil),                   // 236: ozone.om.Routine
+	(*NoteRoutine)(nil),               // 237: ozone.om.NoteRoutine
+	(*Removal)(nil),                   // 238: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 239: ozone.om.BeforeAppend
+	nil,                               // 240: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 241: ozone.om.ChangeTargets.Rules
+	nil,                               // 242: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 243: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 244: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 245: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 246: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 247: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 248: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 249: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 250: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 251: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 252: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 253: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 254: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 255: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 256: ozone.om.EncodingReport.BySchemeEntry
+	nil,                               // 257: ozone.om.GroupInfo.JoinedEntry
+	(*SettingsUndo_Step)(nil),         // 258: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 259: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 260: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 261: ozone.om.ReplaceLocks.Version
+	nil,                               // 262: ozone.om.Labels.TagsEntry
+	(*ListUnsent)(nil),                // 263: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 264: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 265: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 266: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 267: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 268: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 269: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 270: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 271: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 272: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 273: ozone.om.Mend
+	(*ReplaceDataKeys)(nil),           // 274: ozone.om.ReplaceDataKeys
+	(*CountKeyUses)(nil),              // 275: ozone.om.CountKeyUses
+	(*RecordKeyUses)(nil),             // 276: ozone.om.RecordKeyUses
+	(*ResealSecrets)(nil),             // 277: ozone.om.ResealSecrets
+	(*ReplaceSecrets)(nil),            // 278: ozone.om.ReplaceSecrets
+	(*commonpb.Error)(nil),            // 279: ozone.common.Error
+	(*BackupState)(nil),               // 280: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 281: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 282: ozone.om.KeyTrial
+	(*KeyUses)(nil),                   // 283: ozone.om.KeyUses
+	(*ResealedSecrets)(nil),           // 284: ozone.om.ResealedSecrets
+	(*JobLease)(nil),                  // 285: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 286: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 287: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 288: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 289: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 290: ozone.common.Block
+	(*commonpb.Node)(nil),             // 291: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 292: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 293: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 294: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 295: ozone.om.Safety
+	(*JobStatus)(nil),                 // 296: ozone.om.JobStatus
+	(*Finding)(nil),                   // 297: ozone.om.Finding
+	(*Place)(nil),                     // 298: ozone.om.Place
+	(*ReplicationRule)(nil),           // 299: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 300: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -25127,8 +25078,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	264, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	265, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	263, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	264, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
@@ -25194,52 +25145,52 @@ var file_ompb_om_proto_depIdxs = []int32{
 	136, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
 	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
 	124, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	266, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	267, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	268, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	265, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	266, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	267, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
 	121, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
 	135, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
 	158, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
 	133, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	269, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	270, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	268, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	269, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
 	150, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
 	151, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	271, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	272, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	273, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	274, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	275, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
-	276, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
-	277, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
-	278, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
-	279, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
-	186, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	184, // 100: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
+	270, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	271, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	272, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	273, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	274, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
+	275, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
+	276, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
+	277, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
+	278, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
+	185, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	183, // 100: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
 	179, // 101: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	191, // 102: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	193, // 103: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	195, // 104: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	196, // 105: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	197, // 106: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	198, // 107: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	199, // 108: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	200, // 109: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	201, // 110: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	205, // 111: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	208, // 112: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	217, // 113: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	220, // 114: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	222, // 115: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	224, // 116: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
-	229, // 117: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
-	211, // 118: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	238, // 119: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
-	212, // 120: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	213, // 121: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	234, // 122: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	190, // 102: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	192, // 103: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	194, // 104: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	195, // 105: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	196, // 106: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	197, // 107: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	198, // 108: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	199, // 109: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	200, // 110: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	204, // 111: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	207, // 112: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	216, // 113: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	219, // 114: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	221, // 115: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	223, // 116: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
+	228, // 117: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
+	210, // 118: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	237, // 119: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
+	211, // 120: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	212, // 121: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	233, // 122: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
 	0,   // 123: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	280, // 124: ozone.om.Response.error:type_name -> ozone.common.Error
+	279, // 124: ozone.om.Response.error:type_name -> ozone.common.Error
 	12,  // 125: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
 	13,  // 126: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
 	19,  // 127: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
@@ -25267,33 +25218,33 @@ var file_ompb_om_proto_depIdxs = []int32{
 	100, // 149: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
 	126, // 150: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
 	134, // 151: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	281, // 152: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	280, // 152: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
 	175, // 153: ozone.om.Response.events:type_name -> ozone.om.EventPage
 	104, // 154: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
 	170, // 155: ozone.om.Response.iam:type_name -> ozone.om.IAMState
 	20,  // 156: ozone.om.Response.usage:type_name -> ozone.om.Usage
 	116, // 157: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	282, // 158: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	283, // 159: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	284, // 160: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
-	285, // 161: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
-	286, // 162: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	287, // 163: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	288, // 164: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	281, // 158: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	282, // 159: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	283, // 160: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
+	284, // 161: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
+	285, // 162: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	286, // 163: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	287, // 164: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
 	137, // 165: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	187, // 166: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	185, // 167: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
+	186, // 166: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	184, // 167: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
 	180, // 168: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	192, // 169: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	194, // 170: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	203, // 171: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	202, // 172: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	206, // 173: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	218, // 174: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	221, // 175: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	225, // 176: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
-	230, // 177: ozone.om.Response.openings:type_name -> ozone.om.Openings
-	289, // 178: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	191, // 169: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	193, // 170: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	202, // 171: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	201, // 172: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	205, // 173: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	217, // 174: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	220, // 175: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	224, // 176: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
+	229, // 177: ozone.om.Response.openings:type_name -> ozone.om.Openings
+	288, // 178: ozone.om.Response.check:type_name -> ozone.om.CheckReport
 	20,  // 179: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
 	12,  // 180: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
 	27,  // 181: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
@@ -25304,10 +25255,10 @@ var file_ompb_om_proto_depIdxs = []int32{
 	25,  // 186: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
 	27,  // 187: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
 	26,  // 188: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	241, // 189: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	240, // 189: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
 	20,  // 190: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
 	178, // 191: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	210, // 192: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	209, // 192: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
 	14,  // 193: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
 	21,  // 194: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
 	21,  // 195: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
@@ -25319,37 +25270,37 @@ var file_ompb_om_proto_depIdxs = []int32{
 	26,  // 201: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
 	33,  // 202: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
 	30,  // 203: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	204, // 204: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	203, // 204: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
 	14,  // 205: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	290, // 206: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	242, // 207: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	289, // 206: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	241, // 207: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
 	14,  // 208: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	243, // 209: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	242, // 209: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
 	14,  // 210: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
 	36,  // 211: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	244, // 212: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	243, // 212: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
 	38,  // 213: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
 	19,  // 214: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	245, // 215: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	246, // 216: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	247, // 217: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	244, // 215: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	245, // 216: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	246, // 217: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
 	41,  // 218: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	240, // 219: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	239, // 219: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
 	40,  // 220: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
 	41,  // 221: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	291, // 222: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	290, // 222: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
 	42,  // 223: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
 	27,  // 224: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
 	45,  // 225: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
 	46,  // 226: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
 	44,  // 227: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
 	52,  // 228: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	219, // 229: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	227, // 230: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
+	218, // 229: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	226, // 230: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
 	14,  // 231: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
 	40,  // 232: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
 	41,  // 233: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	291, // 234: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	290, // 234: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
 	47,  // 235: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
 	27,  // 236: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
 	45,  // 237: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
@@ -25358,14 +25309,14 @@ var file_ompb_om_proto_depIdxs = []int32{
 	177, // 240: ozone.om.GetKey.at:type_name -> ozone.om.At
 	43,  // 241: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
 	19,  // 242: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	248, // 243: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	292, // 244: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	293, // 245: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	294, // 246: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	247, // 243: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	291, // 244: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	292, // 245: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	293, // 246: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
 	52,  // 247: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
 	54,  // 248: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	291, // 249: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	249, // 250: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	290, // 249: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	248, // 250: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
 	54,  // 251: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
 	52,  // 252: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
 	46,  // 253: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
@@ -25381,7 +25332,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	65,  // 263: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
 	47,  // 264: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
 	67,  // 265: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	280, // 266: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	279, // 266: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
 	14,  // 267: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
 	47,  // 268: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 269: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
@@ -25396,7 +25347,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	47,  // 278: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
 	47,  // 279: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 280: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	250, // 281: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	249, // 281: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
 	14,  // 282: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
 	27,  // 283: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
 	14,  // 284: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
@@ -25412,13 +25363,13 @@ var file_ompb_om_proto_depIdxs = []int32{
 	27,  // 294: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
 	45,  // 295: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
 	46,  // 296: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	214, // 297: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	213, // 297: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
 	14,  // 298: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 299: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
 	41,  // 300: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	291, // 301: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	290, // 301: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
 	41,  // 302: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	291, // 303: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	290, // 303: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
 	14,  // 304: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
 	77,  // 305: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
 	74,  // 306: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
@@ -25430,28 +25381,28 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 312: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 313: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
 	74,  // 314: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	251, // 315: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	250, // 315: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
 	86,  // 316: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	294, // 317: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	292, // 318: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	293, // 319: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	294, // 320: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	294, // 321: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	293, // 317: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	291, // 318: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	292, // 319: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	293, // 320: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	293, // 321: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
 	52,  // 322: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	291, // 323: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	295, // 324: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	290, // 323: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	294, // 324: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
 	91,  // 325: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	293, // 326: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	295, // 327: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	292, // 326: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	294, // 327: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
 	90,  // 328: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
 	96,  // 329: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	292, // 330: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	291, // 330: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
 	98,  // 331: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	252, // 332: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	251, // 332: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
 	107, // 333: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	253, // 334: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	254, // 335: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	255, // 336: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	252, // 334: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	253, // 335: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	254, // 336: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
 	107, // 337: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
 	99,  // 338: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
 	101, // 339: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
@@ -25459,22 +25410,22 @@ var file_ompb_om_proto_depIdxs = []int32{
 	102, // 341: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
 	102, // 342: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
 	102, // 343: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	256, // 344: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	257, // 345: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	255, // 344: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	256, // 345: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
 	105, // 346: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	294, // 347: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	293, // 347: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
 	1,   // 348: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
 	107, // 349: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
 	90,  // 350: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	292, // 351: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	291, // 351: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
 	112, // 352: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
 	111, // 353: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
 	30,  // 354: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	296, // 355: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	295, // 355: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
 	123, // 356: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
 	122, // 357: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
 	101, // 358: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	297, // 359: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	296, // 359: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
 	120, // 360: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
 	119, // 361: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
 	117, // 362: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
@@ -25483,17 +25434,17 @@ var file_ompb_om_proto_depIdxs = []int32{
 	123, // 365: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
 	132, // 366: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
 	127, // 367: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	298, // 368: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	299, // 369: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	258, // 370: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	297, // 368: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	298, // 369: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	257, // 370: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
 	3,   // 371: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
 	132, // 372: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	293, // 373: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	295, // 374: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	292, // 375: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	293, // 376: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	292, // 373: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	294, // 374: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	291, // 375: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	292, // 376: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
 	153, // 377: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	294, // 378: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	293, // 378: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
 	154, // 379: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
 	159, // 380: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
 	4,   // 381: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
@@ -25504,105 +25455,103 @@ var file_ompb_om_proto_depIdxs = []int32{
 	40,  // 386: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
 	14,  // 387: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
 	173, // 388: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	204, // 389: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	203, // 389: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
 	14,  // 390: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
 	180, // 391: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
 	177, // 392: ozone.om.ListAccidents.until:type_name -> ozone.om.At
-	183, // 393: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	182, // 393: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
 	181, // 394: ozone.om.AccidentList.open:type_name -> ozone.om.Series
-	183, // 395: ozone.om.Series.whole:type_name -> ozone.om.Accident
-	182, // 396: ozone.om.Series.deletions:type_name -> ozone.om.Burst
-	182, // 397: ozone.om.Series.overwrites:type_name -> ozone.om.Burst
-	183, // 398: ozone.om.Burst.found:type_name -> ozone.om.Accident
-	183, // 399: ozone.om.Burst.waiting:type_name -> ozone.om.Accident
-	14,  // 400: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
-	14,  // 401: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	177, // 402: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	177, // 403: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	189, // 404: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	188, // 405: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
-	190, // 406: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 407: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	280, // 408: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	190, // 409: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 410: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	190, // 411: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	280, // 412: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 413: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 414: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	177, // 415: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 416: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 417: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 418: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 419: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	203, // 420: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	214, // 421: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 422: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 423: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	177, // 424: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	207, // 425: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 426: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 427: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 428: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	177, // 429: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 430: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	209, // 431: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	209, // 432: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 433: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 434: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	242, // 435: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	287, // 436: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	214, // 437: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	215, // 438: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	223, // 439: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 440: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	177, // 441: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	177, // 442: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	259, // 443: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	260, // 444: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	214, // 445: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 446: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 447: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	261, // 448: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 449: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	262, // 450: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	166, // 451: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	166, // 452: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	216, // 453: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	27,  // 454: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	263, // 455: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	214, // 456: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	226, // 457: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 458: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	228, // 459: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	232, // 460: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
-	233, // 461: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	231, // 462: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
-	215, // 463: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
-	215, // 464: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
-	231, // 465: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
-	14,  // 466: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	204, // 467: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 468: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	237, // 469: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	237, // 470: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	300, // 471: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 472: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 473: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	106, // 474: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	102, // 475: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	280, // 476: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	214, // 477: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	219, // 478: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	219, // 479: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	301, // 480: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	301, // 481: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 482: ozone.om.operation:type_name -> ozone.om.Operation
-	483, // [483:483] is the sub-list for method output_type
-	483, // [483:483] is the sub-list for method input_type
-	482, // [482:483] is the sub-list for extension type_name
-	480, // [480:482] is the sub-list for extension extendee
-	0,   // [0:480] is the sub-list for field type_name
+	182, // 395: ozone.om.Series.whole:type_name -> ozone.om.Accident
+	182, // 396: ozone.om.Series.burst:type_name -> ozone.om.Accident
+	182, // 397: ozone.om.Series.waiting:type_name -> ozone.om.Accident
+	14,  // 398: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
+	14,  // 399: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	177, // 400: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	177, // 401: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	188, // 402: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	187, // 403: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	189, // 404: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 405: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	279, // 406: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	189, // 407: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 408: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	189, // 409: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	279, // 410: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 411: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 412: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	177, // 413: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 414: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 415: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 416: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 417: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	202, // 418: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	213, // 419: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 420: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	177, // 421: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	177, // 422: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	206, // 423: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 424: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 425: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 426: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	177, // 427: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 428: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	208, // 429: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	208, // 430: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 431: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 432: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	241, // 433: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	286, // 434: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	213, // 435: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	214, // 436: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	222, // 437: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 438: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	177, // 439: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	177, // 440: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	258, // 441: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	259, // 442: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	213, // 443: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 444: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 445: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	260, // 446: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 447: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	261, // 448: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	166, // 449: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	166, // 450: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	215, // 451: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	27,  // 452: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	262, // 453: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	213, // 454: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	225, // 455: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 456: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	227, // 457: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	231, // 458: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
+	232, // 459: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	230, // 460: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
+	214, // 461: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	214, // 462: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	230, // 463: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
+	14,  // 464: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	203, // 465: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 466: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	236, // 467: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	236, // 468: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	299, // 469: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 470: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 471: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	106, // 472: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	102, // 473: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	279, // 474: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	213, // 475: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	218, // 476: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	218, // 477: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	300, // 478: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	300, // 479: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 480: ozone.om.operation:type_name -> ozone.om.Operation
+	481, // [481:481] is the sub-list for method output_type
+	481, // [481:481] is the sub-list for method input_type
+	480, // [480:481] is the sub-list for extension type_name
+	478, // [478:480] is the sub-list for extension extendee
+	0,   // [0:478] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -25842,21 +25791,21 @@ func file_ompb_om_proto_init() {
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[210].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[209].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[214].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[231].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[213].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[230].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   259,
+			NumMessages:   258,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -108,3 +108,15 @@ func TestRevokedSessionsStayEnded(t *testing.T) {
 		}
 	}
 }
+
+func TestRevokeSaysIfACommandAlsoRemovesEarlierRules(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	opens := func(resources string) string {
+		return allow(`"Principal":"*","Action":"s3:GetObject","Resource":["arn:aws:s3:::photos/pub/*"` + resources + "]")
+	}
+	a.need(a.send(a.root, "PUT /photos?policy", opens("")))
+	since := sinceNow()
+	a.need(a.send(a.loot[0], "PUT /photos?policy", opens(`,"arn:aws:s3:::photos/private/*"`)))
+	a.operator().ozone("admin revoke app --dry-run"+since, "", 0, "also removes what is left of the earlier value")
+}

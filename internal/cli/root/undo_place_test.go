@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -115,6 +116,8 @@ func TestUndoMentionsEarlierChangesOfItsUser(t *testing.T) {
 	old := strings.Fields("0 1 2 3 4 5 6 7 8 9")
 	w.putAll("alice", append(old, "index.html")...)
 	w.put("sync", "index.html")
+	nextSecond(t)
+	nextSecond(t)
 	w.deleteAll("sync", old...)
 	out := w.ozone("undo photos", "1\nyes\n", 0, "as part of line 2", "Restored 10 keys", "sync overwrote index.html")
 	if out := w.follow(out, "To include them", "0 deleted, 1 overwritten"); strings.Contains(out, "Earlier changes") {
@@ -130,4 +133,18 @@ func TestUndeleteSaysThatReplicationHasEnded(t *testing.T) {
 	if out := w.ozone("sh bucket undelete s3v/photos", "", 0, "replicate add photos"); strings.Contains(out, "apply again") {
 		t.Error(out)
 	}
+}
+
+func TestUndeleteAsksBeforeItPutsOldObjectsUnderANewPolicy(t *testing.T) {
+	w := newTheft(t)
+	w.put("alice", "secret")
+	before := nextSecond(t).UTC().Format(time.RFC3339)
+	w.put("thief", "secret")
+	w.set("thief", policyChange("public"))
+	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
+	refused := runWith(w.c, "", "sh", "bucket", "undelete", "photos", "--at", before)
+	w.wantKeys()
+	w.follow(refused.err, "restore its objects")
+	w.wantKeys("secret")
+	w.wantPolicy("")
 }

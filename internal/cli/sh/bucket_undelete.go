@@ -112,6 +112,9 @@ func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string)
 	if u.options.At.IsZero() {
 		return nil
 	}
+	if err := u.confirmLaterSettings(ctx); err != nil {
+		return err
+	}
 	return ozerr.Wrap(ozerr.Internal, u.report(ctx, u.restore(ctx)), `"ozone undo" brings back the other keys`)
 }
 

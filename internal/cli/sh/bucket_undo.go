@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 )
 
 const undoHelp = `The place is a bucket, a folder or one object. The period begins at --at, and ends at --until
@@ -67,7 +68,6 @@ type undo struct {
 	asks, yes, dryRun      bool
 	settings, keepSettings bool
 	options                client.UndoOptions
-	endsAtPreview          bool // options.Until is the time of the preview, and not one that the user has named
 
 	store  cli.Cluster
 	place  cli.URI
@@ -89,6 +89,8 @@ func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f.BoolVar(&u.dryRun, "dry-run", false, "list what would change, and change nothing")
 	cmd.RunE = u.s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 		u.store = c
+		// A container has no login name, and the undo must not pass for the work of anonymous clients.
+		ctx = client.WithCaller(ctx, cmp.Or(u.s.User, "command-line"))
 		return u.run(ctx, a, f.Arg(0))
 	})
 	return cmd
@@ -134,7 +136,7 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 	}
 	return ozerr.New(ozerr.HistoryExpired, `an earlier bucket with this name was deleted after that point in time, `+
 		`and this undo does not reach its objects. `+
-		`"ozone sh bucket undelete %[1]s --at %[2]s --merge" adds the missing ones. `+
+		`"ozone sh bucket undelete %[1]s --at %[2]s --merge" restores them, but leaves new objects alone. `+
 		`Only if you need none of the present objects, run "ozone sh bucket delete -r %[1]s" and `+
 		`"ozone sh bucket undelete %[1]s --at %[2]s" instead`, bucketPath(u.bucket), u.options.At)
 }
@@ -167,20 +169,28 @@ func (u *undo) confirmAndRestore(ctx context.Context) error {
 	if u.dryRun {
 		return u.report(ctx, u.preview(ctx, -1))
 	}
-	if u.asks && !u.yes {
-		preview := u.preview(ctx, previewed)
-		if preview.err != nil || preview.changes() == 0 {
-			return u.report(ctx, preview)
-		}
-		_ = u.report(ctx, preview) // the undo restores what it can, and then returns the same error
-		if err := u.confirm(); err != nil {
-			return err
-		}
-		if u.options.Until.IsZero() { // the user has not agreed to revert what was written during the question
-			u.options.Until, u.endsAtPreview = preview.began, true
-		}
+	if !u.asks || u.yes {
+		return u.report(ctx, u.restore(ctx))
 	}
-	return u.report(ctx, u.restore(ctx))
+	preview := u.preview(ctx, previewed)
+	if preview.err != nil || preview.changes() == 0 {
+		return u.report(ctx, preview)
+	}
+	_ = u.report(ctx, preview) // the undo restores what it can, and then returns the same error
+	if err := u.confirm(); err != nil {
+		return err
+	}
+	endsNow := u.options.Until.IsZero()
+	if endsNow { // the user has not agreed to revert what was written during the question
+		u.options.Until = preview.began
+	}
+	done := u.restore(ctx)
+	err := u.report(ctx, done)
+	if err == nil && endsNow && (done.warnings.Has(undowarning.KeepsLater) || done.settings < preview.settings) {
+		return ozerr.New(ozerr.PreconditionFailed, "clients have made changes since the preview: if you need the "+
+			"earlier state, stop those clients and repeat the undo")
+	}
+	return err
 }
 
 func (u *undo) confirm() error {

@@ -179,9 +179,6 @@ func (u *undo) verdict(o *outcome) error {
 	case o.raced > 0 && !o.preview && u.options.DeletedID == 0:
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
-	case o.warnings.Has(undowarning.KeepsLater) && u.endsAtPreview:
-		return ozerr.New(ozerr.PreconditionFailed, "clients have changed keys since the preview: if you need the "+
-			"earlier objects, stop those clients and repeat the undo")
 	case o.warnings.Has(undowarning.Newer) && u.options.SingleKey:
 		return ozerr.New(ozerr.KeyNotFound, "the object did not exist then: leave out --at for its last content")
 	case o.warnings.Has(undowarning.ChangedSince), o.warnings.Has(undowarning.Superseded):

@@ -128,8 +128,7 @@ func (u *undo) printSettingChanges(ctx context.Context) (names []string, err err
 // the replication that is not back.
 func (u *undo) describeUndeletedSettings(ctx context.Context) error {
 	changed, err := u.printSettingChanges(ctx)
-	isBack := func(name string) bool { return name != bucketsetting.Targets && name != bucketsetting.Rules }
-	if slices.ContainsFunc(changed, isBack) {
+	if slices.ContainsFunc(changed, survivesDeletion) {
 		fmt.Fprintln(u.s.Out, "Check those settings now: they apply again, and may open the objects to others.")
 	}
 	if slices.Contains(changed, bucketsetting.Targets) {
@@ -140,4 +139,27 @@ func (u *undo) describeUndeletedSettings(ctx context.Context) error {
 		fmt.Fprintln(u.s.Out, locksHint)
 	}
 	return err
+}
+
+func survivesDeletion(setting string) bool {
+	return setting != bucketsetting.Targets && setting != bucketsetting.Rules
+}
+
+// confirmLaterSettings asks before an undeleted bucket gets objects of an earlier time. Its later settings may never
+// have applied to those objects, and could make them public.
+func (u *undo) confirmLaterSettings(ctx context.Context) error {
+	if u.options.At.Emptied {
+		return nil
+	}
+	changed, err := u.store.ChangedSettings(ctx, u.bucket.Ref(), u.options)
+	if err != nil || !slices.ContainsFunc(changed, survivesDeletion) {
+		return err
+	}
+	fmt.Fprintln(u.s.Out, "The objects would come back under settings that are newer than that point in time.")
+	if u.confirm() == nil {
+		return nil
+	}
+	u.command, u.settings = "ozone undo", true
+	return ozerr.New(ozerr.Canceled, "the bucket is still empty. To revert its settings and restore its objects: %s",
+		u.commandLine(u.options))
 }

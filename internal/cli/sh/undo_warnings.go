@@ -34,6 +34,8 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return " If a thief may have used those names, preview the undo with --at and without --by."
 	case undowarning.ChangedSince, undowarning.KeepsLater:
 		return u.adviceForChangedKeys(w)
+	case undowarning.ShortLived:
+		return " --exact leaves them out."
 	case undowarning.Filled:
 		return " --exact empties them."
 	case undowarning.Uncovered:

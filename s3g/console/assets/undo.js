@@ -198,7 +198,7 @@ export async function undoDialog(app, bucket, prefix, given) {
     shown = result.error ? { elements: [problem(result.error)] } : previewList(result, any => { button.disabled = !any; });
     found.replaceChildren(...shown.elements);
     const { by, earlier } = options();
-    if (earlier) found.append(h('p', { class: 'dim' }, `Earlier changes by ${by} stay. To include them, also undo the entry of `, time(earlier, 'medium'), '.'));
+    if (earlier) found.append(h('p', { class: 'dim' }, `Earlier changes by ${by} stay. To include them, also undo the whole series that began `, time(earlier, 'medium'), '.'));
   };
   allChoice.hidden = trustChoice.hidden = true;
   dialog.addEventListener('change', update);

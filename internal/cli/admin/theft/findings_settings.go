@@ -10,6 +10,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// removesEarlierRules warns that the thief may have extended a document or a statement of the owner.
+const removesEarlierRules = `; the command also removes what is left of the earlier value, which "ozone undo" with ` +
+	"--at and --settings can restore instead"
+
 // settingFinding never returns a command that brings back a grant or a lifecycle rule: the application may have removed
 // those for a good reason.
 func (s *bucketSearch) settingFinding(open *ompb.OpenSetting) Finding {
@@ -19,6 +23,9 @@ func (s *bucketSearch) settingFinding(open *ompb.OpenSetting) Finding {
 	text := "changed " + open.Name
 	if open.Name == bucketsetting.ACL || open.Name == bucketsetting.Targets {
 		text += ", with " + strings.Join(open.Items.Added, ", ")
+	}
+	if len(open.Before.GetProperty().GetDocument().GetContent()) > 0 {
+		text += removesEarlierRules
 	}
 	if commands := s.closeAccess(open); commands != nil {
 		return finding(Access, text, commands...)
@@ -33,6 +40,9 @@ func (s *bucketSearch) policyFinding(open *ompb.OpenSetting) Finding {
 		return toCheck("the policy allows less; removed: %s", open.Items.Removed)
 	}
 	text := fmt.Sprintf("the policy has the statements %s in place of %s", open.Items.Added, open.Items.Removed)
+	if len(open.Items.Added) > 0 && len(open.Items.Removed) > len(lostDenials) {
+		text += removesEarlierRules
+	}
 	rest := slices.Concat(open.Items.Others, lostDenials)
 	if len(rest) == 0 {
 		return finding(Access, text, s.aws("delete-bucket-policy"))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -95,7 +96,7 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, word string) e
 		return fmt.Errorf("anyone can still %s, and the bucket has a public ACL: choose Private in the console, or "+
 			"run \"aws s3api put-bucket-acl --bucket %s --acl private\"", describe(public.PublicAccess), t.bucket)
 	case tooOpen:
-		return fmt.Errorf("anyone can still %s: close the folder above that \"mc anonymous list %s/%s\" shows, or "+
+		return fmt.Errorf("anyone can still %s: close the shorter prefix that \"mc anonymous list %s/%s\" shows, or "+
 			"edit the policy with get-json and set-json", describe(public.PublicAccess), t.alias, t.bucket)
 	case tooClosed:
 		return fmt.Errorf("the policy is saved, but the access is `%s`, not `%s`: turn off RestrictPublicBuckets in "+
@@ -104,6 +105,9 @@ func (s *session) confirmAnonymous(ctx context.Context, t target, word string) e
 	case public.Rights != wanted:
 		notes = fmt.Sprintf("Together with the other rules of the bucket, the access is `%s`.\n%s",
 			accessWord(public.PublicAccess), notes)
+	}
+	if t.key != "" && !strings.HasSuffix(t.key, "/") {
+		notes += fmt.Sprintf("This applies to all names that begin with %q. A folder ends with a slash.\n", t.key)
 	}
 	return s.printf("Access permission for `%s` is set to `%s`\n%s", t, word, notes)
 }
