@@ -14,7 +14,7 @@ import (
 )
 
 // Limits for the time from the end of a leader to the next acknowledged write, on a quiet machine. They
-// apply from 20 rounds on. CI runs two rounds beside other work, and checks only that writes continue.
+// apply from 20 rounds on. The usual form has two rounds, and checks only that writes continue.
 const (
 	failOverP50 = 1500 * time.Millisecond
 	failOverP99 = 3 * time.Second

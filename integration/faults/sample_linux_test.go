@@ -11,7 +11,7 @@ import (
 
 var named = flag.String("faults.named", "", "TestSomeFaults runs these trials, separated by spaces, instead of its own")
 
-// sample returns the trials that CI runs, each with the steps that it needs. Each fault is in a call without which its
+// sample returns a few fixed trials, each with the steps that it needs. Each fault is in a call without which its
 // step cannot end, so it strikes in every run. None makes the store wait for a minute.
 func sample() map[string]string {
 	return map[string]string{
@@ -25,7 +25,7 @@ func sample() map[string]string {
 	}
 }
 
-// TestSomeFaults is the part of TestEveryFault that CI runs. With -faults.named, it repeats trials of TestEveryFault.
+// TestSomeFaults is a fixed sample of TestEveryFault. With -faults.named, it repeats trials of TestEveryFault.
 func TestSomeFaults(t *testing.T) {
 	testenv.Slow(t)
 	for _, name := range strings.Fields(*named) {

@@ -107,7 +107,8 @@ func (s search) round(ctx context.Context, suites []suite, seed uint64) error {
 			continue
 		}
 		began := time.Now()
-		fmt.Printf("== %s %s, seed %d: %s (goal: %s)\n", began.Format(time.TimeOnly), next.name, seed, next.what, next.want)
+		fmt.Printf("== %s %s, seed %d: %s (goal: %s)\n",
+			began.Format(time.TimeOnly), next.name, seed, next.what, next.want)
 		r, err := s.runSuite(ctx, next, seed)
 		fmt.Printf("%s, in %v\n", r, time.Since(began).Round(time.Second))
 		if ctx.Err() != nil {

@@ -29,7 +29,8 @@ func (r result) String() string {
 // goTest returns a "go test" command that runs slow tests too, and takes all its seeds from the given one.
 func goTest(ctx context.Context, seed uint64, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"test", "-count=1", "-vet=off"}, args)...)
-	cmd.Env = append(os.Environ(), "MINI_OZONE_SLOW=true", fmt.Sprint("MINI_OZONE_SEED=", seed), fmt.Sprint("RAPID_SEED=", seed))
+	cmd.Env = append(os.Environ(), "MINI_OZONE_SLOW=true",
+		fmt.Sprint("MINI_OZONE_SEED=", seed), fmt.Sprint("RAPID_SEED=", seed))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that the time limit ends the tests and their servers too
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd

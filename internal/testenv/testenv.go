@@ -1,6 +1,6 @@
 // Package testenv lets tests state which programs and privileges they need. Where one is
 // missing, the test is skipped and names the command that installs it. With CI=true in the
-// environment the test fails instead, so that a green CI run has skipped nothing.
+// environment the test fails instead, so that a green CI run has lacked nothing.
 package testenv
 
 import (
@@ -102,7 +102,7 @@ func NeedPatch(t testing.TB, patched bool) {
 func Unavailable(t testing.TB, reason string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
-		t.Fatalf("%s (CI skips no test)", reason)
+		t.Fatalf("%s (with CI=true, that is a failure)", reason)
 	}
 	t.Skip(reason)
 }
