@@ -19,6 +19,7 @@ const (
 	Uncovered      Kind = "uncovered"
 	Superseded     Kind = "superseded"
 	Expired        Kind = "expired"
+	Published      Kind = "published"
 	Relabelled     Kind = "relabelled"
 	Taken          Kind = "taken"
 	DeletedByOther Kind = "deleted-by-other"
@@ -56,6 +57,8 @@ func (k Kind) Text(by string) string {
 			"because they would become current"
 	case Expired:
 		return "Not restored, because lifecycle rules deleted them, which " + by + " may have caused"
+	case Published:
+		return "These objects come back with a public ACL, which they may not have had at that point in time"
 	case Relabelled:
 		return "Check the tags and ACLs of these keys, which have changed since that point in time and are not undone"
 	case Taken:

@@ -3,6 +3,7 @@ package undoplan
 import (
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -33,6 +34,18 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 	if p.stored.relabelled || p.isRelabelled(current.GetVersion()) {
 		p.warn(undowarning.Relabelled)
 	}
+	if v := current.GetVersion(); p.isRelabelled(v) && !current.Restore.Delete && hasPublicACL(v) {
+		p.warn(undowarning.Published)
+	}
+}
+
+func hasPublicACL(v *ompb.KeyInfo) bool {
+	for _, grant := range v.GetAcl().GetGrants() {
+		if grant.GetUri() == identity.AllUsers || grant.GetUri() == identity.AuthenticatedUsers {
+			return true
+		}
+	}
+	return false
 }
 
 // restoresUncovered reports whether a step, which may be nil, restores an erased version that was current only because

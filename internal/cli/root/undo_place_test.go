@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -147,4 +148,14 @@ func TestUndeleteAsksBeforeItPutsOldObjectsUnderANewPolicy(t *testing.T) {
 	w.follow(refused.err, "restore its objects")
 	w.wantKeys("secret")
 	w.wantPolicy("")
+}
+
+func TestPreviewNamesObjectsThatComeBackPublic(t *testing.T) {
+	w := newTheft(t)
+	w.putAll("alice", "private", "secret")
+	w.ozone("sh snapshot create s3v/photos before", "", 0)
+	public := client.ACL{Grants: []client.Grant{{URI: identity.AllUsers, Permission: "READ"}}}
+	w.must(w.c.SetObjectACL(w.as("thief"), w.key("secret"), public, ""))
+	w.deleteAll("thief", "private", "secret")
+	w.ozone("undo photos --at before --dry-run", "", 0, "with a public ACL", "point in time: secret.", "IgnorePublicAcls")
 }

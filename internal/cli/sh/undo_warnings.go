@@ -35,7 +35,11 @@ func (u *undo) advice(w undowarning.Warning) string {
 	case undowarning.ChangedSince, undowarning.KeepsLater:
 		return u.adviceForChangedKeys(w)
 	case undowarning.ShortLived:
-		return " --exact leaves them out."
+		return " To leave them out, name only the damaged folder, or add --exact, which also deletes new objects."
+	case undowarning.Published:
+		return "\nTo keep them private: aws s3api put-public-access-block --bucket " + u.bucket.Name +
+			" --public-access-block-configuration IgnorePublicAcls=true\n" +
+			"An undo with --settings reverts that block, unless --by names another user."
 	case undowarning.Filled:
 		return " --exact empties them."
 	case undowarning.Uncovered:

@@ -14,39 +14,62 @@ import (
 // such a copy, so no recorded path is followed then, neither now nor at a later start. added has the recorded paths of
 // the disks that are still missing, and the result has those that may be examined.
 func (s *Set) checkMoved(ctx context.Context, labelled []*Disk, added []string) ([]string, error) {
-	var moved, earlier, stayed []string
-	for _, d := range labelled {
-		switch m := s.auth.state.member(d.label.Disk); {
-		case m == nil || !slices.Contains(s.o.Paths, d.Path):
-		case slices.Contains(s.o.Paths, m.Path):
-			stayed = append(stayed, d.Path)
-		default:
-			moved, earlier = append(moved, d.Path), append(earlier, m.Path)
-		}
+	if err := s.checkUnmixed(ctx, labelled); err != nil {
+		return nil, err
 	}
-	if len(moved) == 0 {
+	i := slices.IndexFunc(labelled, func(d *Disk) bool { return s.earlierPath(d, s.auth.state) != "" })
+	if i < 0 {
 		return added, nil
 	}
 	if unnamed := s.otherDisksAt(ctx, added); len(unnamed) > 0 {
 		return nil, ozerr.New(ozerr.InvalidRequest, "%s was at %s before, and its store also has disks that the "+
 			"command line does not name: %s. Nothing was changed. If this is a copy of the store, copy those "+
 			"folders too, and name their copies. If the store has moved, name all its disks",
-			moved[0], earlier[0], strings.Join(unnamed, " "))
-	}
-	if s.hasTablesDir(ctx) {
-		stayed = append(stayed, s.o.TablesDir)
-	}
-	if originals := s.otherDisksAt(ctx, earlier); len(originals) > 0 && len(stayed) > 0 {
-		return nil, ozerr.New(ozerr.InvalidRequest, "the command line names copies of %[1]s, but also folders of the "+
-			"original store: %[2]s. Nothing was changed. To try out a copy, copy all disks, and give it an empty "+
-			"--metadata-dir or none. If the copies replace their originals, first unmount or rename %[1]s",
-			strings.Join(originals, " "), strings.Join(stayed, " "))
+			labelled[i].Path, s.earlierPath(labelled[i], s.auth.state), strings.Join(unnamed, " "))
 	}
 	s.auth.state = s.auth.state.clone()
 	for i := range s.auth.state.Members {
 		s.auth.state.Members[i].Added = false
 	}
 	return nil, ctx.Err()
+}
+
+// earlierPath returns where a state has recorded a named disk, or "" if the command line still has that path.
+func (s *Set) earlierPath(d *Disk, recorded state) string {
+	m := recorded.member(d.label.Disk)
+	if m == nil || !slices.Contains(s.o.Paths, d.Path) || slices.Contains(s.o.Paths, m.Path) {
+		return ""
+	}
+	return m.Path
+}
+
+// checkUnmixed refuses a command line with folders of both a store and its copy. Every label has a say, because a copy
+// that has run may have the newest label.
+func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
+	var earlier []string
+	hasStayed := false
+	for _, d := range labelled {
+		hasStayed = hasStayed || s.earlierPath(d, d.label.state) == ""
+		for _, witness := range labelled {
+			if path := s.earlierPath(d, witness.label.state); path != "" && !slices.Contains(earlier, path) {
+				earlier = append(earlier, path)
+			}
+		}
+	}
+	if len(earlier) == 0 {
+		return nil
+	}
+	switch twins := strings.Join(s.otherDisksAt(ctx, earlier), " "); {
+	case twins == "":
+	case hasStayed:
+		return ozerr.New(ozerr.InvalidRequest, "the command line mixes the folders of a store with those of its "+
+			"copy. Nothing was changed. Name the folders of only one of the two. Only if the named folders replace "+
+			"their counterparts for good, first unmount or rename %s", twins)
+	case s.hasTablesDir(ctx):
+		return ozerr.New(ozerr.InvalidRequest, "the folders are copies of %s, whose store may also use %s. "+
+			"Nothing was changed. Give the copy an empty --metadata-dir, or none", twins, s.o.TablesDir)
+	}
+	return nil
 }
 
 // otherDisksAt returns the paths that have a disk of this store, and are no second name of an examined folder. It only

@@ -345,7 +345,20 @@ func TestCopyDoesNotShareTheTablesOfItsOriginal(t *testing.T) {
 	s.must(os.CopyFS(copied.path(1), os.DirFS(s.path(1))), os.CopyFS(copied.path(2), os.DirFS(s.path(2))))
 	copied.o.TablesDir, copied.records = t.TempDir(), slices.Clone(s.records)
 	s.must(os.Mkdir(filepath.Join(copied.o.TablesDir, "tables-original"), 0o700))
-	copied.refuses("folders of the original store: " + copied.o.TablesDir)
+	copied.refuses("may also use " + copied.o.TablesDir)
 	copied.o.TablesDir = t.TempDir()
 	copied.starts()
+}
+
+func TestCopyThatHasRunTakesNoDiskOfItsOriginal(t *testing.T) {
+	s, copied := newShelf(t, 3), emptyShelf(t, 2)
+	s.stop()
+	s.must(os.CopyFS(copied.path(1), os.DirFS(s.path(1))), os.CopyFS(copied.path(2), os.DirFS(s.path(2))))
+	copied.records = slices.Clone(s.records)
+	copied.starts()
+	copied.append(1, 10)
+	copied.stop()
+	copied.o.Paths = append(copied.o.Paths, s.path(3))
+	copied.refuses("mixes the folders")
+	s.starts()
 }
