@@ -142,7 +142,7 @@ upgrade: ## upgrade a cluster under load from the previous release, and cut the 
 beside-minio: ## the tests that need the real minio and mc in PATH, which .ci/peers downloads; dex is optional
 	@for program in minio mc; do command -v $$program || { echo "$$program is not in PATH"; exit 1; }; done
 	MINI_OZONE_SLOW=true go test -count=1 -p 1 -timeout 60m \
-	  ./internal/cli/root ./internal/cli/minio/mc ./s3g/minio/admin ./s3g/replication
+	  ./cmd/ozone/internal/root ./cmd/ozone/internal/minio/mc ./s3g/minio/admin ./s3g/replication
 	go test -count=1 -timeout 30m ./integration -run '^Test(SingleSignOnWithDex|FireInACluster|HiddenAndForgedPoints)$$'
 
 # The kernel runs the programs with qemu-user, once Debian's qemu-user-static and binfmt-support are installed.

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
@@ -18,15 +17,14 @@ func consoleMoved(t *testing.T, ctx context.Context) {
 	for name, keys := range map[string]string{"app": `photos","arn:aws:s3:::photos/*`, "thumbs": "photos/thumbs/*"} {
 		check(t, os.WriteFile(filepath.Join(dir, name), []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::`+keys+`"]}]}`), 0o600))
 	}
-	vars := map[string]string{"HOME": dir, "MC_HOST_s": strings.Replace(c.Endpoint(), "://", "://admin:admin-secret@", 1)}
+	alias := strings.Replace(c.Endpoint(), "://", "://admin:admin-secret@", 1)
 	for _, command := range []string{
 		"mb --with-lock s/photos s/other", "encrypt set sse-s3 s/photos", "quota set s/photos --size 10GiB", "cp DIR/app s/photos/cat", "retention set governance 9d s/photos/cat",
 		"admin user add s app app-secret", "admin policy create s app DIR/app", "admin policy attach s app --user app",
 		"admin user svcacct add s app --access-key THUMBNAILER --secret-key thumbs-secret --name Thumbnails --description Resizes --policy DIR/thumbs",
 	} {
-		var out strings.Builder
-		if mc.Main(t.Context(), strings.Fields(strings.ReplaceAll(command, "DIR", dir)), nil, &out, &out, func(name string) string { return vars[name] }) != 0 {
-			t.Fatalf("mc %s: %s", command, &out)
+		if out, ok := runMC(t, alias, strings.Fields(strings.ReplaceAll(command, "DIR", dir))...); !ok {
+			t.Fatalf("mc %s: %s", command, out)
 		}
 	}
 	b := newTab(t, ctx)

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // consoleReplication adds a target in the settings of a bucket, finds it in the overview, and removes it.

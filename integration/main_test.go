@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -62,4 +64,12 @@ func programs(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return binDir
+}
+
+// runMC runs the mc of our image, with the alias s for a URL that includes the keys.
+func runMC(t *testing.T, url string, args ...string) (output string, ok bool) {
+	cmd := exec.CommandContext(t.Context(), filepath.Join(programs(t), "ozone"), args...)
+	cmd.Args[0], cmd.Env = "mc", []string{"HOME=" + t.TempDir(), "MC_HOST_s=" + url}
+	out, err := cmd.CombinedOutput()
+	return string(out), err == nil
 }

@@ -71,9 +71,9 @@ func accepts(address string) bool {
 // isRead reports whether the code of the servers names a key. The main packages count only for the separate programs.
 func isRead(key string, separate bool) bool {
 	grep := exec.Command("git", "-C", "..", "grep", "-qE", `"`+key+`\.?"`, "--", "om/*.go", "datanode/*.go", "s3g/*.go",
-		"internal/*.go", ":!*_test.go", ":!internal/cli", ":!internal/*/settings.go")
+		"internal/*.go", ":!*_test.go", "standalone/*.go", ":!internal/conf/settings.go", ":!standalone/settings.go")
 	if separate {
-		grep.Args = append(grep.Args, "cmd")
+		grep.Args = append(grep.Args, "cmd/*/main.go")
 	}
 	return grep.Run() == nil
 }

@@ -16,12 +16,11 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
-	"github.com/mini-ozone/mini-ozone/internal/cli/minio/mc"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 const (
@@ -50,13 +49,10 @@ type signOnStore struct {
 
 // mc runs a command for the alias s with keys of the form KEY:SECRET[:TOKEN].
 func (s signOnStore) mc(keys, command string) (output string, ok bool) {
-	vars := map[string]string{"HOME": s.t.TempDir(), "MC_HOST_s": strings.Replace(s.endpoint, "://", "://"+keys+"@", 1)}
-	file := filepath.Join(vars["HOME"], "authors.json")
+	file := filepath.Join(s.t.TempDir(), "authors.json")
 	check(s.t, os.WriteFile(file, []byte(authorsPolicy), 0o600))
-	var out strings.Builder
 	args := strings.Fields(strings.ReplaceAll(command, "FILE", file))
-	code := mc.Main(s.t.Context(), args, strings.NewReader(""), &out, &out, func(name string) string { return vars[name] })
-	return out.String(), code == 0
+	return runMC(s.t, strings.Replace(s.endpoint, "://", "://"+keys+"@", 1), args...)
 }
 
 func (s signOnStore) expect(keys, command string, allowed bool) {

@@ -29,7 +29,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // Cluster is a running store.

@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 func TestWildcardOnBucketsGrantsNoAdministration(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse/ssetest"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 func lifecycleDoc(rules ...string) string {

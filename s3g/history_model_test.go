@@ -14,8 +14,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // The model follows docs/history.md. It knows nothing of om's tables: a bucket is a map, and a snapshot a copy of it.

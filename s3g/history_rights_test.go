@@ -11,11 +11,10 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
-	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // attach gives a user a built-in policy. The user must not have sent a request yet, because the gateway has caches.
@@ -204,7 +203,7 @@ func TestDeletedBucketThatS3NeverSaw(t *testing.T) {
 		client.CreateBucketOptions{Volume: "prod", Bucket: "logs", Owner: "alice"})
 	key := client.KeyRef{BucketRef: hidden.Ref(), Key: "diary"}
 	_, putErr := c.PutObject(t.Context(), key, strings.NewReader(treasure), client.PutOptions{})
-	deleteErr := cli.DeleteKeys(t.Context(), cli.Cluster{Client: c}, hidden.Ref(), []client.DeleteKey{{Key: key.Key}})
+	_, deleteErr := c.DeleteObjects(t.Context(), hidden.Ref(), []client.DeleteKey{{Key: key.Key}}, "")
 	if err := errors.Join(err, createErr, putErr, deleteErr, c.DeleteBucket(t.Context(), hidden.Ref(), "")); err != nil {
 		t.Fatal(err)
 	}

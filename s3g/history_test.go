@@ -13,7 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // snapshot creates a snapshot of "bucket".

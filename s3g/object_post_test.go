@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 const formType = "multipart/form-data; boundary=xyz"

@@ -11,8 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // accountARN is the ARN of the account.

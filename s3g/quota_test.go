@@ -4,11 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rs/zerolog"
+
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/rs/zerolog"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // A write beyond the quota of the bucket fails with QuotaExceeded and leaves the object as it was.

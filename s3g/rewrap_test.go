@@ -9,12 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // rekeyedStore is a store that is restarted with other encryption keys.
@@ -158,10 +157,6 @@ func TestRefusedPlainTextIsNotWritten(t *testing.T) {
 	s.must("PUT", "/bucket?encryption", "<ServerSideEncryptionConfiguration>"+byKMS+"</ServerSideEncryptionConfiguration>")
 	if status, _, answer := ask(t, "PUT", s.Endpoint()+upload+"&partNumber=1", text); status != 400 {
 		t.Errorf("the part: %d %s", status, answer)
-	}
-	ref, c := client.KeyRef{BucketRef: client.BucketRef{Bucket: "bucket"}, Key: "b"}, standalone.ClientOf(s.Cluster)
-	if cli.PutKey(t.Context(), cli.Cluster{Client: c}, ref, strings.NewReader(text), client.PutOptions{}) == nil {
-		t.Error("the command line has stored plain text")
 	}
 	s.check(s.Close())
 	if files, _ := exec.CommandContext(t.Context(), "grep", "-rl", text[:100], s.dir).Output(); len(files) > 0 {

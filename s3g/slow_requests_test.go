@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // The holder of a stolen key must not be able to complete a request after the owner has revoked the key.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"github.com/mini-ozone/mini-ozone/internal/cli/minio/image"
-	"github.com/mini-ozone/mini-ozone/internal/cli/root"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/minio/image"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/root"
 	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
 )
 

@@ -29,7 +29,7 @@ func Smoketest() []SmokeRow {
 		{"buckettagging", "7..8", "Tagging/BucketTagging/delete"},
 		{"buckettagging", "9..13", "Tagging/BucketTagging/put and get"}, // for link buckets in Ozone, which do not exist here
 		{"conditionalput", "1..5", "Ozone/conditionalput/1,2,3,4,5"},
-		{"freon", "1..3", "internal/cli/root/cluster_test.go:TestFreonOnACluster"},
+		{"freon", "1..3", "cmd/ozone/internal/root/cluster_test.go:TestFreonOnACluster"},
 		{"mpu", "1 3 4", "Ozone/mpu/1,3,4,5 create, parts, complete, get"},
 		{"mpu", "2", "Ozone/mpu/2 presigned complete in chunks without length"},
 		{"mpu", "5", "Ozone/mpu/5 without parts"},
@@ -65,9 +65,9 @@ func Smoketest() []SmokeRow {
 		{"objecttagging", "1..4", "Ozone/objecttagging/1..4"},
 		{"presignedurl", "1..2", "Ozone/presignedurl/1,2"},
 		{"rclone", "1", "integration/clients/tools.go:Rclone"},
-		{"s3_getsecret", "1..2", "internal/cli/root/secure_test.go:TestSecrets"},
-		{"secretgenerate", "1..5", "internal/cli/root/secure_test.go:TestSecrets"},
-		{"secretrevoke", "1..4", "internal/cli/root/secure_test.go:TestSecrets"},
+		{"s3_getsecret", "1..2", "cmd/ozone/internal/root/secure_test.go:TestSecrets"},
+		{"secretgenerate", "1..5", "cmd/ozone/internal/root/secure_test.go:TestSecrets"},
+		{"secretrevoke", "1..4", "cmd/ozone/internal/root/secure_test.go:TestSecrets"},
 		{"webui", "1", "s3g/gateway_test.go:TestServer"},
 	}
 }

@@ -20,14 +20,14 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
-	"github.com/mini-ozone/mini-ozone/internal/backup/place"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
-	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 var writeIn = flag.String("faults.write-in", "", "internal: TestSuccessIsDurable is the watched program, in this folder")

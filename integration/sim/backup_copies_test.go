@@ -15,9 +15,9 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/mini-ozone/mini-ozone/internal/backup"
-	"github.com/mini-ozone/mini-ozone/internal/backup/place"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
 )
 
 // TestBackupAfterARollback puts a store back to a snapshot of its machine. The backup has blocks that were written

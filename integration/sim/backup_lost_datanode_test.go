@@ -7,20 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/cli"
-	backupcommand "github.com/mini-ozone/mini-ozone/internal/cli/backup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
 )
 
 // backupWait runs "ozone backup wait".
 func (c *cluster) backupWait() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
 	defer cancel()
-	var session cli.Session
-	session.Out, session.Err = io.Discard, io.Discard
-	err := backupcommand.Wait(ctx, &session, c.admin)
+	err := restore.Wait(ctx, c.admin, restore.Observer{Fetching: func(_, _ uint64) {}, Fetched: func() {}, Notices: io.Discard})
 	c.must(ctx.Err())
 	return err
 }

@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 // machine is the disks of one server with their labels and their journal, in real folders. The test takes the place of

@@ -11,8 +11,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // growingMachines has the servers of each machine. The first machine is the server that grows.

@@ -20,15 +20,15 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
-	"github.com/mini-ozone/mini-ozone/internal/backup"
-	"github.com/mini-ozone/mini-ozone/internal/backup/place"
-	"github.com/mini-ozone/mini-ozone/internal/backup/restore"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
 )
 
 // newSite returns a cluster of one om, one gateway and some datanodes, none of which runs yet.

@@ -11,17 +11,15 @@ import (
 
 const module = "github.com/mini-ozone/mini-ozone/"
 
-// layers lists folders from the bottom up. A package belongs to the innermost listed folder that contains it, and may
-// import only that folder and the folders of lower layers. The datanode is above the client because it reads blocks
-// from other datanodes.
+// layers lists the top folders from the bottom up. A package may import only its own top folder and those of lower
+// layers. So product code in internal imports no server.
 var layers = [][]string{
 	{"proto"},
 	{"internal"},
-	{"om", "internal/client"},
-	{"datanode", "s3g", "internal/backup"},
-	{"internal/standalone"},
+	{"om"},
+	{"datanode", "s3g"},
+	{"standalone"},
 	{"ozonetest"},
-	{"internal/cli"},
 	{"cmd", "integration", "release"},
 }
 
@@ -29,14 +27,18 @@ var layers = [][]string{
 // includes the packages below it. Unless direct is set, indirect imports count too.
 type rule struct {
 	from, to []string
-	except   []string
+	exempt   []string // folders below from to which the rule does not apply
+	except   []string // packages that may be imported all the same
 	direct   bool
 	why      string
 }
 
 var rules = []rule{
-	{from: []string{"datanode", "s3g"}, to: []string{"om/..."}, why: "these servers know om only as an interface"},
-	{from: []string{"s3g"}, to: []string{"proto/..."}, direct: true,
+	{from: []string{"datanode", "s3g"}, to: []string{"om/..."}, exempt: []string{"s3g/backup/restore"},
+		why: "these servers know om only as an interface; a restore writes om's files before any server runs"},
+	{from: []string{"om", "internal"}, to: []string{"internal/client/..."}, exempt: []string{"internal/client"},
+		why: "only the servers above om use the client"},
+	{from: []string{"s3g"}, to: []string{"proto/..."}, direct: true, exempt: []string{"s3g/backup"},
 		why: "the gateway's types are the client's plain structs"},
 	{from: []string{"om/fleet"}, to: []string{"om/membership", "om/blocks", "om/repair", "om/lifecycle", "om/events", "om/secrets", "om/raftnode"},
 		why: "the other parts of om build on the fleet"},
@@ -65,16 +67,16 @@ var rules = []rule{
 // optionalParts has the folder of each optional part, and the only files outside of optional parts that import it.
 // docs/design.md has the same list.
 var optionalParts = map[string][]string{
-	"internal/backup":     {"cmd/s3g/main.go", "internal/standalone/backup.go"},
-	"internal/cli/backup": {"internal/cli/root/root.go"},
-	"internal/cli/minio":  {"cmd/ozone/main.go", "internal/cli/root/root.go"},
-	"s3g/minio":           {"s3g/optional.go"},
-	"s3g/migrate":         {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "internal/cli/s3/import"},
-	"s3g/website":         {"s3g/optional.go", "s3g/routes.go"},
-	"s3g/replication":     {"s3g/optional.go", "internal/cli/s3/replicate"},
-	"s3g/s3client":        nil,
-	"s3g/veeam":           {"s3g/optional.go"},
-	"s3g/accesslog":       {"s3g/optional.go"},
+	"s3g/backup":                {"cmd/s3g/main.go", "standalone/backup.go"},
+	"cmd/ozone/internal/backup": {"cmd/ozone/internal/root/root.go"},
+	"cmd/ozone/internal/minio":  {"cmd/ozone/main.go", "cmd/ozone/internal/root/root.go"},
+	"s3g/minio":                 {"s3g/optional.go"},
+	"s3g/migrate":               {"s3g/optional.go", "s3g/routes.go", "s3g/config.go", "cmd/ozone/internal/s3/import"},
+	"s3g/website":               {"s3g/optional.go", "s3g/routes.go"},
+	"s3g/replication":           {"s3g/optional.go", "cmd/ozone/internal/s3/replicate"},
+	"s3g/s3client":              nil,
+	"s3g/veeam":                 {"s3g/optional.go"},
+	"s3g/accesslog":             {"s3g/optional.go"},
 }
 
 func TestOptionalParts(t *testing.T) {
@@ -162,7 +164,7 @@ func TestLayers(t *testing.T) {
 func TestImportRules(t *testing.T) {
 	for pkg, imported := range listImports(t) {
 		for _, r := range rules {
-			if !under(pkg, r.from) {
+			if !under(pkg, r.from) || under(pkg, r.exempt) {
 				continue
 			}
 			reached := imported.all

@@ -16,11 +16,11 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 func code(err error) string {

@@ -19,12 +19,12 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 func openOzone(t testing.TB) *site { return ozone(t, ozonetest.Set("ozone.security.enabled", "false")) }

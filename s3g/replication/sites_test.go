@@ -25,12 +25,12 @@ import (
 	"github.com/minio/minio-go/v7/pkg/tags"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 const bucket, rootKey, rootSecret = "photos", "administrator", "a-secret/with+signs"

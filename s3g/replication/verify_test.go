@@ -17,10 +17,10 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/replication"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // wantVerdict compares the bucket with its target. The error must contain want; "" stands for no error.

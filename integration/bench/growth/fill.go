@@ -17,7 +17,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/bench"
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // writers is the number of keys that are written concurrently. Large log entries are cheaper.

@@ -12,13 +12,13 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
-	"github.com/mini-ozone/mini-ozone/internal/standalone"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/admin"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // Every operation × every kind of credential: only administrators get a response other than an

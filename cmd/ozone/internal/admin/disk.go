@@ -1,0 +1,221 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// changeTimeout bounds a change of the disks, which may have to wake all of them.
+const changeTimeout = 2 * time.Minute
+
+func newDiskCommand(s *cli.Session) *cobra.Command {
+	return cli.NewGroup("disk", "Manage the disks of a store on one machine",
+		`Manage the disks of a store that was started with several folders, while it runs.
+
+  ozone admin disk list
+  ozone admin disk add /disk5
+  ozone admin disk replace /disk2 /disk6
+  ozone admin disk remove /disk3`,
+		newDiskListCommand(s),
+		newDiskChangeCommand(s, "add <folder>", "Add a disk",
+			`Add a disk. New objects use it at once. For a disk that is being removed, the command keeps it in
+the store. The other disks remember the folder, so the command line of the server has to change
+only if "ozone admin status" says so.
+
+  ozone admin disk add /disk5`,
+			func(args []string) (add, remove string) { return args[0], "" }),
+		newDiskChangeCommand(s, "replace <old folder> [new folder]", "Replace a disk by another",
+			`Replace a disk by the one in the new folder, or by an empty one in the same folder. A disk
+that still works is removed only when its data have been moved.
+
+  ozone admin disk replace /disk2
+  ozone admin disk replace /disk2 /disk6`,
+			func(args []string) (add, remove string) { return args[len(args)-1], args[0] }),
+		newDiskChangeCommand(s, "remove <folder>", "Go on with fewer disks",
+			`Go on with fewer disks. A disk that works is removed only when its data have been moved, which
+"ozone admin disk list" shows. A lost disk is removed at once.
+
+  ozone admin disk remove /disk3`,
+			func(args []string) (add, remove string) { return "", args[0] }),
+		newDiskRecoverCommand(s))
+}
+
+// onThisMachine is like Session.OnCluster. In a cluster, every machine manages its own disks.
+func onThisMachine(s *cli.Session,
+	f func(context.Context, cli.Cluster, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		s.ThisMachine = true
+		return s.OnCluster(f)(cmd, args)
+	}
+}
+
+func newDiskListCommand(s *cli.Session) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the disks, with their state and space",
+		Long: `List the disks, with their state and space. METADATA marks those with a copy of the metadata.
+
+  ozone admin disk list`,
+		RunE: onThisMachine(s, func(ctx context.Context, c cli.Cluster, _ []string) error {
+			status, err := c.Status(ctx)
+			switch {
+			case err != nil:
+				return err
+			case len(status.Disks) == 0:
+				return ozerr.New(ozerr.NotSupported,
+					`this store was not started with several folders; use "ozone admin datanode list"`)
+			case asJSON:
+				return cli.PrintJSON(s.Out, disksJSONOf(status.Disks))
+			}
+			return printDisks(s.Out, status)
+		}),
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+type diskJSON struct {
+	ID            string `json:"id,omitempty"`
+	Path          string `json:"path"`
+	State         string `json:"state"`
+	Reason        string `json:"reason,omitempty"`
+	CapacityBytes uint64 `json:"capacityBytes"`
+	UsedBytes     uint64 `json:"usedBytes"`
+	FreeBytes     uint64 `json:"freeBytes"`
+	Journal       bool   `json:"metadata"`
+}
+
+func disksJSONOf(all []client.StoreDisk) (list []diskJSON) {
+	for _, d := range all {
+		list = append(list, diskJSON(d))
+	}
+	return list
+}
+
+func printDisks(out io.Writer, status client.ClusterStatus) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "FOLDER\tID\tSIZE\tUSED\tFREE\tMETADATA\tSTATE")
+	for _, d := range status.Disks {
+		space, journal, state := "-\t-\t-", "-", d.State+": "+d.Reason
+		if d.Reason == "" {
+			space = humanize.IBytes(d.CapacityBytes) + "\t" + humanize.IBytes(d.UsedBytes) + "\t" +
+				humanize.IBytes(d.FreeBytes)
+			state = d.State
+		}
+		if d.Journal {
+			journal = "yes"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", d.Path, cmp.Or(d.ID, "-"), space, journal, state)
+	}
+	fmt.Fprintf(w, "\nThere is room for %s of objects.\n", humanize.IBytes(status.RoomBytes))
+	return w.Flush()
+}
+
+// newDiskChangeCommand returns a command that adds and removes the folders that change chooses among its arguments.
+func newDiskChangeCommand(s *cli.Session, use, short, long string,
+	change func(args []string) (add, remove string)) *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use: use, Short: short, Long: long,
+		RunE: onThisMachine(s, func(ctx context.Context, c cli.Cluster, args []string) error {
+			ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+			defer cancel()
+			status, err := c.Status(ctx)
+			if err != nil {
+				return err
+			}
+			for i, arg := range args {
+				if !slices.ContainsFunc(status.Disks, func(d client.StoreDisk) bool { return d.ID == arg }) {
+					args[i] = absolute(arg)
+				}
+			}
+			add, remove := change(args)
+			if err := c.ChangeDisks(ctx, add, remove, force); err != nil {
+				return err
+			}
+			if status, err = c.Status(ctx); err != nil {
+				return err
+			}
+			fmt.Fprint(s.Out, unfinishedWork(status, remove != ""))
+			return printDisks(s.Out, status)
+		}),
+	}
+	if !strings.HasPrefix(use, "remove") {
+		cmd.Flags().BoolVar(&force, "force", false, "use the folder even if it has other files, or no disk of its own")
+	}
+	return cmd
+}
+
+// unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.
+func unfinishedWork(status client.ClusterStatus, removed bool) string {
+	if slices.ContainsFunc(status.Disks, func(d client.StoreDisk) bool { return d.State == client.DiskLeaving }) {
+		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n\n"
+	} else if removed || status.Safety.IncompleteContainers > 0 {
+		return "The data of a lost disk are rebuilt in the background. Keep the old disk, and take no other disk " +
+			"away,\nuntil \"ozone admin status --check\" succeeds.\n\n"
+	}
+	return ""
+}
+
+func absolute(path string) string {
+	abs, _ := filepath.Abs(path) // without a working directory, the server refuses the path
+	return cmp.Or(abs, path)
+}
+
+func newDiskRecoverCommand(s *cli.Session) *cobra.Command {
+	var metadata string
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "recover <folder...>",
+		Short: "Go on after half or more of the disks were lost for good",
+		Long: `Let a store start again after half or more of its disks were lost for good. Name the folders of
+all disks that are left, while the server is stopped. If none of them has a copy of the metadata,
+--metadata names a directory that "ozone admin om restore" has made from a backup.
+
+  ozone admin disk recover /disk1 /disk2
+  ozone admin disk recover /disk5 /disk6 --metadata /tmp/restored`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var o disks.Options
+			for _, arg := range args {
+				for _, dir := range cli.ExpandFolders(arg) {
+					o.Paths = append(o.Paths, absolute(dir))
+				}
+			}
+			fmt.Fprintf(s.Out, `This gives up all disks of the store except %s.
+If the others can be mounted again, do that instead: changes that only they have are lost.
+`, strings.Join(o.Paths, " "))
+			if !yes && !cli.AskYes(s) {
+				return errNotConfirmed
+			}
+			var lost []string
+			err := cli.AsOwner(o.Paths[0], func() (err error) {
+				lost, err = disks.Recover(cmd.Context(), o, metadata)
+				return err
+			})
+			if err == nil {
+				fmt.Fprintf(s.Out, "Disks given up: %s. Start the server as before; \"ozone admin status\" then "+
+					"says what is missing.\n", cmp.Or(strings.Join(lost, " "), "none"))
+			}
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&metadata, "metadata", "", "take the metadata from this restored `directory`")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	return cmd
+}

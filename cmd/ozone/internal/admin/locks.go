@@ -1,0 +1,152 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+func newLocksCommand(s *cli.Session) *cobra.Command {
+	return cli.NewGroup("locks", "Release what a stolen access key has locked",
+		`Show and release the retentions and legal holds of the last day.
+
+  ozone admin locks list
+  ozone admin locks release app`,
+		newLocksListCommand(s), newLocksReleaseCommand(s))
+}
+
+func newLocksListCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "Show who has changed locks during the last day",
+		Long: `Show for each bucket which access keys have changed the locks of versions during the last day.
+
+  ozone admin locks list`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			versions, err := releaseEverywhere(ctx, s.Out, c, client.ReleaseOptions{})
+			if err != nil || versions > 0 {
+				return err
+			}
+			return s.Printf("No locks were changed during the last day.\n")
+		}),
+	}
+}
+
+const nothingToRelease = "Nothing to release. \"ozone admin locks list\" shows who has changed locks.\n"
+
+func newLocksReleaseCommand(s *cli.Session) *cobra.Command {
+	var yes, dryRun, user bool
+	var since string
+	cmd := &cobra.Command{
+		Use:   "release <access-key>",
+		Short: "Take back what an access key has locked during the last day",
+		Long: `Take back what an access key and its sessions have done to retentions and legal holds during the
+last day, in all buckets and their histories, and also in COMPLIANCE mode.
+Older locks and those of other keys stay. Nothing is deleted. Disable the key first.
+
+  ozone admin locks release app --dry-run
+  ozone admin locks release --user alice --since 10:05`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, args []string) error {
+			o := client.ReleaseOptions{AccessKey: args[0], DryRun: dryRun || !yes}
+			if args[0] == "" {
+				return cli.Usagef("the name must not be empty")
+			} else if user {
+				o.AccessKey, o.User = "", args[0]
+			}
+			if since != "" {
+				var err error
+				if o.Since, err = parseSince(since); err != nil {
+					return err
+				}
+			}
+			versions, err := releaseEverywhere(ctx, s.Out, c, o)
+			switch {
+			case err != nil:
+				return err
+			case versions == 0 && user:
+				return s.Printf(nothingToRelease)
+			case versions == 0:
+				return s.Printf(nothingToRelease + "Without --user, the name stands for an access key.\n")
+			case dryRun:
+				return s.Printf("These versions would be released.\n")
+			case !yes && !cli.AskYes(s):
+				return ozerr.New(ozerr.Canceled, "nothing was released: answer 'yes', or use -y")
+			case !yes:
+				o.DryRun = false
+				_, err = releaseEverywhere(ctx, io.Discard, c, o)
+			}
+			return s.Done(err, "These versions are released.\n")
+		}),
+	}
+	f := cmd.Flags()
+	f.BoolVar(&user, "user", false, "the name is that of a user, and stands for all its access keys")
+	f.StringVar(&since, "since", "", "only the changes since this `time` (default: a day ago)")
+	f.BoolVar(&dryRun, "dry-run", false, "count the versions, and change nothing")
+	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+// releaseEverywhere releases locks in all buckets, prints the counts, and returns their sum.
+func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
+	o client.ReleaseOptions) (versions uint64, err error) {
+	buckets, err := presentAndDeletedBuckets(ctx, c)
+	for _, b := range buckets {
+		ref := client.S3Bucket(b.Name)
+		o.DeletedID = deletedID(b)
+		done, failed := c.ReleaseLocks(ctx, ref, o)
+		if errors.Is(failed, ozerr.PermissionDenied) { // the other buckets would refuse it too
+			return versions, failed
+		}
+		err = cmp.Or(err, failed)
+		for _, n := range done.Counts {
+			fmt.Fprintf(out, "%s: %s (%s)", ref.Bucket, english.Plural(int(n.Versions), "version", ""),
+				humanize.IBytes(n.Bytes))
+			if n.User != "" {
+				fmt.Fprintf(out, " by %s, access key %s", cli.OneLine(n.User), cli.OneLine(cmp.Or(n.AccessKey, "-")))
+			}
+			if n.PastVersions > 0 {
+				fmt.Fprintf(out, ", and %d in the history", n.PastVersions)
+			}
+			fmt.Fprintln(out)
+			versions += n.Versions + n.PastVersions
+		}
+		if done.DefaultRemains {
+			fmt.Fprintf(out, "%s: this key's change of the default retention still applies to new versions; "+
+				"take it back with \"ozone undo --settings\", and release again\n", ref.Bucket)
+		}
+	}
+	return versions, err
+}
+
+// presentAndDeletedBuckets returns the buckets of S3, because no access key reaches the others, and the deleted ones.
+func presentAndDeletedBuckets(ctx context.Context, c cli.Cluster) (found []client.Bucket, err error) {
+	for o, more := (client.ListBucketsOptions{Limit: cli.ListPage}), true; more; {
+		var page []client.Bucket
+		if page, more, err = c.ListBuckets(ctx, o); err != nil {
+			return nil, err
+		}
+		for _, b := range page {
+			o.After, found = b.Name, append(found, b)
+		}
+	}
+	deleted, err := c.ListDeletedBuckets(ctx, client.BucketRef{}, "")
+	return append(found, deleted...), err
+}
+
+// deletedID returns the id of a deleted bucket, and 0 for a present one.
+func deletedID(b client.Bucket) uint64 {
+	if b.History == nil || b.History.Deleted.IsZero() {
+		return 0
+	}
+	return b.ID
+}

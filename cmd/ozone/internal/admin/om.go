@@ -1,0 +1,140 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+func newOMAdminCommand(s *cli.Session) *cobra.Command {
+	return cli.NewGroup("om", "Manage the metadata servers and their group",
+		`Manage the metadata servers (OMs), which know all objects and where they are stored.
+
+  ozone admin om roles
+  ozone admin om status
+  ozone admin om finalize
+  ozone admin om transfer -n om2
+  ozone admin om decommission -nodeid om3
+  ozone admin om backup /backups`,
+		newRolesCommand(s),
+		newOMStatusCommand(s),
+		newFinalizeCommand(s),
+		newTransferCommand(s),
+		newOMDecommissionCommand(s),
+		newOMBackupCommand(s),
+		newOMRestoreCommand(s),
+		newOMRecoverCommand(s),
+		newOMAdoptCommand(s),
+	)
+}
+
+// newSCMAdminCommand returns the commands of om under the name of Ozone's SCM, whose duties om has. It is not an
+// alias, because "roles" must know under which name it runs.
+func newSCMAdminCommand(s *cli.Session) *cobra.Command {
+	cmd := newOMAdminCommand(s)
+	cmd.Use, cmd.Hidden = "scm", true
+	return cmd
+}
+
+// addServiceID adds Ozone's flag for the service. Only the configured service exists, so the command
+// fails with another one.
+func addServiceID(s *cli.Session, cmd *cobra.Command) {
+	var id string
+	cmd.Flags().StringVar(&id, "service-id", "",
+		"the `service` of the metadata servers, which must be the configured one")
+	cmd.Flags().StringVar(&id, "id", "", "the same")
+	_ = cmd.Flags().MarkHidden("id") // fails only for an unknown flag
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if id == "" {
+			return nil
+		}
+		c, err := s.Config()
+		if err != nil {
+			return err
+		}
+		own, err := c.Service()
+		if err == nil && own == "" {
+			err = fmt.Errorf("no service is configured, so leave it out: %q", cmd.CommandPath())
+		} else if err == nil && own != id {
+			err = fmt.Errorf("the configured service is %q", own)
+		}
+		return ozerr.Wrap(ozerr.InvalidArgument, err, "--service-id %s", id)
+	}
+}
+
+func newTransferCommand(s *cli.Session) *cobra.Command {
+	var node string
+	var anyNode bool
+	cmd := &cobra.Command{
+		Use:   "transfer",
+		Short: "Transfer leadership to another metadata server",
+		Long: `Transfer leadership to another metadata server, without -n to the one with the newest log.
+Requests do not fail, because clients follow the leader.
+
+  ozone admin om transfer -n om2
+  ozone admin om transfer -r`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if node != "" && anyNode {
+				return cli.Usagef("-n and -r cannot be combined")
+			}
+			return s.WithCluster(cmd.Context(), "", func(ctx context.Context, c cli.Cluster) error {
+				to := ""
+				if node != "" {
+					to = " to " + node
+				}
+				return s.Done(c.TransferLeadership(ctx, node), "Transfer leadership successfully%s.\n", to)
+			})
+		},
+	}
+	cmd.Flags().StringVarP(&node, "newLeaderId", "n", "", "`id` of the new leader")
+	cmd.Flags().BoolVarP(&anyNode, "random", "r", false, "any metadata server that can lead")
+	addServiceID(s, cmd)
+	return cmd
+}
+
+func newOMDecommissionCommand(s *cli.Session) *cobra.Command {
+	var node, host string
+	cmd := &cobra.Command{
+		Use:   "decommission -nodeid <id>",
+		Short: "Remove a metadata server from the group permanently",
+		Long: `Remove a metadata server from the group permanently: it no longer votes and no longer receives
+the log. Stop it afterwards, and remove it from ozone.om.nodes.SERVICE on every machine. To let
+it join again, empty its directory.
+
+  ozone admin om decommission -nodeid om3`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			return runOMDecommission(ctx, s, node, host, c)
+		}),
+	}
+	cmd.Flags().StringVar(&node, "nodeid", "", "`id` of the metadata server")
+	cmd.Flags().StringVar(&host, "hostname", "", "`host` of the metadata server; the command fails if it differs")
+	addServiceID(s, cmd)
+	return cmd
+}
+
+// runOMDecommission removes node from the group. If node leads, another om becomes leader
+// first.
+func runOMDecommission(ctx context.Context, s *cli.Session, node, host string, c cli.Cluster) error {
+	list, err := c.Roles(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(list.Roles, func(r client.Role) bool { return r.ID == node })
+	switch {
+	case i < 0:
+		return ozerr.New(ozerr.InvalidArgument, "there is no metadata server %s in the group", node)
+	case host != "" && list.Roles[i].Address != "" && hostOf(list.Roles[i].Address) != host:
+		return ozerr.New(ozerr.InvalidArgument, "%s is on host %s, not %s", node, hostOf(list.Roles[i].Address), host)
+	case list.Roles[i].Role == "LEADER":
+		if err := c.TransferLeadership(ctx, ""); err != nil {
+			return err
+		}
+	}
+	return s.Done(c.RemoveOM(ctx, node), "Successfully decommissioned OM %s\n", node)
+}

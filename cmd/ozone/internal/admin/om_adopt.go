@@ -1,0 +1,66 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func newOMAdoptCommand(s *cli.Session) *cobra.Command {
+	op := &ompb.AdoptDatanodes{}
+	cmd := &cobra.Command{
+		Use:   "adopt",
+		Short: "Make the datanodes follow a metadata server that was recovered or restored",
+		Long: `Make the datanodes follow a metadata server that was recovered or restored. Until then, that
+server serves no clients, and the datanodes do not obey it. So metadata that is started by
+mistake, such as the copy from a test of a backup, does no harm.
+
+The command applies to the datanodes that are running. Repeat it when others are back. From then
+on, they no longer obey metadata servers with the metadata from before the recovery.
+
+  ozone admin om adopt`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			oms, err := everyOM(s)
+			if err != nil {
+				return err
+			}
+			return errors.Join(adoptDatanodes(cmd.Context(), s, oms, op), oms.Close())
+		},
+	}
+	cmd.Flags().BoolVar(&op.WithoutDatanodes, "without-datanodes", false,
+		"serve clients although no datanode reports, until the metadata server is restarted")
+	cmd.Flags().BoolVar(&op.DiscardNewer, "discard-newer", false,
+		"adopt although a datanode has a newer backup of the metadata, whose changes are then lost")
+	return cmd
+}
+
+func adoptDatanodes(ctx context.Context, s *cli.Session, oms *omclient.Client, op *ompb.AdoptDatanodes) error {
+	result, err := oms.AdoptDatanodes(ctx, op)
+	if err != nil {
+		return err
+	}
+	return reportAdoption(s.Out, result)
+}
+
+// reportAdoption fails only for datanodes that are running. Others may have been lost long ago.
+func reportAdoption(out io.Writer, result *ompb.Adoption) error {
+	fmt.Fprintf(out, "Adopted %s.\n", english.Plural(len(result.Adopted), "datanode", ""))
+	if len(result.Failed) > 0 {
+		return ozerr.New(ozerr.Unavailable, "not adopted: %s. See the log of each, and run this command again",
+			english.WordSeries(result.Failed, "and"))
+	}
+	if len(result.Absent) > 0 {
+		fmt.Fprintf(out, "Not running, and so not adopted: %s.\nIf such a datanode returns, run this command again. "+
+			"\"ozone admin status\" shows whether objects need it.\n", english.WordSeries(result.Absent, "and"))
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+)
+
+func newOMRecoverCommand(s *cli.Session) *cobra.Command {
+	var dir string
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "recover --dir <metadata directory>",
+		Short: "Continue with one metadata server after the quorum was lost permanently",
+		Long: `Continue with one metadata server after the quorum was lost permanently. Run the command on the
+machine of the metadata server that survived, while that server is stopped. If there are several
+survivors, choose the one with the newest log entry. Without confirmation, the command only
+shows this entry.
+
+Afterwards, start this metadata server and run "ozone admin om adopt", so that the datanodes
+follow it. The other metadata servers join it when they are started with empty directories.
+
+  ozone admin om recover --dir /data/om`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return recoverOM(cmd.Context(), s, dir, yes)
+		},
+	}
+	cmd.Flags().StringVar(&dir, "dir", "", "the `directory` of the stopped metadata server (ozone.om.db.dirs)")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	return cmd
+}
+
+// nextSteps follow a recovery or a restore.
+const nextSteps = `Next:
+  1. Start this metadata server, and run "ozone admin om adopt". A store on one server does that by itself.
+  2. Start the other metadata servers with empty directories; in secure mode, with secret.key and admin.key in them.`
+
+// errNotConfirmed is the error of a command that was not confirmed.
+var errNotConfirmed = ozerr.New(ozerr.Canceled, "not confirmed, nothing was changed")
+
+func recoverOM(ctx context.Context, s *cli.Session, dir string, yes bool) error {
+	var at raftnode.Position
+	err := cli.AsOwner(dir, func() (err error) { at, err = raftnode.Inspect(dir); return err })
+	if err != nil {
+		return ozerr.Wrap(ozerr.InvalidArgument, err, "recover")
+	}
+	if at.Removed {
+		return ozerr.New(ozerr.InvalidRequest,
+			"%s was removed from the group, so its metadata in %s is old: recover one of the other metadata servers, "+
+				"or restore the newest backup (ozone admin om restore)", at.ID, dir)
+	}
+	if err := refuseWithLeader(ctx, s, at.Cluster); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Out, `%s in %s has the metadata up to entry %d of term %d, written on %s.
+
+This makes it the only member of its group. Do it only if the quorum is lost for good: if the other
+metadata servers can be started again, start them instead. Changes that this server had not received
+are lost, although they were acknowledged. Never start the other servers with their old directories.
+`, at.ID, dir, at.Index, at.Term, at.Time.Local().Format(time.DateTime))
+	if !yes && !cli.AskYes(s) {
+		return errNotConfirmed
+	}
+	if err := cli.AsOwner(dir, func() error { return raftnode.Recover(dir, time.Now()) }); err != nil {
+		return ozerr.Wrap(ozerr.Internal, err, "recover %s", dir)
+	}
+	fmt.Fprintf(s.Out, "%s is the only member of its group now. %s\n", at.ID, nextSteps)
+	return nil
+}
+
+// refuseWithLeader returns an error if several oms are configured and have a leader. Then there is nothing to
+// recover, and a recovery would create a second group. The leader of another cluster than the given one, if that is
+// known, does not count: oms that have lost their disks form a new one.
+func refuseWithLeader(ctx context.Context, s *cli.Session, cluster string) error {
+	oms, err := everyOM(s)
+	if err != nil {
+		return err
+	}
+	if cluster != "" {
+		oms.Join(cluster)
+	}
+	_, _, led := ombackup.Sources(ctx, oms.OMs())
+	if led && len(oms.OMs()) > 1 {
+		err = ozerr.New(ozerr.InvalidRequest, "the metadata servers have a leader, so nothing is lost: "+
+			"start this metadata server, with an empty directory if it cannot use this one")
+	}
+	return errors.Join(err, oms.Close())
+}

@@ -1,0 +1,144 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/theft"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// maxPasses is how often a revocation looks again while a thief is still making changes.
+const maxPasses = 50
+
+func newRevokeCommand(s *cli.Session) *cobra.Command {
+	var yes, dryRun, lockedOut bool
+	var since string
+	cmd := &cobra.Command{
+		Use:   "revoke <user-or-access-key>",
+		Short: "Disable a stolen key, and list what it has changed",
+		Long: `Disable a user or an access key, its sessions, and the users, keys and roles that it has created or
+whose secrets it knows. Then list their changes that are still in effect, each with the command that
+closes it. Nothing is reverted or deleted. The command fails while the list has something to close.
+
+  ozone admin revoke app --since 10:05 --dry-run
+  ozone admin revoke app --since "3h ago"`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, args []string) error {
+			began, err := parseSince(since)
+			if err != nil {
+				return err
+			} else if args[0] == "" {
+				return cli.Usagef("the name must not be empty")
+			}
+			r := &revocation{s: s, c: c, name: args[0], since: began, lockedOut: lockedOut}
+			return r.run(ctx, dryRun, yes)
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&since, "since", "", "a `time` before the theft (required)")
+	f.BoolVar(&dryRun, "dry-run", false, "only list, and disable nothing")
+	f.BoolVar(&lockedOut, "locked-out", false, "confirm that the thief is locked out of this web identity or role")
+	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+// parseSince returns the value of --since, or a usage error unless that is a time in the past.
+func parseSince(text string) (time.Time, error) {
+	since, ok := sh.ParseTime(text, time.Now())
+	if !ok || since.After(time.Now()) || since.Unix() <= 0 {
+		return since, cli.Usagef(`--since needs a time before the theft, such as 10:05, "yesterday 22:00" or "3h ago"`)
+	}
+	return since, nil
+}
+
+// revocation disables first, so that the thief can change nothing while the buckets are searched.
+type revocation struct {
+	s     *cli.Session
+	c     cli.Cluster
+	name  string
+	since time.Time
+	// lockedOut is the operator's word for a name that the store can neither disable nor check.
+	lockedOut bool
+
+	plan  *theft.Plan // the latest one
+	shown []string    // its steps, and those of earlier plans
+}
+
+func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
+	if err := r.makePlan(ctx, time.Now()); err != nil {
+		return err
+	}
+	if !dryRun {
+		if len(r.plan.Steps) > 0 && !yes && !cli.AskYes(r.s) {
+			return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
+		}
+		if err := r.disable(ctx); err != nil {
+			return err
+		}
+	}
+	if at, ok := r.plan.RootLockedOut(); ok {
+		fmt.Fprintf(r.s.Out, "The root password of %s is trusted. If the theft was later, change the password again.\n",
+			at.Format(time.DateTime))
+	}
+	found, err := r.list(ctx)
+	printFindings(r.s.Out, found)
+	switch err = cmp.Or(err, r.checkHistory()); {
+	case dryRun || err != nil:
+		return r.s.Done(err, "Nothing was changed.\n")
+	case len(closable(found)) > 0:
+		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
+			"run the commands above, except for changes that you want to keep, and then repeat this command")
+	case len(found) > 0:
+		return r.s.Done(nil, "The key is locked out, and nothing is known to be open. Check the lines above.\n")
+	}
+	return r.s.Done(nil, "The access is closed.\n")
+}
+
+// makePlan also prints the new steps.
+func (r *revocation) makePlan(ctx context.Context, began time.Time) (err error) {
+	if r.plan, err = theft.NewPlan(ctx, r.c.Client, r.name, r.since, began); err != nil {
+		return err
+	}
+	for _, step := range r.plan.Steps {
+		if !slices.Contains(r.shown, step) {
+			r.shown = append(r.shown, step)
+			fmt.Fprintln(r.s.Out, cli.OneLine(step))
+		}
+	}
+	return nil
+}
+
+// disable carries out plans until one is empty, even after the gateways have had the time to notice the changes.
+func (r *revocation) disable(ctx context.Context) error {
+	began, hasWaited := time.Now(), false
+	for range maxPasses {
+		if err := r.makePlan(ctx, began); err != nil || (len(r.plan.Steps) == 0 && hasWaited) {
+			return err
+		}
+		if err := r.plan.CarryOut(ctx, r.c.Client); err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
+			return err
+		}
+		// The dates of sessions are whole seconds.
+		hasWaited = len(r.plan.Steps) == 0 && ticks.Sleep(ctx, theft.GatewayLag+time.Second)
+	}
+	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
+		"disable the listed users or change the root password, and repeat the command")
+}
+
+// checkHistory returns an error if the store has forgotten some of what has happened since the theft.
+func (r *revocation) checkHistory() error {
+	if !r.since.Before(r.plan.KnownFrom) {
+		return nil
+	}
+	return ozerr.New(ozerr.HistoryExpired, "the history of users and settings goes back only to %s: "+
+		"search the audit log for the thief's earlier changes", r.plan.KnownFrom.Local().Format(time.DateTime))
+}

@@ -1,0 +1,107 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/theft"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+)
+
+// list returns what remains of the theft. After an error, the list is incomplete.
+func (r *revocation) list(ctx context.Context) ([]theft.Finding, error) {
+	found, err := r.search(ctx, r.plan, true)
+	if err != nil {
+		return found, err
+	}
+	signIns, err := r.plan.SignIns(len(found)+len(r.shown) > 0, r.lockedOut)
+	found = append(signIns, found...)
+	if err != nil || len(closable(found)) > 0 || len(r.plan.Steps) > 0 {
+		return found, err
+	}
+	earlier, err := r.earlierChanges(ctx)
+	return append(found, earlier...), err
+}
+
+func (r *revocation) search(ctx context.Context, plan *theft.Plan, withLocks bool) ([]theft.Finding, error) {
+	found := plan.InIAM()
+	buckets, err := presentAndDeletedBuckets(ctx, r.c)
+	for _, b := range buckets {
+		var locks []theft.Finding
+		changes, failed := plan.InBucket(ctx, r.c.Client, b, deletedID(b), r.s.Verbose)
+		if failed == nil && withLocks {
+			locks, failed = r.locksIn(ctx, b)
+		}
+		if failed != nil {
+			err = cmp.Or(err, fmt.Errorf("bucket %s may still be open, so repeat the command: %w", b.Name, failed))
+		}
+		found = append(append(found, changes...), locks...)
+	}
+	return found, err
+}
+
+// locksIn returns the changes of locks that the thief has made with any of the credentials.
+func (r *revocation) locksIn(ctx context.Context, b client.Bucket) (found []theft.Finding, _ error) {
+	o := client.ReleaseOptions{Since: r.since, DeletedID: deletedID(b)}
+	locks, err := r.c.ReleaseLocks(ctx, client.S3Bucket(b.Name), o) // without a name, this only counts
+	for _, n := range locks.Counts {
+		if !r.plan.HasUsed(n.User, n.AccessKey) {
+			continue
+		}
+		who := cli.ShellQuote(n.AccessKey)
+		if n.AccessKey == "" || !r.plan.HasUsed("", n.AccessKey) { // an honest key may have begun a stolen session
+			who = "--user " + cli.ShellQuote(n.User)
+		}
+		found = append(found, theft.Finding{
+			Class: theft.Harm, Text: "bucket " + b.Name + ": changed locks, which are final after a day",
+			Commands: []string{"ozone admin locks release " + who + " --since " + r.since.Format(time.RFC3339Nano)},
+		})
+	}
+	return found, err
+}
+
+// earlierChanges says whether an earlier --since would find more. Thieves prepare their access before they do the
+// damage by which an operator chooses the time.
+func (r *revocation) earlierChanges(ctx context.Context) ([]theft.Finding, error) {
+	whole, err := theft.NewPlan(ctx, r.c.Client, r.name, time.Unix(1, 0), time.Time{})
+	if err != nil {
+		return nil, err
+	}
+	found, err := r.search(ctx, whole, false)
+	count := len(whole.Steps) + len(closable(found))
+	if count == 0 {
+		return nil, err
+	}
+	return []theft.Finding{{Class: theft.ToCheck, Text: fmt.Sprintf("changes from before --since are in effect too "+
+		"(%d); --dry-run with an earlier time lists them", count)}}, err
+}
+
+func closable(found []theft.Finding) []theft.Finding {
+	return slices.DeleteFunc(slices.Clone(found), func(f theft.Finding) bool { return f.Class == theft.ToCheck })
+}
+
+func printFindings(out io.Writer, found []theft.Finding) {
+	headings := [...]string{
+		theft.Access:  "Changes that may give or deny others access:",
+		theft.Harm:    "Changes that may harm objects:",
+		theft.ToCheck: "Changes to check yourself:",
+	}
+	slices.SortStableFunc(found, func(a, b theft.Finding) int { return cmp.Compare(a.Class, b.Class) })
+	for i, f := range found {
+		if i == 0 || found[i-1].Class != f.Class {
+			fmt.Fprintf(out, "\n%s\n", headings[f.Class])
+		}
+		fmt.Fprintln(out, " ", cli.OneLine(f.Text))
+		for _, command := range f.Commands {
+			fmt.Fprintln(out, "     ", command)
+		}
+	}
+	if slices.ContainsFunc(found, func(f theft.Finding) bool { return len(f.Commands) > 0 }) {
+		fmt.Fprintln(out, "\nFor aws, set AWS_ENDPOINT_URL to this store, and use the key of root.")
+	}
+}

@@ -1,0 +1,98 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func newRewrapCommand(s *cli.Session) *cobra.Command {
+	var dryRun bool
+	var keep []string
+	cmd := &cobra.Command{
+		Use:   "rewrap",
+		Short: "Move all objects and secrets to the newest keys, so that old keys can be removed",
+		Long: `Encrypt the data keys of all versions, history, snapshots, forks and uploads with the first key in
+sse.key, or with the newest version of their key in Vault. Also encrypt the users' secrets with the
+first key in secret.key. docs/secrets.md has the whole procedures.
+
+The store keeps serving, no content is rewritten, and clients see no change. You can interrupt the
+command and run it again. At the end, it says what still needs each encryption key.
+
+  ozone admin rewrap
+  ozone admin rewrap --dry-run`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			uses, err := c.CountKeyUses(ctx)
+			if err == nil && !dryRun {
+				ofSecrets := resealSecrets(ctx, s, c)
+				uses, err = rewrapDataKeys(ctx, s, c, uses)
+				err = cmp.Or(ofSecrets, err, checkAllReplaced(ctx, c, uses, keep))
+			}
+			for _, line := range uses.GetDescriptions() {
+				fmt.Fprintln(s.Out, line)
+			}
+			return err
+		}),
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what needs each encryption key")
+	cmd.Flags().StringSliceVar(&keep, "keep", nil, "the `ids` of further keys in sse.key that stay in use")
+	return cmd
+}
+
+func resealSecrets(ctx context.Context, s *cli.Session, c cli.Cluster) error {
+	result, err := c.ResealSecrets(ctx)
+	if n := int(result.GetCount()); n > 0 {
+		fmt.Fprintf(s.Out, "Encrypted %s with the first key in secret.key.\n", english.Plural(n, "secret", ""))
+	}
+	if names := result.GetUnreadable(); len(names) > 0 {
+		return ozerr.New(ozerr.InvalidRequest, "no key in secret.key decrypts the secrets of %s: "+
+			"put the old key back, or replace these secrets", strings.Join(names, ", "))
+	}
+	return err
+}
+
+// rewrapDataKeys returns what needs each key afterwards, or nil if that is unknown.
+func rewrapDataKeys(ctx context.Context, s *cli.Session, c cli.Cluster, before *ompb.KeyUses) (*ompb.KeyUses, error) {
+	var total uint64
+	for _, key := range before.Keys {
+		total += key.Total()
+	}
+	bar := cli.NewCounter(s.Err, int64(max(total, 1)), "Rewrapping")
+	bar.Set(0) // starts the clock of the bar
+	rewrapped, after, err := c.Rewrap(ctx, before, func(seen uint64) { bar.Set(int64(min(seen, total))) })
+	bar.Close()
+	fmt.Fprintf(s.Out, "Rewrapped %s.\n", english.Plural(int(rewrapped), "data key", "data keys"))
+	return after, err
+}
+
+// checkAllReplaced returns an error if objects have stayed with a key of the gateways that the operator may be about to
+// remove: one that is not the first, replaces no key with the same id, and is not named in keep.
+func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, keep []string) error {
+	gateways, err := c.RunningGateways(ctx)
+	if len(gateways) == 0 {
+		return err
+	}
+	var ids []string
+	keys := gateways[0].EncryptionKeys // a rewrap needs the same keys on all gateways
+	for _, key := range uses.GetKeys() {
+		sameID := func(fingerprint string) bool { return strings.HasPrefix(fingerprint, key.KeyId+":") }
+		i := slices.Index(keys, key.Fingerprint())
+		if i > 0 && key.Total() > 0 && !slices.ContainsFunc(keys[i+1:], sameID) && !slices.Contains(keep, key.KeyId) {
+			ids = append(ids, key.KeyId)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidRequest, "objects with aws:kms still need their old keys: put a new key with the "+
+		"same id before each, or leave them in sse.key and add --keep %s", strings.Join(ids, ","))
+}

@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+func newSafemodeCommand(s *cli.Session) *cobra.Command {
+	return cli.NewGroup("safemode", "Show whether the cluster accepts writes",
+		`Show whether the cluster accepts writes: the metadata server answers and enough datanodes are
+healthy. The output is Ozone's, where the SCM manages the datanodes.
+
+  ozone admin safemode status
+  ozone admin safemode wait -t 60 --min-datanodes 3`,
+		newSafemodeStatusCommand(s), newSafemodeWaitCommand(s))
+}
+
+func minimumFlag(cmd *cobra.Command, minimum *int) {
+	cmd.Flags().IntVar(minimum, "min-datanodes", 1, "number of healthy datanodes that are needed")
+}
+
+func newSafemodeStatusCommand(s *cli.Session) *cobra.Command {
+	var minimum int
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show whether the cluster accepts writes",
+		Long: `Show whether the cluster accepts writes, and with --verbose the reason.
+
+  ozone admin safemode status --verbose`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			_, err := printSafemode(ctx, s, minimum, c)
+			return err
+		}),
+	}
+	minimumFlag(cmd, &minimum)
+	return cmd
+}
+
+// printSafemode prints the state and reports whether the cluster accepts writes.
+func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Cluster) (ready bool, err error) {
+	list, err := c.ListNodes(ctx)
+	if err != nil {
+		return false, err
+	}
+	alive := 0
+	for _, n := range list {
+		if n.Health == healthy {
+			alive++
+		}
+	}
+	status, err := c.Status(ctx)
+	if err != nil {
+		return false, err
+	}
+	obstacle := slices.IndexFunc(status.Problems, func(p client.Problem) bool {
+		return p.Kind == "safe-mode" || p.Kind == "store-full"
+	})
+	ready = alive >= minimum && obstacle < 0
+	state := "in"
+	if ready {
+		state = "out of"
+	}
+	fmt.Fprintf(s.Out, "SCM is %s safe mode.\n", state)
+	if s.Verbose {
+		fmt.Fprintf(s.Out, "validated:%t, DataNodeSafeModeRule, registered datanodes (=%d), "+
+			"healthy datanodes (=%d) >= required datanodes (=%d)\n", alive >= minimum, len(list), alive, minimum)
+		if obstacle >= 0 {
+			fmt.Fprintln(s.Out, status.Problems[obstacle].Meaning)
+		}
+	}
+	return ready, nil
+}
+
+func newSafemodeWaitCommand(s *cli.Session) *cobra.Command {
+	var minimum, seconds int
+	cmd := &cobra.Command{
+		Use:   "wait",
+		Short: "Wait until the cluster accepts writes",
+		Long: `Wait until the cluster accepts writes. The command fails after the timeout.
+
+  ozone admin safemode wait -t 60 && ./load.sh`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return waitOutOfSafemode(cmd.Context(), s, minimum, time.Duration(seconds)*time.Second)
+		},
+	}
+	cmd.Flags().IntVarP(&seconds, "timeout", "t", 30, "wait at most this many `seconds`")
+	minimumFlag(cmd, &minimum)
+	return cmd
+}
+
+// waitOutOfSafemode polls until the cluster accepts writes. It also waits for an om that
+// does not answer yet.
+func waitOutOfSafemode(ctx context.Context, s *cli.Session, minimum int, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		ready := false
+		err := s.WithCluster(ctx, "", func(ctx context.Context, c cli.Cluster) (err error) {
+			ready, err = printSafemode(ctx, s, minimum, c)
+			return err
+		})
+		if ready && err == nil {
+			return nil
+		}
+		if !ticks.Sleep(ctx, time.Second) {
+			return cmp.Or[error](err, ozerr.New(ozerr.Timeout, "still in safe mode after %s", timeout))
+		}
+	}
+}

@@ -1,0 +1,251 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+func newStatusCommand(s *cli.Session) *cobra.Command {
+	var asJSON, check bool
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show whether everything is fine, and what to do if not",
+		Long: `Show how many disks may fail, whether everything is fine, and how full the cluster is. If
+something is wrong, the command says what it means and what to do. An ERROR affects objects now;
+a WARNING should be repaired soon.
+
+  ozone admin status
+  ozone admin status --check || notify-operator`,
+		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
+			status, err := c.Status(ctx)
+			if err != nil {
+				return err
+			}
+			switch j := statusJSONOf(status); {
+			case !asJSON:
+				err = printStatus(s.Out, status)
+			case status.CheckFigures() != nil:
+				err = cli.PrintJSON(s.Out, withoutFiguresJSON{j.Safety, j.Healthy, j.Problems, j.Notes, j.Disks})
+			default:
+				err = cli.PrintJSON(s.Out, j)
+			}
+			if err == nil && check && len(status.Problems) > 0 {
+				err = ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(status.Problems), "problem", ""))
+			}
+			return err
+		}),
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&check, "check", false, "fail if there is a problem")
+	return cmd
+}
+
+func printStatus(out io.Writer, status client.ClusterStatus) error {
+	var b strings.Builder
+	s := statusJSONOf(status)
+	if s.Healthy {
+		b.WriteString("Healthy. ")
+	}
+	b.WriteString(s.Safety.Summary + "\n\n")
+	for _, p := range s.Problems {
+		fmt.Fprintf(&b, "%s: %s\n", p.Severity, p.Title)
+		for _, item := range p.Items {
+			fmt.Fprintf(&b, "    %s\n", item)
+		}
+		fmt.Fprintf(&b, "  %s\n  What to do: %s\n\n", p.Meaning, p.Action)
+	}
+	if status.CheckFigures() == nil {
+		b.WriteString(describeFigures(s, status.Encoding))
+		if !status.HasBackup() {
+			b.WriteString("Backup     no continuous backup; \"ozone backup --help\" says how to set one up\n")
+		}
+	} else {
+		fmt.Fprintf(&b, "Disks      %s\n", countDisks(s.Disks))
+	}
+	for _, n := range s.Notes {
+		fmt.Fprintf(&b, "Note       %s\n", n.Text)
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// describeFigures returns the lines with the counts, sizes and jobs of the store.
+func describeFigures(s statusJSON, encoding client.EncodingReport) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Objects    %s, %s\n",
+		english.Plural(int(s.Objects), "version", ""), humanize.IBytes(s.ObjectBytes))
+	if s.HistoryBytes > 0 {
+		fmt.Fprintf(&b, "History    %s of deleted and overwritten objects, for undo and snapshots\n",
+			humanize.IBytes(s.HistoryBytes))
+	}
+	b.WriteString(encodingSummary(encoding))
+	if len(s.Disks) > 0 {
+		fmt.Fprintf(&b, "Disks      %s\n", countDisks(s.Disks))
+	}
+	fmt.Fprintf(&b, "Space      room for %s of objects; %s of %s used\n", humanize.IBytes(s.RoomBytes),
+		humanize.IBytes(s.UsedBytes), humanize.IBytes(s.UsedBytes+s.FreeBytes)) // without the data of other programs
+	if !s.Full.IsZero() {
+		fmt.Fprintf(&b, "           full on %s at the present rate\n", s.Full.Format(time.DateOnly))
+	}
+	b.WriteString(describeUse(s.Use))
+	if len(s.Disks) == 0 {
+		fmt.Fprintf(&b, "Servers    %s, %s\n", english.Plural(s.OMs, "metadata server", ""),
+			english.Plural(s.Datanodes, "datanode", ""))
+	}
+	fmt.Fprintf(&b, "Check      %s\n", describeChecks(s))
+	for _, j := range s.Jobs {
+		fmt.Fprintf(&b, "%-10s %s\n", j.Title, j.Summary)
+	}
+	return b.String()
+}
+
+// describeUse returns the lines that say what takes the space.
+func describeUse(u *client.SpaceUse) string {
+	if u == nil {
+		return ""
+	}
+	size := humanize.IBytes
+	lines := fmt.Sprintf("On disk    %s objects, %s history, %s unfinished uploads, %s dead bytes, %s metadata\n",
+		size(u.Objects), size(u.History), size(u.Uploads), size(u.Dead), size(u.Metadata))
+	title := "Largest"
+	for _, b := range u.Largest {
+		lines += fmt.Sprintf("%-10s %s: %s objects", title, b.Path, size(b.Objects))
+		if b.History > 0 {
+			lines += ", " + size(b.History) + " history"
+		}
+		if b.Uploads > 0 {
+			lines += ", " + size(b.Uploads) + " unfinished uploads"
+		}
+		lines, title = lines+"\n", ""
+	}
+	return lines
+}
+
+// describeChecks says when a check has last passed.
+func describeChecks(s statusJSON) string {
+	ago := func(t time.Time) string {
+		if time.Since(t) < time.Minute { // also if om's clock is ahead
+			return "just now"
+		}
+		return humanize.Time(t)
+	}
+	switch {
+	case s.CheckPassed.IsZero():
+		return "none has passed yet"
+	case s.DataCheckPassed.IsZero():
+		return "passed " + ago(s.CheckPassed)
+	case s.DataCheckPassed.Equal(s.CheckPassed):
+		return "passed " + ago(s.CheckPassed) + ", and read all data"
+	}
+	return fmt.Sprintf("passed %s; all data were last read %s", ago(s.CheckPassed), ago(s.DataCheckPassed))
+}
+
+// countDisks says how many disks of a store work.
+func countDisks(all []diskJSON) string {
+	count := map[string]int{}
+	for _, d := range all {
+		count[d.State]++
+	}
+	members := len(all) - count[client.DiskUnused]
+	return fmt.Sprintf("%d of %d working", members-count[client.DiskLost], members)
+}
+
+type statusJSON struct {
+	Safety        client.Safety    `json:"safety"`
+	Healthy       bool             `json:"healthy"`
+	Problems      []problemJSON    `json:"problems"`
+	Notes         []client.Note    `json:"notes,omitempty"`
+	Objects       uint64           `json:"objects"`
+	ObjectBytes   uint64           `json:"objectBytes"`
+	HistoryBytes  uint64           `json:"historyBytes,omitempty"`
+	UsedBytes     uint64           `json:"usedBytes"`
+	FreeBytes     uint64           `json:"freeBytes"`
+	CapacityBytes uint64           `json:"capacityBytes"`
+	Full          time.Time        `json:"full,omitzero"`
+	OMs           int              `json:"oms"`
+	Datanodes     int              `json:"datanodes"`
+	Encoding      *encodingJSON    `json:"encoding,omitempty"`
+	Disks         []diskJSON       `json:"disks,omitempty"`
+	RoomBytes     uint64           `json:"roomBytes"`
+	Use           *client.SpaceUse `json:"bytesOnDisks,omitempty"`
+	Jobs          []jobJSON        `json:"jobs,omitempty"`
+
+	CheckPassed     time.Time `json:"checkPassed,omitzero"`
+	DataCheckPassed time.Time `json:"dataCheckPassed,omitzero"`
+}
+
+// withoutFiguresJSON is the part of statusJSON that is known while the metadata is not available.
+type withoutFiguresJSON struct {
+	Safety   client.Safety `json:"safety"`
+	Healthy  bool          `json:"healthy"`
+	Problems []problemJSON `json:"problems"`
+	Notes    []client.Note `json:"notes,omitempty"`
+	Disks    []diskJSON    `json:"disks"`
+}
+
+type jobJSON struct {
+	Job      string    `json:"job"`
+	Title    string    `json:"title"`
+	Summary  string    `json:"summary"`
+	Complete time.Time `json:"complete,omitzero"`
+	Waiting  uint64    `json:"waiting"`
+	Failed   uint64    `json:"failed"`
+}
+
+type problemJSON struct {
+	Kind     string   `json:"kind"`
+	Count    uint64   `json:"count,omitempty"`
+	Severity string   `json:"severity"`
+	Title    string   `json:"title"`
+	Meaning  string   `json:"meaning"`
+	Action   string   `json:"action"`
+	Items    []string `json:"items,omitempty"`
+}
+
+func statusJSONOf(s client.ClusterStatus) statusJSON {
+	out := statusJSON{
+		Safety:        s.Safety,
+		Healthy:       len(s.Problems) == 0,
+		Problems:      []problemJSON{},
+		Notes:         s.Notes,
+		Objects:       s.Objects,
+		ObjectBytes:   s.ObjectBytes,
+		HistoryBytes:  s.PastBytes,
+		UsedBytes:     s.UsedBytes,
+		FreeBytes:     s.FreeBytes,
+		CapacityBytes: s.CapacityBytes,
+		Full:          s.Full,
+		OMs:           s.OMs,
+		Datanodes:     s.Datanodes,
+		Encoding:      encodingJSONOf(s.Encoding),
+		Disks:         disksJSONOf(s.Disks),
+		RoomBytes:     s.RoomBytes,
+		Use:           s.Use,
+
+		CheckPassed:     s.CheckPassed,
+		DataCheckPassed: s.DataCheckPassed,
+	}
+	for _, j := range s.Jobs {
+		out.Jobs = append(out.Jobs, jobJSON{j.Job, j.Title, j.Summary(), j.Complete, j.Waiting, j.Failed})
+	}
+	for _, p := range s.Problems {
+		severity := "WARNING"
+		if p.Error {
+			severity = "ERROR"
+		}
+		out.Problems = append(out.Problems,
+			problemJSON{p.Kind, p.Count, severity, p.Title, p.Meaning, p.Action, p.Items})
+	}
+	return out
+}

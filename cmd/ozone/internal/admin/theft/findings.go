@@ -1,0 +1,81 @@
+package theft
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+)
+
+// Class says how urgent a Finding is.
+type Class int
+
+// The classes, in the order of the list.
+const (
+	Access  Class = iota // may give or deny others access
+	Harm                 // may cost objects, or hinder their use
+	ToCheck              // nothing has to be closed, or no command closes it
+)
+
+// Finding is a change of the thief that is still in effect.
+type Finding struct {
+	Class    Class
+	Text     string
+	Commands []string // lines for a shell
+}
+
+func toCheck(format string, args ...any) Finding {
+	return Finding{Class: ToCheck, Text: fmt.Sprintf(format, args...)}
+}
+
+// finding returns a finding of a class, or one to check if there is no command.
+func finding(class Class, text string, commands ...string) Finding {
+	if len(commands) == 0 {
+		class = ToCheck
+	}
+	return Finding{class, text, commands}
+}
+
+// about puts a subject in front of the texts of findings.
+func about(subject string, findings []Finding) []Finding {
+	for i := range findings {
+		findings[i].Text = subject + ": " + findings[i].Text
+	}
+	return findings
+}
+
+// command returns a line for a shell. flags are names and values in turn. The thief may have chosen the values.
+// The AWS CLI replaces a URL with the content of that file or page, except in its JSON input.
+func command(program string, flags ...string) string {
+	urls := map[string]string{}
+	for flag := range slices.Chunk(flags, 2) {
+		name, value := flag[0], flag[1]
+		if scheme, _, isURL := strings.Cut(value, "://"); isURL && word(scheme) == scheme {
+			urls[parameterOf(name)] = value
+		} else {
+			program += " --" + name + "=" + word(value)
+		}
+	}
+	if len(urls) > 0 {
+		program += " --cli-input-json " + word(string(encode(urls)))
+	}
+	return program
+}
+
+// parameterOf returns the name that a flag of the AWS CLI has in the JSON input.
+func parameterOf(flag string) (name string) {
+	for part := range strings.SplitSeq(flag, "-") {
+		name += strings.ToUpper(part[:1]) + part[1:]
+	}
+	return strings.NewReplacer("ClientId", "ClientID", "OpenId", "OpenID").Replace(name)
+}
+
+// word quotes text for a shell if that is necessary.
+func word(text string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:"
+	if text != "" && strings.Trim(text, plain) == "" {
+		return text
+	}
+	return cli.ShellQuote(text)
+}

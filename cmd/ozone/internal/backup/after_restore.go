@@ -1,0 +1,120 @@
+package backup
+
+import (
+	"context"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
+)
+
+func newWaitCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "wait",
+		Short: "Show the progress of a restore until all objects are on the disks",
+		Long: `Show the progress of a restore, and exit when the store does not need the backup any more. A
+trial begins to fill its disks, but stays a trial. The restore continues if this command is
+interrupted.
+
+  ozone backup wait && umount /mnt/usb`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+				return wait(cmd.Context(), s, store.Client)
+			})
+		},
+	}
+}
+
+// wait waits for the end of a restore, and shows its progress.
+func wait(ctx context.Context, s *cli.Session, c *client.Client) error {
+	var bar cli.Progress
+	var showing sync.Once
+	closeBar := func() { bar.Close() }
+	defer closeBar()
+	show := func(done, all uint64) {
+		showing.Do(func() { bar = cli.NewProgress(s.Err, int64(all), "restoring") })
+		bar.Set(int64(done))
+	}
+	err := restore.Wait(ctx, c, restore.Observer{Fetching: show, Fetched: closeBar, Notices: s.Err})
+	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
+}
+
+func newResumeCommand(s *cli.Session) *cobra.Command {
+	var overwrite, force bool
+	cmd := &cobra.Command{
+		Use:   "resume",
+		Short: "Let a restored store take the place of its original",
+		Long: `Let a restored store make backups, replicate, send events and apply lifecycle rules again, and
+fill its disks. The original must not run any more: the command refuses if the backup has gained
+restore points since the restore, or if this store has not yet watched the backup for two
+intervals. A restore point of "ozone backup run" has no interval, and needs --force.
+
+The changes that were waiting for a replication target at the time of the backup are sent again.
+At a target without versions they could replace or delete newer objects, so the command then
+refuses. Targets count as not checked until you run "ozone replicate resync".
+
+  ozone backup resume`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+				state, err := store.Client.BackupState(cmd.Context(), &ompb.GetBackupState{})
+				if err == nil && state.Restore == nil {
+					return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
+				} else if err == nil && state.Restore.Paused && !overwrite {
+					err = spareReplicas(cmd.Context(), store.Client)
+				}
+				if err == nil && state.Restore.Paused && !force {
+					err = spareOriginal(cmd.Context(), store.Client)
+				}
+				if err == nil {
+					err = store.Client.ResumeAfterRestore(cmd.Context())
+				}
+				if err = s.Done(err, "The store is not a trial any more.\n"); err == nil {
+					err = nameUnchecked(cmd.Context(), s, store.Client)
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&overwrite, "overwrite-replicas", false, "send old changes even if a replica may be newer")
+	cmd.Flags().BoolVar(&force, "force", false, "resume although the original may have written since the restore")
+	return cmd
+}
+
+// spareOriginal fails if the original may still write to the backup.
+func spareOriginal(ctx context.Context, c *client.Client) error {
+	if err := backup.CheckOriginalStopped(ctx, c); err != nil {
+		return ozerr.New(ozerr.InvalidRequest, "%v. If the original is stopped for good, and this store has all that "+
+			"you want, add --force", err)
+	}
+	return nil
+}
+
+// nameUnchecked names each replica that may lack objects.
+func nameUnchecked(ctx context.Context, s *cli.Session, c *client.Client) error {
+	targets, err := c.ListTargets(ctx, client.BucketRef{})
+	for _, t := range targets {
+		if err == nil && t.Enabled && t.Doubt != "" {
+			err = s.Printf("%s/%s: %s.\n", t.URL, t.Bucket, t.Doubt)
+		}
+	}
+	return err
+}
+
+// spareReplicas fails if old changes wait for a target that keeps no versions.
+func spareReplicas(ctx context.Context, c *client.Client) error {
+	targets, err := c.ListTargets(ctx, client.BucketRef{})
+	for _, t := range targets {
+		if t.Enabled && !t.Versions && t.Waiting+t.Failed > 0 {
+			return ozerr.New(ozerr.InvalidRequest, "old changes of bucket %s would replace or delete newer objects at "+
+				"%s/%s: copy those back first and add --overwrite-replicas, or remove the rule", t.Source.Bucket,
+				t.URL, t.Bucket)
+		}
+	}
+	return err
+}

@@ -1,0 +1,237 @@
+// Package backup has the commands of "ozone backup": the backup of the whole store, and its restore.
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
+)
+
+// NewCommand returns "ozone backup".
+func NewCommand(s *cli.Session) *cobra.Command {
+	return cli.NewGroup("backup", "Back up the whole store, and restore it",
+		`A backup has everything: objects, versions, soft-deleted objects, users, policies and keys. It
+is encrypted with the password in OZONE_BACKUP_PASSWORD. Its repository is a folder, or a bucket
+of another S3 store: https://KEY:SECRET@HOST/BUCKET/PREFIX. Cloud providers are untested.
+
+A store that is started with OZONE_BACKUP_TO=REPOSITORY adds a restore point to its backup every
+minute. "ozone backup run" adds one now.
+
+  ozone backup run --new /mnt/usb/store1
+  ozone backup list /mnt/usb/store1
+  ozone backup restore /mnt/usb/store1 /disk{1...6}`,
+		newRunCommand(s), newListCommand(s), newVerifyCommand(s), newRestoreCommand(s), newWaitCommand(s),
+		newResumeCommand(s), newPasswordCommand(s), newForgetCommand(s))
+}
+
+// failed gives a code to an error of package backup, unless it begins with one.
+func failed(err error) error {
+	if err == nil || strings.HasPrefix(err.Error(), string(ozerr.CodeOf(err))+" ") {
+		return err
+	}
+	return &ozerr.Error{Code: ozerr.Unavailable, Message: err.Error(), Err: err}
+}
+
+// open opens a backup and lists its points, of which it must have one. If some may be hidden, it returns the others
+// with place.ErrHidden.
+func open(ctx context.Context, s *cli.Session, address string,
+	attacked time.Time) (*place.Place, []backup.Point, error) {
+	settings, err := s.Config()
+	if err != nil {
+		return nil, nil, err
+	}
+	where := backup.FromConf(settings).Place(address)
+	where.Attacked = attacked
+	at, err := place.Open(ctx, where, false)
+	if err != nil {
+		return nil, nil, failed(err)
+	}
+	if at.AtMinIO() {
+		fmt.Fprintln(s.Err, "Note: at MinIO, a thief of the bucket's key can hide restore points. "+
+			"Check that the newest one has the date that you expect.")
+	}
+	points, err := backup.Points(ctx, at)
+	if err == nil && len(points) == 0 {
+		err = fmt.Errorf("the backup in %s has no complete restore point yet", at)
+	}
+	return at, points, failed(err)
+}
+
+// timeOf returns the time of a point, rounded up so that --at finds the point with it.
+func timeOf(p backup.Point) string {
+	return p.Time.Add(time.Second - 1).Local().Format("2006-01-02 15:04:05 -07:00")
+}
+
+// remarksOn says if a point is of another lineage than the oldest point, and if its date cannot be true.
+func remarksOn(p, oldest backup.Point) (remarks string) {
+	if !p.Recovery().Equal(oldest.Recovery()) {
+		remarks += "  (of the store that was restored on " + p.Recovery().Format(time.DateTime) + ")"
+	}
+	if p.InFuture() {
+		remarks += "  (in the future: a clock is or was wrong)"
+	}
+	return remarks
+}
+
+func newListCommand(s *cli.Session) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "list <repository>",
+		Short: "List the restore points of a backup",
+		Long: `List the restore points of a backup, one line for each day, with the names that
+"restore --point" accepts. It needs no running store.
+
+  ozone backup list /mnt/usb/store1`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			at, points, hidden := open(cmd.Context(), s, args[0], time.Time{})
+			if len(points) == 0 || place.UnlessHidden(hidden) != nil {
+				return hidden
+			}
+			points, junk, err := backup.Genuine(cmd.Context(), at, points)
+			for _, why := range junk {
+				fmt.Fprintf(s.Err, "Warning: %v, and is left out.\n", why)
+			}
+			if err == nil && len(points) == 0 {
+				err = fmt.Errorf("the backup in %s has no restore point that can be read", at)
+			}
+			for first, i := 0, 0; i < len(points) && err == nil; i++ {
+				p := points[i]
+				if !all && i+1 < len(points) && timeOf(points[i+1])[:10] == timeOf(p)[:10] &&
+					points[i+1].Recovery().Equal(p.Recovery()) {
+					continue
+				}
+				line := timeOf(p) + "  " + p.ShortName()
+				if i > first {
+					line += fmt.Sprintf("  and %s since %s", english.Plural(i-first, "earlier restore point", ""),
+						timeOf(points[first])[11:19])
+				}
+				line += remarksOn(p, points[0])
+				first, err = i+1, s.Printf("%s\n", line)
+			}
+			return cmp.Or(hidden, failed(err))
+		},
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "one line for each restore point")
+	return cmd
+}
+
+func newForgetCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "forget",
+		Short: "Stop the warning about a backup that you have turned off",
+		Long: `A store that has once run with OZONE_BACKUP_TO warns when it runs without it. This command says
+that you have removed the setting on purpose. It deletes nothing.
+
+  ozone backup forget`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
+				status, err := store.Client.Status(cmd.Context())
+				running := func(j client.JobStatus) bool { return j.Job == client.BackupJob && j.Running }
+				if slices.ContainsFunc(status.Jobs, running) {
+					return ozerr.New(ozerr.InvalidRequest,
+						"the backup still runs: first restart the store, or its gateways, without OZONE_BACKUP_TO")
+				} else if err == nil {
+					err = store.Client.ForgetBackup(cmd.Context())
+				}
+				return s.Done(err, "The store does not expect a continuous backup any more.\n")
+			})
+		},
+	}
+}
+
+func newVerifyCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "verify <repository>",
+		Short: "Read a whole backup, and report damage",
+		Long: `Read and decrypt every file that the restore points of a backup need. It needs no running store.
+To try the encryption keys of the objects, the command unpacks the metadata in TMPDIR.
+
+  ozone backup verify /mnt/usb/store1`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			at, points, err := open(cmd.Context(), s, args[0], time.Time{})
+			if err != nil {
+				return err
+			}
+			bar := cli.NewProgress(s.Err, -1, "verifying")
+			v, err := backup.Verify(cmd.Context(), at, points, bar.Add)
+			if bar.Close(); err != nil {
+				return failed(err)
+			}
+			for _, junk := range v.Junk {
+				fmt.Fprintf(s.Err,
+					"Warning: %v, but was never a restore point of this backup. Who else writes there?\n", junk)
+			}
+			if len(v.Broken) == 0 {
+				if err := cmp.Or(verifyKeys(cmd.Context(), s, at, v), at.VerifyKeyFiles(cmd.Context())); err != nil {
+					return failed(err)
+				}
+				return s.Printf("%s can be restored; %s were read.\n",
+					english.Plural(len(v.Intact), "restore point", ""),
+					humanize.IBytes(v.Bytes))
+			}
+			for _, damage := range v.Damage {
+				fmt.Fprintln(s.Err, damage)
+			}
+			return brokenPoints(v)
+		},
+	}
+}
+
+// verifyKeys tries the encryption keys of each restore point, as a restore does.
+func verifyKeys(ctx context.Context, s *cli.Session, at *place.Place, v backup.Verdict) error {
+	settings, err := s.Config()
+	if err != nil {
+		return err
+	}
+	for _, chain := range v.Chains() {
+		last, _, err := backup.Choose(ctx, at, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
+		if err != nil {
+			return err
+		}
+		err = restore.TryKeys(ctx, at, last, keyrings(last, conf.Default()))
+		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks && noteFurtherKeys(s, last, settings) {
+			err = restore.TryKeys(ctx, at, last, keyrings(last, settings))
+		}
+		if missing, ok := errors.AsType[*restore.MissingKeysError](err); ok {
+			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but at least the restore point of %s lacks "+
+				"encryption keys that its objects need: %s. Name all keys with OZONE_SSE_KEYS or "+
+				"ozone.s3g.sse.key.file, here and for a restore",
+				timeOf(chain[missing.Number]), strings.Join(missing.IDs, ", "))
+		} else if err != nil {
+			return fmt.Errorf("all files are intact, but the metadata could not be unpacked in TMPDIR: %w", err)
+		}
+	}
+	return nil
+}
+
+// brokenPoints says what to do about them. A damaged pack may have the only copy of many intact objects.
+func brokenPoints(v backup.Verdict) error {
+	newest := "none"
+	if len(v.Intact) > 0 {
+		newest = timeOf(v.Intact[len(v.Intact)-1])
+	}
+	advice := "Keep the damaged files, because a restore still reads their intact parts. Only if the original store " +
+		`still runs and has all its objects, move them aside and restart it, or repeat "ozone backup run": new ` +
+		"restore points are then complete"
+	if len(v.Damage) == 0 {
+		advice = `They lack objects that the store could not read: see "ozone admin container report"`
+	}
+	return ozerr.New(ozerr.ChecksumMismatch, "%d of %d restore points are damaged; the newest intact one: %s. %s",
+		len(v.Broken), len(v.Broken)+len(v.Intact), newest, advice)
+}

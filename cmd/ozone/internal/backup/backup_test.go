@@ -1,0 +1,26 @@
+package backup
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+)
+
+func TestErrorsHaveOneCode(t *testing.T) {
+	for _, err := range []error{errors.New("down"), ozerr.New(ozerr.Unavailable, "down"), failed(errors.New("down"))} {
+		if got := failed(err).Error(); got != "UNAVAILABLE down" {
+			t.Errorf("%v becomes %q", err, got)
+		}
+	}
+}
+
+// After a total loss, a damaged pack has the only copy of its other objects.
+func TestVerifyAdvisesToKeepDamagedFiles(t *testing.T) {
+	got := brokenPoints(backup.Verdict{Broken: make([]backup.Point, 1), Damage: []error{errors.New("a pack")}}).Error()
+	if !strings.Contains(got, "Keep the damaged files") || strings.Contains(strings.ToLower(got), "delete") {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,54 @@
+package backup
+
+import (
+	"bufio"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
+)
+
+func newPasswordCommand(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "password <repository>",
+		Short: "Change the password of a backup",
+		Long: `Change the password of a backup from OZONE_BACKUP_PASSWORD to the first line of standard input.
+The new password then opens all restore points. Stop the store first, or restart it afterwards.
+
+The data are not encrypted again. If an attacker has had the old password, begin a new backup.
+
+  ozone backup password /mnt/usb/store1 < new-password.txt`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			settings, err := s.Config()
+			if err != nil {
+				return err
+			}
+			cfg, lines := backup.FromConf(settings), bufio.NewScanner(s.In)
+			if !lines.Scan() || lines.Text() == cfg.Password {
+				return cli.Usagef("pass a new password on standard input")
+			}
+			at, err := place.Open(cmd.Context(), cfg.Place(args[0]), false)
+			if err != nil {
+				return failed(err)
+			}
+			var oldRemains bool
+			change := func() (err error) {
+				oldRemains, err = at.ChangePassword(cmd.Context(), lines.Text(), time.Now().Add(2*cfg.Keep))
+				return err
+			}
+			if at.OnDisk() {
+				err = cli.AsOwner(args[0], change)
+			} else {
+				err = change()
+			}
+			if oldRemains {
+				fmt.Fprintln(s.Err, "Warning: the old password works too, until the locks of the old key files end.")
+			}
+			return s.Done(failed(err), "The password is changed. Start the store with the new one.\n")
+		},
+	}
+}

@@ -1,0 +1,370 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+const restoreLong = `Prepare a new store from the newest restore point of a backup. This fetches only the metadata.
+When you start the store, it serves all objects at once, from the backup. The number of disks
+need not be the same as before.
+
+The restored store is a trial: until "ozone backup resume", it writes no backup, replicates nothing,
+sends no events and applies no lifecycle rules. It fills its disks after "resume" or "wait".
+
+  export OZONE_BACKUP_PASSWORD=...
+  ozone backup restore /mnt/usb/store1 /disk{1...6}
+  ozone backup restore /mnt/usb/store1 /tmp/trial --at "yesterday 18:00"
+  ozone backup restore /mnt/usb/store1 --om-dir /data/om --id om1      # for a cluster
+
+With --bucket, the command instead copies one bucket into a running store, for which it takes
+the key from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. That store must not have a bucket of
+this name. Lifecycle and replication rules are not restored.
+
+  ozone backup restore /mnt/usb/store1 --bucket photos --endpoint http://localhost:9000`
+
+// restoring is a run of "ozone backup restore".
+type restoring struct {
+	*cli.Session
+	restore.Options
+	wish    backup.Wish
+	folders []string // none for a cluster
+
+	bucket, endpoint string // to copy only that bucket into the running store at that URL
+}
+
+func newRestoreCommand(s *cli.Session) *cobra.Command {
+	r := &restoring{Session: s}
+	cmd := &cobra.Command{
+		Use:   "restore <repository> [folder...]",
+		Short: "Prepare a new store from a backup",
+		Long:  restoreLong,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, arg := range args[1:] {
+				r.folders = append(r.folders, cli.ExpandFolders(arg)...)
+			}
+			r.bucket = cli.BucketName(r.bucket)
+			if err := r.checkOptions(); err != nil {
+				return err
+			}
+			at, point, err := r.choose(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			if r.bucket != "" {
+				return failed(r.restoreBucket(cmd.Context(), args[0], at, point))
+			}
+			var result restore.Result
+			err = cli.AsOwner(r.keysDir(), func() error {
+				result, err = r.restore(cmd.Context(), at, point)
+				return err
+			})
+			if err != nil {
+				return failed(err)
+			}
+			return r.explain(at, point, result, args[1:])
+		},
+	}
+	f := cmd.Flags()
+	f.Var(cli.Parsed(&r.wish.At, "time", "", parseTime), "at",
+		`the last restore point up to this time, such as "2 hours ago"`)
+	f.Var(cli.Parsed(&r.Attacked, "time", "", parseTime), "attacked", "ignore what was stored in the bucket after this")
+	f.StringVar(&r.wish.Name, "point", "", "the restore point with this `name`, as \"ozone backup list\" shows it")
+	f.BoolVar(&r.Incomplete, "incomplete", false, "use a restore point although some of its objects are missing")
+	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first OM (ozone.om.db.dirs)")
+	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that OM (default: ozone.om.node.id)")
+	f.StringVar(&r.bucket, "bucket", "", "copy only the bucket with this `name` into a running store")
+	f.StringVarP(&r.endpoint, "endpoint", "e", "", "for --bucket: the `URL` of that store's S3 gateway")
+	return cmd
+}
+
+func (r *restoring) checkOptions() error {
+	switch {
+	case r.wish.Name != "" && !r.wish.At.IsZero():
+		return cli.Usagef("use either --point or --at")
+	case (r.bucket == "") != (r.endpoint == ""):
+		return cli.Usagef("--bucket and --endpoint need each other")
+	case r.bucket != "" && (r.Dir != "" || r.folders != nil):
+		return cli.Usagef("--bucket copies into a running store, so it takes no folders")
+	case r.bucket == "" && (r.Dir == "") == (r.folders == nil):
+		return cli.Usagef("name either the folders of the new store, or --om-dir for a cluster")
+	}
+	return nil
+}
+
+func parseTime(text string) (time.Time, error) {
+	t, ok := sh.ParseTime(text, time.Now())
+	if !ok {
+		return t, errors.New(`use a time such as 10:05, "yesterday 18:00" or "2026-12-24 18:00"`)
+	}
+	return t, nil
+}
+
+// keysDir returns where the keys of server-side encryption go.
+func (r *restoring) keysDir() string {
+	if r.folders == nil {
+		return r.Dir
+	}
+	return r.folders[0]
+}
+
+// choose returns the point that the options ask for.
+func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *backup.Loaded, error) {
+	at, points, err := open(ctx, r.Session, address, r.Attacked)
+	switch {
+	case len(points) == 0 || place.UnlessHidden(err) != nil:
+		return nil, nil, err
+	case err != nil && !r.Incomplete:
+		return nil, nil, failed(fmt.Errorf(
+			"%w. --incomplete uses the restore points that are left", errors.Unwrap(err)))
+	case err != nil:
+		fmt.Fprintf(r.Err, "Warning: %v.\n", errors.Unwrap(err))
+	}
+	r.Points = points
+	point, warnings, err := backup.Choose(ctx, at, points, r.wish)
+	for _, warning := range warnings {
+		fmt.Fprintf(r.Err, "Warning: %v.\n", warning)
+	}
+	return at, point, r.withAdvice(err)
+}
+
+// withAdvice adds to an error of backup.Choose how to choose a point.
+func (r *restoring) withAdvice(err error) error {
+	ambiguous, isAmbiguous := errors.AsType[*backup.AmbiguousError](err)
+	switch {
+	case isAmbiguous:
+		var choices []string
+		for _, p := range ambiguous.Candidates {
+			choices = append(choices, "--point "+p.ShortName()+" for "+timeOf(p)+remarksOn(p, r.Points[0]))
+		}
+		return ozerr.New(ozerr.InvalidArgument, "%v. Choose %s", err, strings.Join(choices, ", or "))
+	case !errors.Is(err, backup.ErrNoSuchPoint):
+		return failed(err)
+	case r.wish.Name != "":
+		return ozerr.New(ozerr.InvalidArgument, `%v: "ozone backup list --all" shows the names`, err)
+	}
+	return ozerr.New(ozerr.InvalidArgument, "the oldest restore point is from %s", timeOf(r.Points[0]))
+}
+
+// restore writes the keys and then the metadata, so that a store never starts without its keys.
+func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.Loaded) (_ restore.Result, err error) {
+	settings, err := r.Config()
+	if err != nil {
+		return restore.Result{}, err
+	}
+	r.ID = cmp.Or(r.ID, settings.String("ozone.om.node.id"))
+	if r.folders != nil {
+		r.Dir = filepath.Join(r.folders[0], "om")
+	}
+	ignored := []string{"lost+found"}
+	if raftnode.CheckNotRestoring(r.Dir) != nil { // this is a second attempt
+		ignored = append(ignored, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey,
+			adminkey.FileName)
+	}
+	if r.Free, err = prepare(r.folders, ignored); err == nil {
+		_, err = prepare([]string{r.Dir}, ignored)
+	}
+	if err != nil {
+		return restore.Result{}, err
+	}
+	keys := map[string][]byte{filepath.Join(r.Dir, "secret.key"): secretKeyFile(point.Files[0].SecretKey),
+		filepath.Join(r.keysDir(), disks.SSEKey): point.Files[0].EncryptionKeys}
+	defer func() {
+		if err != nil {
+			for path := range keys {
+				_ = os.Remove(path) // the next attempt names what is left
+			}
+			_ = os.Remove(filepath.Join(r.Dir, raftnode.BuildingDir))
+			_ = os.Remove(filepath.Join(r.Dir, "in_use.lock"))
+			if r.folders != nil {
+				_ = os.Remove(r.Dir)
+			}
+		}
+	}()
+	// From here on, no store starts in these folders until the metadata are complete.
+	if err := atomicfile.MkdirAll(filepath.Join(r.Dir, raftnode.BuildingDir), 0o750); err != nil {
+		return restore.Result{}, err
+	}
+	for path, content := range keys {
+		if len(content) == 0 {
+			continue
+		}
+		if err := atomicfile.ReplaceFile(path, content, atomicfile.Sync); err != nil {
+			return restore.Result{}, err
+		}
+	}
+	bar := cli.NewProgress(r.Err, -1, "metadata")
+	defer bar.Close()
+	r.Progress, r.Keyrings = bar.Add, keyrings(point, settings)
+	noteFurtherKeys(r.Session, point, settings)
+	return restore.Restore(ctx, at, point, r.Options)
+}
+
+// keyrings returns the encryption keys in a restore point and in the settings. Keys that cannot be read are left out,
+// because the restore names those that it misses. The configured file often does not exist before the restore.
+func keyrings(point *backup.Loaded, settings *conf.Config) (rings []backup.Keyring) {
+	configured, _ := backup.EncryptionKeys(settings)
+	for _, text := range [][]byte{point.Files[0].EncryptionKeys, configured} {
+		if ring, err := sse.ParseKeyring(text); err == nil {
+			rings = append(rings, ring)
+		}
+	}
+	return rings
+}
+
+// noteFurtherKeys prints a note if the settings have keys that a restore point lacks, because objects may need them.
+func noteFurtherKeys(s *cli.Session, point *backup.Loaded, settings *conf.Config) (noted bool) {
+	text, _ := backup.EncryptionKeys(settings) // as in keyrings
+	configured, err := sse.ParseKeyring(text)
+	if err != nil {
+		return false
+	}
+	if stored, err := sse.ParseKeyring(point.Files[0].EncryptionKeys); err == nil && stored.Includes(configured) {
+		return false
+	}
+	fmt.Fprintf(s.Err, "Note: your settings have encryption keys that the restore point of %s lacks. "+
+		"Objects may need these keys, so keep them, and give them to a restored store.\n", timeOf(point.Point))
+	return true
+}
+
+func secretKeyFile(keys []byte) (text []byte) {
+	for key := range slices.Chunk(keys, keyfile.Size) {
+		text = fmt.Appendf(text, "%x\n", key)
+	}
+	return text
+}
+
+// prepare creates empty folders, and returns how many bytes each can take.
+func prepare(folders, ignored []string) (free []uint64, err error) {
+	var devices []uint64
+	sharers := map[uint64]uint64{}
+	for _, dir := range folders {
+		entries, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !slices.Contains(ignored, e.Name()) })
+		if i >= 0 {
+			return nil, fmt.Errorf("%s has %q: a store is restored only into empty folders", dir, entries[i].Name())
+		}
+		if err := disks.CheckMounted(dir, ""); err != nil {
+			return nil, fmt.Errorf("%s: %w", dir, err)
+		}
+		var stat syscall.Stat_t
+		if err := cmp.Or(atomicfile.MkdirAll(dir, 0o750), syscall.Stat(dir, &stat)); err != nil {
+			return nil, err
+		}
+		usage, err := vfs.Disk{}.Usage(dir)
+		if err != nil {
+			return nil, err
+		}
+		device := uint64(stat.Dev) //nolint:unconvert // other systems
+		free, devices = append(free, usage.Free), append(devices, device)
+		sharers[device]++
+	}
+	for i, device := range devices {
+		free[i] /= sharers[device]
+	}
+	return free, nil
+}
+
+// describe says what was restored.
+func (r *restoring) describe(point *backup.Loaded, result restore.Result) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Restored the metadata of %s: %s, and %s of data in the backup.\n", timeOf(point.Point),
+		english.Plural(int(result.Objects), "version", ""), humanize.IBytes(result.Bytes))
+	if len(result.Excluded) > 0 {
+		fmt.Fprintf(&b, "These buckets are empty, because the backup has left them out (mini.backup.exclude): %s\n",
+			strings.Join(result.Excluded, ", "))
+	}
+	if result.Lacking > 0 {
+		fmt.Fprintf(&b, "%s missing. \"ozone admin container report\" will list the objects.\n",
+			english.Plural(int(result.Lacking), "block is", "blocks are"))
+	}
+	if len(result.MissingKeys) > 0 {
+		fmt.Fprintf(&b, "Some objects cannot be read without these encryption keys: %s.\n",
+			strings.Join(result.MissingKeys, ", "))
+	}
+	if len(result.Changed) > 0 && len(r.folders) == 1 {
+		b.WriteString("With one folder, all objects have a single copy.\n")
+	} else if len(result.Changed) > 0 {
+		fmt.Fprintf(&b, "There are too few disks for the redundancy of these buckets, so they get the default: %s\n",
+			strings.Join(result.Changed[:min(len(result.Changed), 20)], " "))
+	}
+	if result.SingleCopies {
+		b.WriteString("Some buckets have one copy. \"ozone sh bucket set-replication-config\" gives them more.\n")
+	}
+	if result.Load > 1 {
+		fmt.Fprintf(&b, "These disks are too small for more than a trial: the data with their redundancy need "+
+			"%.0f %% of the free space.\n", 100*result.Load)
+	}
+	return b.String()
+}
+
+// explain says what was restored, and what to do next.
+func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restore.Result, folders []string) error {
+	var b strings.Builder
+	b.WriteString(r.describe(point, result))
+	base, address := point.Files[0], at.String()
+	if base.EncryptionKeys == nil {
+		b.WriteString(
+			"This restore point has no keys for server-side encryption. If the store had any, name them again.\n")
+	}
+	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
+		address = scheme + "://KEY:SECRET@" + rest
+	}
+	const start = "Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s=%s ozone %s\n"
+	setting := "OZONE_BACKUP_TO"
+	if !r.Attacked.IsZero() {
+		setting = "OZONE_BACKUP_FROM"
+	}
+	b.WriteString("\nSettings, and keys that are kept in Vault, are not in the backup.\n")
+	switch {
+	case r.folders == nil:
+		fmt.Fprintf(&b, "Start this metadata server, then empty datanodes and other metadata servers, "+
+			"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s=%s\n", setting, address)
+		if base.EncryptionKeys != nil {
+			fmt.Fprintf(&b, "  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
+		}
+		if base.Secure {
+			fmt.Fprintf(&b, "\nThe metadata server creates a new admin.key for all servers. "+
+				"Other metadata servers also need its secret.key.\n")
+		}
+	case base.Secure || len(r.folders) > 1:
+		b.WriteString("Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n")
+		fmt.Fprintf(&b, start, setting, address, "server "+strings.Join(folders, " "))
+	default:
+		fmt.Fprintf(&b, start, setting, address, "local run --data-dir "+folders[0])
+	}
+	b.WriteString("\nThe store is a trial, which reads its objects from the backup. When you have checked it, and\n" +
+		"the original is gone for good, run \"ozone backup resume\".\n")
+	return r.Printf("%s", b.String())
+}

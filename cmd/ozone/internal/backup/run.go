@@ -1,0 +1,180 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+)
+
+// attempts is how many rounds the command makes at most. Each has less to send than the one before.
+const attempts = 3
+
+func newRunCommand(s *cli.Session) *cobra.Command {
+	var create, withoutKeys bool
+	cmd := &cobra.Command{
+		Use:   "run <repository>",
+		Short: "Add a restore point to a backup",
+		Long: `Add a restore point with the current state of the running store to a backup. Only new objects
+are sent, with all metadata. Then check the backup, and delete the restore points that are older
+than mini.backup.keep (30 days). An interrupted run continues where it was.
+
+  export OZONE_BACKUP_PASSWORD=...
+  ozone backup run --new /mnt/usb/store1     # the first time
+  ozone backup run /mnt/usb/store1`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			// Most of the memory is buffers and lists without pointers, so collecting it often costs little.
+			defer debug.SetGCPercent(debug.SetGCPercent(15))
+			settings, err := s.Config()
+			if err != nil {
+				return err
+			}
+			return withStore(cmd.Context(), s, func(store backup.Store, om string) error {
+				if store.EncryptionKeys, err = encryptionKeys(s, settings, om); err != nil {
+					return failed(err)
+				}
+				if err := compareKeys(cmd.Context(), &store, withoutKeys); err != nil {
+					return err
+				}
+				cfg := backup.FromConf(settings)
+				at, err := backup.OpenForWriting(cmd.Context(), cfg.Place(args[0]), create)
+				if err != nil {
+					return failed(err)
+				}
+				if err := run(cmd.Context(), s, store, at, cfg); err != nil || withoutKeys {
+					return failed(err)
+				}
+				return store.TryKeys(cmd.Context()) // only now, because a lost key must not prevent the backup
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&create, "new", false, "begin a new backup if the repository is empty")
+	cmd.Flags().BoolVar(&withoutKeys, "without-keys", false, "do without the keys of server-side encryption")
+	return cmd
+}
+
+// withStore connects to the store, and calls f with it and the address of its first om.
+func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, om string) error) error {
+	addresses, key, err := s.OMs("")
+	if err != nil {
+		return err
+	}
+	_, disconnect, err := s.Connect(ctx, addresses, key) // it says at once if no store runs
+	if err != nil {
+		return err
+	}
+	network := rpc.ClientOptions{Key: key}
+	om, err := omclient.New(addresses, omclient.Options{RPC: network})
+	if err := errors.Join(err, disconnect()); err != nil {
+		return err
+	}
+	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
+	c := client.New(om, nodes, client.DefaultConfig())
+	return cmp.Or(f(backup.Store{Client: c, OMs: backup.Sources(om.OMs())}, addresses[0]),
+		errors.Join(c.Close(), nodes.Close(), om.Close()))
+}
+
+// encryptionKeys returns the configured keys, or else those in the folder of the store that runs on this machine. It
+// refuses damaged keys, because a restore could not read the encrypted objects.
+func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
+	keys, err := backup.EncryptionKeys(settings)
+	stores := discovery.Find(s.Running)
+	i := slices.IndexFunc(stores, func(r discovery.Store) bool {
+		return cli.SameOM(r.OM, om) || slices.Contains(slices.Collect(maps.Values(r.Cluster)), om)
+	})
+	source := "the configured keys of server-side encryption"
+	if keys == nil && err == nil && i >= 0 && stores[i].EncryptionKeys != "" {
+		source = stores[i].EncryptionKeys
+		keys, err = os.ReadFile(source)
+	}
+	if keys == nil || err != nil {
+		return nil, err
+	}
+	if _, err := sse.ParseKeyring(keys); err != nil {
+		return nil, fmt.Errorf("%s: %w", source, err)
+	}
+	return keys, nil
+}
+
+// compareKeys fails unless the backup would get every key that a running gateway uses. If the keys are optional, the
+// backup may get none, and no gateway has to run. It sets the keyring of the store.
+func compareKeys(ctx context.Context, store *backup.Store, optional bool) error {
+	if store.EncryptionKeys == nil && optional {
+		return nil
+	} else if store.EncryptionKeys == nil {
+		return ozerr.New(ozerr.InvalidArgument, "the keys of server-side encryption are not known here: "+
+			"set OZONE_SSE_KEYS or ozone.s3g.sse.key.file, or add --without-keys if there are none")
+	}
+	ring, err := sse.ParseKeyring(store.EncryptionKeys)
+	if err != nil {
+		return err
+	}
+	store.Keyring = ring
+	gateways, err := store.CompareKeys(ctx)
+	if err == nil && gateways == 0 && !optional {
+		return ozerr.New(ozerr.Unavailable, "no gateway runs, so it is unknown which keys of server-side encryption "+
+			"the store uses: start a gateway, or add --without-keys")
+	}
+	return err
+}
+
+func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, cfg backup.Config) error {
+	w, err := backup.NewWriter(ctx, store, at, cfg)
+	if err != nil {
+		return err
+	}
+	bar := cli.NewProgress(s.Err, -1, "backing up")
+	defer bar.Close()
+	defer ticks.Start(200*time.Millisecond, func(time.Time) {
+		sent, _ := w.Progress()
+		bar.Set(int64(sent))
+	})()
+	var total uint64
+	for attempt := 1; ; attempt++ {
+		err := w.Round(ctx, attempt == attempts)
+		sent, _ := w.Progress()
+		total += sent
+		c, unchecked := w.Check(ctx) // also after a failure, because it may free space
+		again := errors.Is(err, backup.ErrUnreadable) || len(c.Damage) > 0 || (err != nil && c.Pruned > 0)
+		err = cmp.Or(err, unchecked)
+		for _, name := range c.MendedKeys {
+			fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", at, name)
+		}
+		for _, damage := range c.Damage {
+			fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older restore points may be incomplete.\n", damage)
+			err = cmp.Or(err, damage)
+		}
+		switch {
+		case err == nil:
+			if bar.Close(); len(cfg.Exclude) > 0 {
+				fmt.Fprintf(s.Err, "Note: the backup leaves out %s.\n", strings.Join(cfg.Exclude, ", "))
+			}
+			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), at,
+				humanize.IBytes(total))
+		case !again || attempt == attempts:
+			return err
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package backup
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+func TestDamagedKeysAreNotBackedUp(t *testing.T) {
+	file, intact := filepath.Join(t.TempDir(), "sse.key"), sse.NewKeyFile()
+	settings, err := conf.Load(conf.Options{Defines: []string{"ozone.s3g.sse.key.file=" + file}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	flipped := bytes.Clone(intact)
+	flipped[20] ^= 1
+	for name, content := range map[string][]byte{"intact": intact, "flipped": flipped, "short": intact[:20], "empty": {}} {
+		if err := os.WriteFile(file, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := encryptionKeys(&cli.Session{}, settings, ""); (err == nil) != (name == "intact") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// The store has its keys from a setting, so there is no file with which the command could compare.
+func TestBackupNeedsAllKeysOfTheGateways(t *testing.T) {
+	t.Parallel()
+	key := func(id, letter string) string { return id + ":" + strings.Repeat(letter, 43) + "=\n" }
+	current, old := key("current", "A"), key("old", "E")
+	c := standalone.ClientOf(ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.keys", strings.Join(strings.Fields(current+old), ","))))
+	for keys, enough := range map[string]bool{
+		current + old: true, old + current + key("more", "I"): true, current: false, current + key("old", "I"): false,
+	} {
+		err := compareKeys(t.Context(), &backup.Store{Client: c, EncryptionKeys: []byte(keys)}, false)
+		if (err == nil) != enough {
+			t.Errorf("with the keys %q: %v", keys, err)
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+// Replacing a private file must not make its new content readable for others.
+func TestWriteFileKeepsAFilePrivate(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "secrets")
+	if err := os.WriteFile(file, []byte("old"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := WriteFile(file, true, func(w io.Writer) error {
+		_, err := io.WriteString(w, "newer")
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	info, err := os.Stat(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if info.Mode() != 0o600 || info.Size() != 5 {
+		t.Errorf("mode %v, %d bytes", info.Mode(), info.Size())
+	}
+}
+
+// Plain text must not reach the disks of a bucket that encrypts, so it must not even be read.
+func TestPutKeyStoresNoPlainText(t *testing.T) {
+	c := standalone.ClientOf(ozonetest.Start(t))
+	bucket, err := c.CreateBucket(t.Context(), client.CreateBucketOptions{Bucket: "bucket"})
+	if err == nil {
+		change := client.BucketChange{Encryption: &client.DefaultEncryption{Algorithm: "AES256"}}
+		_, err = c.SetBucket(t.Context(), bucket.Ref(), change, "")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	ref, body := client.KeyRef{BucketRef: bucket.Ref(), Key: "key"}, strings.NewReader("plain text")
+	err = PutKey(t.Context(), Cluster{Client: c}, ref, body, client.PutOptions{})
+	if ozerr.CodeOf(err) != ozerr.EncryptionRequired || int64(body.Len()) != body.Size() {
+		t.Errorf("%d of %d bytes are left: %v", body.Len(), body.Size(), err)
+	}
+}

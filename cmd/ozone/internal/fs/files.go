@@ -1,0 +1,219 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// files is the store as a file system, for one command.
+type files struct {
+	store    cli.Cluster
+	session  *cli.Session
+	verb     string
+	failures int
+}
+
+// failed reports an error in Hadoop's form. The command goes on with its next path.
+func (f *files) failed(err error) {
+	f.failures++
+	message := err.Error()
+	var coded *ozerr.Error
+	if errors.As(err, &coded) {
+		message = strings.Replace(message, coded.Error(), coded.Message, 1)
+	}
+	fmt.Fprintf(f.session.Err, "%s: %s\n", f.verb, message)
+}
+
+// each calls do with the files at each of the paths.
+func (f *files) each(ctx context.Context, args []string, do func(file) error) error {
+	for _, arg := range args {
+		found, err := f.expand(ctx, arg)
+		if err != nil {
+			f.failed(err)
+		}
+		for _, file := range found {
+			if err := do(file); err != nil {
+				f.failed(err)
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// eachPlace calls do with each of the paths, at which there may be nothing.
+func (f *files) eachPlace(args []string, do func(place) error) error {
+	for _, arg := range args {
+		p, err := parse(arg)
+		if err == nil {
+			err = do(p)
+		}
+		if err != nil {
+			f.failed(err)
+		}
+	}
+	return nil
+}
+
+// file is a file or a folder.
+type file struct {
+	place
+	folder   bool
+	size     int64
+	modified time.Time
+	owner    string
+	replicas int
+	etag     string
+}
+
+// stat returns what is at a place.
+func (f *files) stat(ctx context.Context, p place) (file, error) {
+	switch {
+	case p.Volume == "" || (p.Volume == cli.S3Volume && p.Bucket == ""):
+		return file{place: p, folder: true}, nil
+	case p.Bucket == "":
+		v, err := f.store.GetVolume(ctx, p.Volume)
+		return file{place: p, folder: true, modified: v.Modified, owner: v.Owner}, missing(p, err)
+	case p.Key == "":
+		b, err := f.store.GetBucket(ctx, p.BucketRef(), "")
+		return file{place: p, folder: true, modified: b.Modified, owner: b.Owner}, missing(p, err)
+	}
+	o, err := f.store.GetObject(ctx, p.KeyRef(), "")
+	if err == nil {
+		return fileOf(p, o.ObjectInfo), nil
+	}
+	if !errors.Is(err, ozerr.KeyNotFound) {
+		return file{}, missing(p, err)
+	}
+	page, err := f.store.ListObjects(ctx, p.BucketRef(), client.ListOptions{Prefix: p.Key + "/", Limit: 1})
+	if err == nil && len(page.Objects) == 0 {
+		if p.Key+"/" == snapshotpath.Root {
+			return file{place: p, folder: true}, nil
+		}
+		err = named(p, errNotFound)
+	}
+	if err != nil {
+		return file{}, err
+	}
+	return file{place: p, folder: true, modified: page.Objects[0].Modified, owner: page.Objects[0].Owner}, nil
+}
+
+// missing returns Hadoop's message if err says that something on the way to p does not exist.
+func missing(p place, err error) error {
+	for _, code := range []ozerr.Code{ozerr.VolumeNotFound, ozerr.BucketNotFound, ozerr.KeyNotFound} {
+		if errors.Is(err, code) {
+			return named(p, errNotFound)
+		}
+	}
+	return err
+}
+
+func fileOf(p place, o client.ObjectInfo) file {
+	replicas := 1
+	if o.Replication == client.Three {
+		replicas = 3
+	}
+	return file{place: p, size: o.Size, modified: o.Modified, owner: o.Owner, replicas: replicas, etag: o.ETag}
+}
+
+// list calls do for everything in a folder, in order of name.
+func (f *files) list(ctx context.Context, p place, do func(file) error) error {
+	switch {
+	case p.Volume == "":
+		return cli.Volumes(ctx, f.store, "").Each(func(v client.Volume) error {
+			return do(file{place: p.child(v.Name), folder: true, modified: v.Modified, owner: v.Owner})
+		})
+	case p.Bucket == "":
+		volume := p.BucketRef().Volume
+		return cli.Buckets(ctx, f.store, volume, "").Each(func(b client.Bucket) error {
+			return do(file{place: p.child(b.NameIn(volume)), folder: true, modified: b.Modified, owner: b.Owner})
+		})
+	}
+	prefix := ""
+	if p.Key != "" {
+		prefix = p.Key + "/"
+	}
+	return f.keys(ctx, p, prefix, "/", func(name string, o *client.ObjectInfo) error {
+		switch inside := p.child(strings.TrimPrefix(name, prefix)); {
+		case name == prefix, inside.Key == p.Key: // the empty key of this folder; a key that begins with a slash
+			return nil
+		case o == nil:
+			return do(file{place: inside, folder: true})
+		default:
+			return do(fileOf(inside, *o))
+		}
+	})
+}
+
+// keys calls do for the keys and the common prefixes below a prefix, in order. A common prefix has
+// no object.
+func (f *files) keys(ctx context.Context, p place, prefix, delimiter string,
+	do func(string, *client.ObjectInfo) error) error {
+	for after, more := "", true; more; {
+		page, err := f.store.ListObjects(ctx, p.BucketRef(),
+			client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: cli.ListPage})
+		objects, folders := page.Objects, page.CommonPrefixes
+		for err == nil && len(objects)+len(folders) > 0 {
+			if len(objects) == 0 || (len(folders) > 0 && folders[0] < objects[0].Key) {
+				err = do(folders[0], nil)
+				folders = folders[1:]
+				continue
+			}
+			err = do(objects[0].Key, &objects[0])
+			objects = objects[1:]
+		}
+		if err != nil {
+			return err
+		}
+		after, more = page.Next, page.Truncated
+	}
+	return nil
+}
+
+// expand returns what is at a path, whose last part may be a pattern.
+func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
+	p, err := parse(arg)
+	if err != nil {
+		return nil, err
+	}
+	found, err := f.stat(ctx, p)
+	if err == nil {
+		return []file{found}, nil
+	}
+	if !strings.ContainsAny(p.base(), "*?[") {
+		return nil, err
+	}
+	var matches []file
+	err = f.list(ctx, p.parent(), func(entry file) error {
+		ok, err := path.Match(p.base(), entry.base())
+		if ok {
+			matches = append(matches, entry)
+		}
+		return err
+	})
+	if err == nil && len(matches) == 0 {
+		err = named(p, errNotFound)
+	}
+	return matches, missing(p, err)
+}
+
+// walk calls do for a file, or for everything below a folder.
+func (f *files) walk(ctx context.Context, from file, do func(file) error) error {
+	if !from.folder {
+		return do(from)
+	}
+	return f.list(ctx, from.place, func(entry file) error {
+		if err := do(entry); err != nil || !entry.folder {
+			return err
+		}
+		return f.walk(ctx, entry, do)
+	})
+}

@@ -1,0 +1,103 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+)
+
+func printWhole(ctx context.Context, f *files, _ flags, args []string) error {
+	return f.print(ctx, args, func(int64) (off, n int64) { return 0, -1 })
+}
+
+// shown is the number of bytes that -head and -tail print.
+const shown = 1024
+
+func printHead(ctx context.Context, f *files, _ flags, args []string) error {
+	return f.print(ctx, args, func(size int64) (off, n int64) { return 0, min(size, shown) })
+}
+
+func printTail(ctx context.Context, f *files, _ flags, args []string) error {
+	return f.print(ctx, args, func(size int64) (off, n int64) { return max(0, size-shown), min(size, shown) })
+}
+
+// print prints a part of each file.
+func (f *files) print(ctx context.Context, args []string, part func(size int64) (off, n int64)) error {
+	return f.each(ctx, args, func(found file) error {
+		if found.folder {
+			return named(found.place, errFolder)
+		}
+		o, err := f.store.GetObject(ctx, found.KeyRef(), "")
+		if err != nil {
+			return err
+		}
+		off, n := part(o.Size)
+		return cli.ReadKey(ctx, f.store, o, off, n, f.session.Out)
+	})
+}
+
+func get(ctx context.Context, f *files, given flags, args []string) error {
+	target := "."
+	if len(args) > 1 {
+		args, target = args[:len(args)-1], strings.TrimPrefix(args[len(args)-1], "file://")
+	}
+	info, err := os.Stat(target)
+	into := err == nil && info.IsDir()
+	if len(args) > 1 && !into {
+		return named(target, errNotFound)
+	}
+	matches := 0
+	return f.each(ctx, args, func(found file) error {
+		if matches++; matches > 1 && !into {
+			return named(target, errNotFound)
+		}
+		to := target
+		if into {
+			if !filepath.IsLocal(found.base()) {
+				return outside(found, target)
+			}
+			to = filepath.Join(target, found.base())
+		}
+		if !found.folder {
+			return f.fetch(ctx, found, to, given.has("f"))
+		}
+		return f.fetchFolder(ctx, found, to, given.has("f"))
+	})
+}
+
+// outside returns the error for a key like "a/../b", which is outside of the folder.
+func outside(entry file, folder string) error {
+	return fmt.Errorf("`%s' would be a file outside of %s", entry.place, folder)
+}
+
+func (f *files) fetchFolder(ctx context.Context, folder file, to string, force bool) error {
+	if err := os.MkdirAll(to, 0o777); err != nil {
+		return err
+	}
+	return f.walk(ctx, folder, func(entry file) error {
+		name := strings.TrimPrefix(entry.String(), folder.String())
+		if !filepath.IsLocal(filepath.FromSlash(path.Join(".", name))) {
+			return outside(entry, to)
+		}
+		local := filepath.Join(to, filepath.FromSlash(name))
+		if entry.folder {
+			return os.MkdirAll(local, 0o777)
+		}
+		return f.fetch(ctx, entry, local, force)
+	})
+}
+
+// fetch writes a file, which appears when it is complete.
+func (f *files) fetch(ctx context.Context, from file, to string, force bool) error {
+	err := cli.FetchKey(ctx, f.session, f.store, from.KeyRef(), to, force)
+	if errors.Is(err, cli.FileExists) {
+		return named(to, errExists)
+	}
+	return missing(from.place, err)
+}

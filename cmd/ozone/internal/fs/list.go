@@ -1,0 +1,172 @@
+package fs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+)
+
+// bytesOf formats a size, in units if the flag -h is given.
+func (given flags) bytesOf(n int64) string {
+	if given.has("h") {
+		return humanize.IBytes(uint64(n))
+	}
+	return fmt.Sprint(n)
+}
+
+func list(ctx context.Context, f *files, given flags, args []string) error {
+	if len(args) == 0 {
+		args = []string{"/"}
+	}
+	return f.each(ctx, args, func(found file) error {
+		if !found.folder || given.has("d") {
+			return f.show(found, given)
+		}
+		return f.listFolder(ctx, found, given)
+	})
+}
+
+func (f *files) listFolder(ctx context.Context, folder file, given flags) error {
+	var entries []file // Hadoop shows their number first
+	err := f.list(ctx, folder.place, func(entry file) error {
+		entries = append(entries, entry)
+		return nil
+	})
+	if err != nil {
+		return missing(folder.place, err)
+	}
+	if len(entries) > 0 && !given.has("R", "C") {
+		err = f.session.Printf("Found %d items\n", len(entries))
+	}
+	for _, entry := range entries {
+		if err == nil {
+			err = f.show(entry, given)
+		}
+		if err == nil && entry.folder && given.has("R") {
+			err = f.listFolder(ctx, entry, given)
+		}
+	}
+	return err
+}
+
+func (f *files) show(entry file, given flags) error {
+	if given.has("C") {
+		return f.session.Printf("%s\n", entry.place)
+	}
+	mode, replicas := "-rw-rw-rw-", fmt.Sprint(entry.replicas)
+	if entry.folder {
+		mode, replicas = "drwxrwxrwx", "-"
+	}
+	owner, modified := cmp.Or(entry.owner, "-"), entry.modified
+	if modified.IsZero() { // a folder that is only a prefix of keys
+		modified = time.Unix(0, 0)
+	}
+	return f.session.Printf("%s %3s %s %s %10s %s %s\n", mode, replicas, owner, owner, given.bytesOf(entry.size),
+		modified.Local().Format("2006-01-02 15:04"), entry.place)
+}
+
+func diskUsage(ctx context.Context, f *files, given flags, args []string) error {
+	show := func(entry file) error {
+		var size, stored int64
+		err := f.walk(ctx, entry, func(e file) error {
+			size, stored = size+e.size, stored+e.size*int64(e.replicas)
+			return nil
+		})
+		return f.session.Done(err, "%s  %s  %s\n", given.bytesOf(size), given.bytesOf(stored), entry.place)
+	}
+	return f.each(ctx, args, func(found file) error {
+		if !found.folder || given.has("s") {
+			return show(found)
+		}
+		return f.list(ctx, found.place, show)
+	})
+}
+
+func count(ctx context.Context, f *files, given flags, args []string) error {
+	return f.each(ctx, args, func(found file) error {
+		var folders, plain, size int64
+		if found.folder {
+			folders++
+		}
+		err := f.walk(ctx, found, func(e file) error {
+			if e.folder {
+				folders++
+			} else {
+				plain, size = plain+1, size+e.size
+			}
+			return nil
+		})
+		return f.session.Done(err, "%12d %12d %18s %s\n", folders, plain, given.bytesOf(size), found.place)
+	})
+}
+
+func diskFree(ctx context.Context, f *files, given flags, _ []string) error {
+	s, err := f.store.Status(ctx)
+	if err = cmp.Or(err, s.CheckFigures()); err != nil {
+		return err
+	}
+	percent := uint64(0)
+	if s.CapacityBytes > 0 {
+		percent = s.UsedBytes * 100 / s.CapacityBytes
+	}
+	return f.session.Printf("Filesystem  Size  Used  Available  Use%%\nozone  %s  %s  %s  %d%%\n",
+		given.bytesOf(int64(s.CapacityBytes)), given.bytesOf(int64(s.UsedBytes)), given.bytesOf(int64(s.FreeBytes)),
+		percent)
+}
+
+func stat(ctx context.Context, f *files, _ flags, args []string) error {
+	format := "%y"
+	if strings.Contains(args[0], "%") {
+		if format, args = args[0], args[1:]; len(args) == 0 {
+			return errors.New("the path is missing")
+		}
+	}
+	return f.each(ctx, args, func(found file) error {
+		kind := "regular file"
+		if found.folder {
+			kind = "directory"
+		}
+		return f.session.Printf("%s\n", strings.NewReplacer(
+			"%b", fmt.Sprint(found.size), "%F", kind, "%g", found.owner, "%u", found.owner, "%n", found.base(),
+			"%o", fmt.Sprint(found.size), "%r", fmt.Sprint(found.replicas),
+			"%y", found.modified.UTC().Format(time.DateTime), "%Y", fmt.Sprint(found.modified.UnixMilli()), "%%", "%",
+		).Replace(format))
+	})
+}
+
+// test ends with the code 0 if the path passes all tests, else 1.
+func test(ctx context.Context, f *files, given flags, args []string) error {
+	p, err := parse(args[0])
+	if err != nil {
+		return err
+	}
+	found, err := f.stat(ctx, p)
+	if err != nil {
+		if errors.Is(err, errNotFound) {
+			err = cli.ExitCode(1)
+		}
+		return err
+	}
+	no := (given.has("d") && !found.folder) || (given.has("f") && found.folder) ||
+		(given.has("s") && found.size == 0) || (given.has("z") && found.size > 0)
+	if no {
+		return cli.ExitCode(1)
+	}
+	return nil
+}
+
+func checksum(ctx context.Context, f *files, _ flags, args []string) error {
+	return f.each(ctx, args, func(found file) error {
+		if found.folder {
+			return named(found.place, errFolder)
+		}
+		return f.session.Printf("%s\tETag\t%s\n", found.place, found.etag)
+	})
+}

@@ -1,0 +1,137 @@
+package fs
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+)
+
+// place is a path in the store: the root, a volume, a bucket, or something in a bucket.
+type place struct {
+	cli.URI
+	root     string // scheme and authority as they were given, "" if there were none
+	inBucket bool   // the root is a bucket (o3fs)
+}
+
+// parse parses a path of one of the three forms.
+func parse(arg string) (place, error) {
+	scheme, rest, ok := strings.Cut(arg, "://")
+	if !ok || strings.Contains(scheme, "/") {
+		return place{}.at(arg), nil
+	}
+	authority, rest, _ := strings.Cut(rest, "/")
+	p := place{root: scheme + "://" + authority}
+	switch scheme {
+	case "ofs", "o3":
+		p.Host = authority
+		return p.at(rest), nil
+	case "s3", "s3a":
+		if authority == "" {
+			return place{}, fmt.Errorf("%s: expected s3://bucket/path", arg)
+		}
+		p.inBucket, p.Volume, p.Bucket = true, cli.S3Volume, authority
+		p.Key = strings.TrimPrefix(path.Clean("/"+rest), "/")
+		return p, nil
+	case "o3fs":
+		parts := strings.SplitN(authority, ".", 3)
+		if len(parts) < 2 {
+			return place{}, fmt.Errorf("%s: expected o3fs://bucket.volume/path", arg)
+		}
+		if len(parts) == 3 {
+			p.Host = parts[2]
+		}
+		p.inBucket, p.Volume, p.Bucket = true, parts[1], parts[0]
+		p.Key = strings.TrimPrefix(path.Clean("/"+rest), "/")
+		return p, nil
+	}
+	return place{}, fmt.Errorf("%s: unknown scheme; use /volume/bucket/path, s3://, ofs:// or o3fs://", arg)
+}
+
+// omOf returns the om that the paths name, "" if none does. A command works with only one.
+func omOf(args []string) (host string, err error) {
+	for _, arg := range args {
+		p, _ := parse(arg) // the verb reports an invalid path
+		if host = cmp.Or(host, p.Host); p.Host != "" && p.Host != host {
+			return "", cli.Usagef(
+				"the paths name different metadata servers, %s and %s; use one command for each", host, p.Host)
+		}
+	}
+	return host, nil
+}
+
+// at returns the place of an absolute path below the root.
+func (p place) at(name string) place {
+	name = strings.TrimPrefix(path.Clean("/"+name), "/")
+	p.Volume, name, _ = strings.Cut(name, "/")
+	p.Bucket, p.Key, _ = strings.Cut(name, "/")
+	return p
+}
+
+// child returns the place of something in this folder.
+func (p place) child(name string) place {
+	switch {
+	case p.Volume == "":
+		p.Volume = name
+	case p.Bucket == "":
+		p.Bucket = name
+	default:
+		if p.Key != "" {
+			p.Key += "/"
+		}
+		p.Key += strings.TrimSuffix(name, "/")
+	}
+	return p
+}
+
+// parent returns the folder that contains this place.
+func (p place) parent() place {
+	switch {
+	case p.Key != "":
+		p.Key = strings.TrimPrefix(path.Dir("/"+p.Key), "/")
+	case p.Bucket != "":
+		p.Bucket = ""
+	default:
+		p.Volume = ""
+	}
+	return p
+}
+
+func (p place) String() string {
+	if p.inBucket {
+		return p.root + "/" + p.Key
+	}
+	text := p.root + "/" + p.Volume
+	for _, part := range []string{p.Bucket, p.Key} {
+		if part != "" {
+			text += "/" + part
+		}
+	}
+	return text
+}
+
+// base returns the last part of the path.
+func (p place) base() string {
+	return cmp.Or(p.Key[strings.LastIndexByte(p.Key, '/')+1:], p.Bucket, p.Volume, "/")
+}
+
+// problem is an error in Hadoop's words, which scripts look for.
+type problem string
+
+func (p problem) Error() string { return string(p) }
+
+const (
+	errNotFound    = problem("No such file or directory")
+	errExists      = problem("File exists")
+	errFolder      = problem("Is a directory")
+	errNoFolder    = problem("Is not a directory")
+	errNotEmpty    = problem("Directory is not empty")
+	errAborted     = problem("Delete aborted at user request.")
+	errTooHigh     = problem("Cannot create file under root or volume.")
+	errOtherBucket = problem("Keys cannot move to another bucket; use -cp and -rm")
+)
+
+// named adds a path to an error.
+func named(path any, err error) error { return fmt.Errorf("`%s': %w", path, err) }

@@ -1,0 +1,148 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	iofs "io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+)
+
+func makeFolders(ctx context.Context, f *files, given flags, args []string) error {
+	return f.eachPlace(args, func(p place) error { return f.makeFolder(ctx, p, given.has("p")) })
+}
+
+// makeFolder creates a volume, a bucket, or the empty key of a folder.
+func (f *files) makeFolder(ctx context.Context, p place, parents bool) error {
+	found, err := f.stat(ctx, p)
+	switch {
+	case err == nil && !parents:
+		return named(p, errExists)
+	case err == nil && !found.folder:
+		return named(p, errNoFolder)
+	case !errors.Is(err, errNotFound):
+		return err
+	}
+	if parents {
+		err = f.makeFolder(ctx, p.parent(), true)
+	} else if found, err = f.stat(ctx, p.parent()); err == nil && !found.folder {
+		err = named(p.parent(), errNoFolder)
+	}
+	if err != nil {
+		return err
+	}
+	switch {
+	case p.Bucket == "":
+		return f.store.CreateVolume(ctx, p.Volume, "")
+	case p.Key == "":
+		b, err := f.store.CreateBucket(ctx, client.CreateBucketOptions{Volume: p.Volume, Bucket: p.Bucket,
+			S3: p.Volume == cli.S3Volume})
+		if err == nil {
+			cli.WarnIfHiddenFromS3(f.session.Err, b)
+		}
+		return err
+	}
+	ref := p.KeyRef()
+	ref.Key += "/"
+	return cli.PutKey(ctx, f.store, ref, strings.NewReader(""), client.PutOptions{})
+}
+
+// target returns the place of the copy of a file: in `to` if that is a folder or ends with a slash, else
+// `to` itself.
+func (f *files) target(ctx context.Context, to, name string, many bool) (place, error) {
+	p, err := parse(to)
+	if err != nil {
+		return p, err
+	}
+	found, err := f.stat(ctx, p)
+	switch {
+	case (err == nil && found.folder) || strings.HasSuffix(to, "/"):
+		p = p.child(name)
+	case err != nil && !errors.Is(err, errNotFound):
+		return p, err
+	case many:
+		return p, named(p, errNotFound)
+	}
+	if p.Key == "" {
+		return p, errTooHigh
+	}
+	return p, nil
+}
+
+// free returns an error if there is something at a place.
+func (f *files) free(ctx context.Context, p place) error {
+	_, err := f.stat(ctx, p)
+	if err == nil {
+		return named(p, errExists)
+	}
+	if errors.Is(err, errNotFound) {
+		return nil
+	}
+	return err
+}
+
+func put(ctx context.Context, f *files, given flags, args []string) error {
+	sources, to := args[:len(args)-1], args[len(args)-1]
+	for _, source := range sources {
+		source = strings.TrimPrefix(source, "file://")
+		p, err := f.target(ctx, to, filepath.Base(source), len(sources) > 1)
+		if err == nil && !given.has("f") {
+			err = f.free(ctx, p)
+		}
+		if err == nil {
+			err = f.storeAll(ctx, source, p)
+		}
+		if err != nil {
+			f.failed(err)
+		}
+	}
+	return nil
+}
+
+// storeAll stores a file, or everything in a folder.
+func (f *files) storeAll(ctx context.Context, source string, p place) error {
+	if info, err := os.Stat(source); source == "-" || err != nil || !info.IsDir() {
+		return f.storeFile(ctx, source, p)
+	}
+	return filepath.WalkDir(source, func(name string, e iofs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		inside, err := filepath.Rel(source, name)
+		if err != nil {
+			return err
+		}
+		at := p
+		if inside != "." {
+			at = p.child(filepath.ToSlash(inside))
+		}
+		if e.IsDir() {
+			return f.makeFolder(ctx, at, true)
+		}
+		return f.storeFile(ctx, name, at)
+	})
+}
+
+func (f *files) storeFile(ctx context.Context, source string, p place) error {
+	err := cli.StoreFile(ctx, f.session, f.store, source, p.KeyRef(), client.PutOptions{})
+	if errors.Is(err, cli.FileNotFound) {
+		return named(source, errNotFound)
+	}
+	return missing(p, err)
+}
+
+func touch(ctx context.Context, f *files, given flags, args []string) error {
+	return f.eachPlace(args, func(p place) error {
+		if _, err := f.stat(ctx, p); !errors.Is(err, errNotFound) {
+			return err // an existing key keeps its date, which is that of its bytes
+		}
+		if given.has("c") {
+			return nil
+		}
+		return missing(p, cli.PutKey(ctx, f.store, p.KeyRef(), strings.NewReader(""), client.PutOptions{}))
+	})
+}

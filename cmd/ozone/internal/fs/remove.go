@@ -1,0 +1,110 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+)
+
+// keysOf returns the names of the keys of a file or a folder, and their common prefix.
+func (f *files) keysOf(ctx context.Context, from file) (names []string, prefix string, err error) {
+	if !from.folder {
+		return []string{from.Key}, from.Key, nil
+	}
+	prefix = from.Key + "/"
+	err = f.keys(ctx, from.place, prefix, "", func(name string, _ *client.ObjectInfo) error {
+		names = append(names, name)
+		return nil
+	})
+	return names, prefix, err
+}
+
+func remove(ctx context.Context, f *files, given flags, args []string) error {
+	for _, arg := range args {
+		found, err := f.expand(ctx, arg)
+		if err != nil && !(given.has("f") && errors.Is(err, errNotFound)) {
+			f.failed(err)
+		}
+		for _, entry := range found {
+			if err := f.remove(ctx, entry, given); err != nil {
+				f.failed(err)
+				continue
+			}
+			if err := f.session.Printf("Deleted %s\n", entry.place); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// safeLimit is how many files -safely deletes without asking: the default of Hadoop.
+const safeLimit = 100
+
+func (f *files) remove(ctx context.Context, entry file, given flags) error {
+	switch {
+	case entry.Volume == "":
+		return errors.New("the root cannot be deleted")
+	case entry.Bucket == "":
+		return fmt.Errorf(`%s is a volume; use "ozone sh volume delete -r %s"`, entry.place, entry.Volume)
+	case entry.Key == "":
+		return fmt.Errorf(`%s is a bucket; use "ozone sh bucket delete -r %s/%s"`,
+			entry.place, entry.Volume, entry.Bucket)
+	case entry.folder && !given.has("r", "R"):
+		return named(entry.place, errFolder)
+	}
+	names, _, err := f.keysOf(ctx, entry)
+	if err != nil {
+		return err
+	}
+	if given.has("safely") && len(names) > safeLimit {
+		fmt.Fprintf(f.session.Err, "Proceed deleting %d files? (Y or N) ", len(names))
+		var answer string
+		_, _ = fmt.Fscanln(f.session.In, &answer) // no answer means no
+		if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
+			return named(entry.place, errAborted)
+		}
+	}
+	return f.deleteKeys(ctx, entry.BucketRef(), names)
+}
+
+func (f *files) deleteKeys(ctx context.Context, ref client.BucketRef, names []string) error {
+	for page := range slices.Chunk(names, cli.ListPage) {
+		doomed := make([]client.DeleteKey, len(page))
+		for i, name := range page {
+			doomed[i].Key = name
+		}
+		results, err := f.store.DeleteObjects(ctx, ref, doomed, "")
+		for _, r := range results {
+			err = errors.Join(err, r.Err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func removeFolders(ctx context.Context, f *files, given flags, args []string) error {
+	return f.each(ctx, args, func(found file) error {
+		if !found.folder || found.Key == "" {
+			return named(found.place, errNoFolder)
+		}
+		names, prefix, err := f.keysOf(ctx, found)
+		if err != nil {
+			return err
+		}
+		if len(names) > 1 || (len(names) == 1 && names[0] != prefix) {
+			if given.has("ignore-fail-on-non-empty") {
+				return nil
+			}
+			return named(found.place, errNotEmpty)
+		}
+		return f.deleteKeys(ctx, found.BucketRef(), names)
+	})
+}

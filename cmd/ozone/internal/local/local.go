@@ -1,0 +1,165 @@
+// Package local provides the commands of "ozone local". The cluster itself is in package standalone.
+package local
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+// NewCommand returns "ozone local".
+func NewCommand(s *cli.Session) *cobra.Command {
+	return cli.NewGroup("local", "Run a whole cluster in this process",
+		`Run a whole cluster in this process.
+
+  ozone local run`,
+		newLocalRunCommand(s), newOMCommand(s))
+}
+
+func newLocalRunCommand(s *cli.Session) *cobra.Command {
+	o := standalone.Options{DataDir: defaultDataDir(s.Home)}
+	cmd := &cobra.Command{
+		Use:   "run",
+		Short: "Run the metadata server, datanodes and the S3 gateway in this process",
+		Long: `Run the metadata server, datanodes and the S3 gateway in this process until Ctrl-C. These are
+the servers of a real cluster, with the same durability. The data remains in the data directory,
+and the next start uses it again.
+
+  ozone local run
+  ozone local run --ephemeral --s3g-port 0 --om-port 0
+  ozone local run --datanodes 3 -D ozone.scm.block.size=64MB
+
+Then, in another terminal, "ozone sh volume list" or any S3 client.
+
+The store is open: anyone who can connect to its ports can read and delete everything. So it
+listens only on this machine, unless --host is given. With
+
+  ozone local run -D ozone.security.enabled=true
+
+it is secure: requests must be signed with a secret from "ozone s3 getsecret".`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("om") {
+				return cli.Usagef(
+					"ozone local run does not use --om; --host and --om-port say where the metadata server listens")
+			}
+			return runLocal(cmd.Context(), s, o, cmd.Flags())
+		},
+	}
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&o.DataDir, "data-dir", o.DataDir,
+		"data directory, `DIR`, or several on different disks, as in /disk{1...4}")
+	f.BoolVar(&o.Ephemeral, "ephemeral", false, "store the data in a temporary directory, which is removed at the end")
+	f.IntVar(&o.Datanodes, "datanodes", 1, "number of datanodes, `N`")
+	f.Int("replication", 0,
+		"copies of each block, `1|3` (default: 3 with three or more datanodes, else 1)")
+	f.Int("s3g-port", 9878, "`port` of the S3 endpoint; 0 picks one")
+	f.Int("om-port", 9862,
+		"`port` of the metadata server, where the other commands find the cluster; 0 picks one")
+	f.String("host", "127.0.0.1", "`address` to listen on; 0.0.0.0 lets other machines in")
+	f.String("log-level", "error",
+		"least severe `level` to log on standard error: debug, info, warn or error")
+	return cmd
+}
+
+// defaultDataDir returns ~/.ozone/local, or "" without a home directory.
+func defaultDataDir(home string) string {
+	if home == "" {
+		return ""
+	}
+	return filepath.Join(home, ".ozone", "local")
+}
+
+func runLocal(ctx context.Context, s *cli.Session, o standalone.Options, flags *pflag.FlagSet) error {
+	if o.Ephemeral && !flags.Changed("data-dir") {
+		o.DataDir = "" // the system's temporary directory
+	}
+	if o.DataDir == "" && !o.Ephemeral {
+		return cli.Usagef("--data-dir is required: there is no home directory")
+	}
+	c, err := s.Config()
+	if err != nil {
+		return err
+	}
+	if err := configure(c, flags); err != nil {
+		return err
+	}
+	for _, warning := range c.WithoutEffect(standalone.WhyUnused) {
+		fmt.Fprintln(s.Err, "Warning:", warning)
+	}
+	if dirs := cli.ExpandFolders(o.DataDir); len(dirs) > 1 {
+		o.DataDirs, o.OM = dirs, OMProcess(s)
+	}
+	o.Conf, o.Log, o.Announce = c, daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(c)), s.Running
+	return daemon.Serve(ctx, "ozone", c, o.Log,
+		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
+			o.Traces, o.OwnsProcess = traces, true
+			began := time.Now()
+			cluster, err := standalone.Start(ctx, o)
+			if err != nil {
+				return nil, cli.StartError(err, "--s3g-port and --om-port choose other ports, 0 picks free ones",
+					"--data-dir names another, --ephemeral uses a temporary one")
+			}
+			printReady(s.Out, cluster, o.Ephemeral, time.Since(began))
+			return service{cluster, s.Out}, nil
+		})
+}
+
+// service is a cluster that prints when it is being closed.
+type service struct {
+	*standalone.Cluster
+	out io.Writer
+}
+
+// Close implements daemon.Service.
+func (s service) Close() error {
+	fmt.Fprintln(s.out, "Stopping.")
+	return s.Cluster.Close()
+}
+
+// configure adds the defaults of the command, and sets the keys for which flags are given.
+func configure(c *conf.Config, flags *pflag.FlagSet) error {
+	const s3, om = "ozone.s3g.http-address", cli.OMAddressKey
+	byDefault := func(flag string) string { return flags.Lookup(flag).DefValue }
+	if err := c.SetDefaults(map[string]string{
+		s3:               net.JoinHostPort(byDefault("host"), byDefault("s3g-port")),
+		om:               net.JoinHostPort(byDefault("host"), byDefault("om-port")),
+		"mini.log.level": byDefault("log-level"),
+	}); err != nil {
+		return err
+	}
+	for _, f := range []struct{ flag, key string }{
+		{"s3g-port", s3}, {"om-port", om}, {"host", s3}, {"host", om},
+		{"replication", "ozone.server.default.replication"}, {"log-level", "mini.log.level"},
+	} {
+		if !flags.Changed(f.flag) {
+			continue
+		}
+		value := flags.Lookup(f.flag).Value.String()
+		if f.key == s3 || f.key == om { // the flag replaces one half of the address
+			host, port, _ := net.SplitHostPort(cmp.Or(c.String(f.key), "127.0.0.1:0")) // conf has checked the address
+			if f.flag == "host" {
+				value = net.JoinHostPort(cmp.Or(value, host), port)
+			} else {
+				value = net.JoinHostPort(host, value)
+			}
+		}
+		if err := c.Set(f.key, value, "command line --"+f.flag); err != nil {
+			return cli.Usagef("%v", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package local
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+// Flags override settings, which override the defaults of the command.
+func TestPrecedence(t *testing.T) {
+	const defines = "ozone.replication=1 ozone.s3g.http-address=0.0.0.0:77 ozone.om.address=om:78 mini.log.level=info"
+	for _, test := range []struct{ defines, flags, want string }{
+		{"", "", "127.0.0.1:9878 127.0.0.1:9862 error 3"},
+		{"", "--host ::1 --om-port 0", "[::1]:9878 [::1]:0 error 3"},
+		{defines, "", "0.0.0.0:77 om:78 info 1"},
+		{defines, "--s3g-port 5 --log-level warn", "0.0.0.0:5 om:78 warn 1"},
+		{defines, "--host h --replication 3", "h:77 h:78 info 3"},
+	} {
+		c, err := conf.Load(conf.Options{Defines: strings.Fields(test.defines)})
+		flags := newLocalRunCommand(&cli.Session{}).Flags()
+		if err := errors.Join(err, flags.Parse(strings.Fields(test.flags)), configure(c, flags)); err != nil {
+			t.Fatal(err)
+		}
+		got := fmt.Sprintf("%s %s %s %d", c.String("ozone.s3g.http-address"), c.String("ozone.om.address"),
+			c.String("mini.log.level"), c.Int("ozone.replication"))
+		if got != test.want {
+			t.Errorf("%q with %q gives %s, want %s", test.flags, test.defines, got, test.want)
+		}
+	}
+}
+
+func TestShellHint(t *testing.T) {
+	const command = "ozone sh bucket path bucket1"
+	if got := shellHint("localhost:9862", command); got != "ozone sh bucket path bucket1" {
+		t.Error(got)
+	}
+	if got := shellHint("localhost:1", command); got != "ozone sh bucket path bucket1 --om localhost:1" {
+		t.Error(got)
+	}
+}
+
+func TestPrintReady(t *testing.T) {
+	c, err := standalone.Start(t.Context(), standalone.Options{Ephemeral: true, DataDir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	var out strings.Builder
+	printReady(&out, c, true, time.Second)
+	for _, line := range []string{"S3 endpoint   " + c.Endpoint(), "web console   " + c.Endpoint(), "om            " + c.OMAddress()} {
+		if !strings.Contains(out.String(), "  "+line+"\n") {
+			t.Errorf("%q is missing:\n%s", line, out.String())
+		}
+	}
+}

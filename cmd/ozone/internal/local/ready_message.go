@@ -1,0 +1,76 @@
+package local
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+// printReady prints the addresses of the cluster and commands to try.
+func printReady(w io.Writer, c *standalone.Cluster, ephemeral bool, took time.Duration) {
+	endpoint, om, data := cli.ForPeople(c.Endpoint()), cli.ForPeople(c.OMAddress()), strings.Join(c.Folders(), " ")
+	if ephemeral {
+		data += " (removed at the end)"
+	}
+	fmt.Fprintf(w, `Mini Ozone is ready, after %.2f s.
+
+  S3 endpoint   %s
+  om            %s
+`, took.Seconds(), cli.Listeners(c.Endpoint(), c.TLSEndpoint()), cli.Listeners(c.OMAddress()))
+	if console := c.Console(); console != "" {
+		fmt.Fprintf(w, "  web console   %s\n", cli.Listeners(console))
+	}
+	if pages := cli.Listeners(c.OMPages(), c.GatewayPages()); pages != "" {
+		if c.Secure() {
+			pages += " (any name, password from `ozone admin token`)"
+		}
+		fmt.Fprintf(w, "  web pages     %s\n", pages)
+	}
+	fmt.Fprintf(w, `  data          %s
+  datanodes     %d, replication %d
+`, data, c.Datanodes(), c.Replication())
+	if c.Secure() {
+		printSecure(w, c.AdminKeyFile(), endpoint, om)
+	} else {
+		printOpen(w, endpoint, om)
+	}
+	fmt.Fprint(w, "\nCtrl-C stops it.\n")
+}
+
+func printOpen(w io.Writer, endpoint, om string) {
+	fmt.Fprintf(w, `
+OPEN MODE: authentication is off. Anyone who can connect to these ports can read and
+delete everything.
+
+Try in another terminal:
+
+  export AWS_ACCESS_KEY_ID=thisisakey AWS_SECRET_ACCESS_KEY=any AWS_DEFAULT_REGION=us-east-1
+  aws --endpoint-url %s s3 mb s3://bucket1
+  %s
+`, endpoint, shellHint(om, "ozone sh bucket path bucket1"))
+}
+
+// printSecure prints how to create a user, which every request needs.
+func printSecure(w io.Writer, keyFile, endpoint, om string) {
+	fmt.Fprintf(w, `  admin key     %s
+
+SECURE MODE: requests must be signed by a user. Create one in another terminal:
+
+  eval "$(%s)"
+  export AWS_DEFAULT_REGION=us-east-1
+  aws --endpoint-url %s s3 mb s3://bucket1
+`, keyFile, shellHint(om, "ozone s3 getsecret -u alice -e"), endpoint)
+}
+
+// shellHint adds --om to command unless om uses the default port.
+func shellHint(om, command string) string {
+	if _, port, err := net.SplitHostPort(om); err == nil && port == "9862" {
+		return command
+	}
+	return command + " --om " + om
+}

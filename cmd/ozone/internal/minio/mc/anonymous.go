@@ -1,0 +1,113 @@
+package mc
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+)
+
+func (s *session) newAnonymousCommand() *cobra.Command {
+	set := command("set private|download|upload|public ALIAS/BUCKET[/PREFIX]...", "Set what anonymous users may do",
+		func(ctx context.Context, args []string) error { return s.setAnonymous(ctx, args[0], args[1:]) })
+	set.Long = `Set what anyone may do without an access key, in a bucket or below a prefix such as docs/.
+
+  private    nothing, also in the folders below; "none" means the same
+  download   list and download
+  upload     upload, overwrite and delete
+  public     all of these
+
+A folder also has the access of the folders above it.`
+	get := s.bucketCommand("get ALIAS/BUCKET[/PREFIX]", "Show what anonymous users may do", s.getAnonymous)
+	list := s.bucketCommand("list ALIAS/BUCKET[/PREFIX]", "List what anonymous users may do in each folder",
+		s.listAnonymous)
+	setJSON := command("set-json FILE ALIAS/BUCKET...", "Set the bucket policy",
+		func(ctx context.Context, args []string) error {
+			content, err := os.ReadFile(args[0])
+			if err != nil {
+				return err
+			}
+			return s.eachBucket(ctx, args[1:], func(ctx context.Context, t target) error {
+				return t.SetBucketPolicy(ctx, t.bucket, string(content))
+			})
+		})
+	getJSON := s.bucketCommand("get-json ALIAS/BUCKET", "Print the bucket policy",
+		func(ctx context.Context, t target) error {
+			content, err := t.GetBucketPolicy(ctx, t.bucket)
+			fmt.Fprintln(s.out, content)
+			return err
+		})
+	cmd := group("anonymous", "Manage the access of anonymous users", set, get, list, setJSON, getJSON)
+	cmd.Aliases = []string{"policy"}
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { // the oldest form: policy download ALIAS/BUCKET
+		if len(args) < 2 {
+			return run(cmd, args)
+		}
+		if _, known := cli.AnonymousAccess[args[0]]; known {
+			return s.setAnonymous(cmd.Context(), args[0], args[1:])
+		}
+		return run(cmd, args)
+	}
+	return cmd
+}
+
+func (s *session) setAnonymous(ctx context.Context, word string, paths []string) error {
+	access, ok := cli.AnonymousAccess[word]
+	if !ok {
+		return fmt.Errorf("%q is none of private, download, upload and public", word)
+	}
+	return s.eachBucket(ctx, paths, func(ctx context.Context, t target) error {
+		old, err := t.GetBucketPolicy(ctx, t.bucket)
+		if err != nil {
+			return err
+		}
+		content, err := authz.SetPublicRights([]byte(old), t.bucket, t.key, access)
+		if err != nil {
+			return err
+		}
+		if err := t.SetBucketPolicy(ctx, t.bucket, string(content)); err != nil { // "" deletes the policy
+			return err
+		}
+		return s.confirmAnonymous(ctx, t, word)
+	})
+}
+
+// confirmAnonymous asks what is public after a change, and fails if other rules defeat the change. The exception is a
+// folder for uploads in a bucket for downloads, which is common.
+func (s *session) confirmAnonymous(ctx context.Context, t target, word string) error {
+	public, err := s.publicAccess(ctx, t)
+	if err != nil {
+		return fmt.Errorf("the policy is set, but its effect is unknown: %w", err)
+	}
+	wanted, notes := cli.AnonymousAccess[word], remarks(t, public)
+	tooOpen := (public.Write && !wanted.Write) || (wanted == authz.Rights{} && public.Any())
+	tooClosed := (wanted.Read && !public.Read) || (wanted.List && !public.List) || (wanted.Write && !public.Write)
+	switch {
+	case tooOpen && public.ByObjectACL:
+		return fmt.Errorf("the object still has a public ACL: run \"aws s3api put-object-acl --bucket %s --key KEY "+
+			"--acl private\" with the key %q", t.bucket, public.Prefix)
+	case tooOpen && public.ByACL:
+		return fmt.Errorf("anyone can still %s, and the bucket has a public ACL: choose Private in the console, or "+
+			"run \"aws s3api put-bucket-acl --bucket %s --acl private\"", describe(public.PublicAccess), t.bucket)
+	case tooOpen:
+		return fmt.Errorf("anyone can still %s: close the shorter prefix that \"mc anonymous list %s/%s\" shows, or "+
+			"edit the policy with get-json and set-json", describe(public.PublicAccess), t.alias, t.bucket)
+	case tooClosed:
+		return fmt.Errorf("the policy is saved, but the access is `%s`, not `%s`: turn off RestrictPublicBuckets in "+
+			"the bucket's public access block, or remove the Deny that get-json shows; \"set private\" withdraws "+
+			"the saved rights", accessWord(public.PublicAccess), word)
+	case public.Rights != wanted:
+		notes = fmt.Sprintf("Together with the other rules of the bucket, the access is `%s`.\n%s",
+			accessWord(public.PublicAccess), notes)
+	}
+	if t.key != "" && !strings.HasSuffix(t.key, "/") {
+		notes += fmt.Sprintf("This applies to all names that begin with %q. A folder ends with a slash.\n", t.key)
+	}
+	return s.printf("Access permission for `%s` is set to `%s`\n%s", t, word, notes)
+}

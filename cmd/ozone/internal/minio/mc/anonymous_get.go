@@ -1,0 +1,155 @@
+package mc
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/console/api"
+)
+
+func (s *session) getAnonymous(ctx context.Context, t target) error {
+	public, err := s.publicAccess(ctx, t)
+	if err != nil {
+		return err
+	}
+	word := accessWord(public.PublicAccess)
+	fields := document{"bucket": t.String(), "permission": word, "objectACLsNotCovered": public.ObjectACLs}
+	return s.print(fields, "Access permission for `%s` is `%s`\n%s", t, word, remarks(t, public))
+}
+
+func (s *session) listAnonymous(ctx context.Context, t target) error {
+	public, err := s.publicAccess(ctx, t)
+	if err != nil {
+		return err
+	}
+	public.More = public.More && len(public.Folders) == 0
+	names := map[string]string{"download": "readonly", "upload": "writeonly", "public": "readwrite", "custom": "custom"}
+	for _, folder := range append([]authz.PublicAccess{public.PublicAccess}, public.Folders...) {
+		if !folder.Any() {
+			continue
+		}
+		resource, name := t.bucket+"/"+folder.Prefix+"*", names[accessWord(folder)]
+		if err := s.print(document{"bucket": resource, "permission": name}, "%s => %s\n", resource, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// accessWord returns the word of "anonymous set" that means exactly this access, or "custom".
+func accessWord(public authz.PublicAccess) string {
+	for _, word := range []string{"private", "download", "upload", "public"} {
+		if cli.AnonymousAccess[word] == public.Rights && !public.More {
+			return word
+		}
+	}
+	return "custom"
+}
+
+// remarks returns lines with what the word for the access does not say.
+func remarks(t target, public api.PublicAccess) string {
+	var lines strings.Builder
+	custom := accessWord(public.PublicAccess) == "custom"
+	explained := len(public.Folders) > 0 || public.ByObjectACL
+	if public.Write || (custom && (public.Read || public.List || public.ListUploads || !explained)) {
+		fmt.Fprintf(&lines, "Anyone can %s.\n", describe(public.PublicAccess))
+	}
+	if custom {
+		for _, folder := range public.Folders {
+			fmt.Fprintf(&lines, "In `%s/%s/%s`, anyone can %s.\n", t.alias, t.bucket, folder.Prefix, describe(folder))
+		}
+	}
+	if public.ByObjectACL {
+		fmt.Fprintf(&lines, "The ACL of the object `%s` gives access to anyone.\n", t)
+	}
+	if public.OpenMode {
+		lines.WriteString("This has no effect while the store is in open mode, in which anyone can do everything.\n")
+	} else if public.ObjectACLs {
+		lines.WriteString("This does not cover the ACLs of the objects below this path, which can allow more.\n")
+	}
+	return lines.String()
+}
+
+// describe completes the sentence "Anyone can".
+func describe(public authz.PublicAccess) string {
+	var verbs []string
+	if public.List {
+		verbs = append(verbs, "list")
+	}
+	if public.Read {
+		verbs = append(verbs, "download")
+	}
+	if public.Write {
+		verbs = append(verbs, "upload", "overwrite")
+	}
+	if public.Delete {
+		verbs = append(verbs, "delete")
+	}
+	if public.ListUploads && !public.List {
+		verbs = append(verbs, "see the names of unfinished uploads")
+	}
+	if len(verbs) == 0 {
+		return "make certain requests"
+	}
+	if public.More && public.Rights != (authz.Rights{}) {
+		verbs = append(verbs, "make certain other requests")
+	}
+	return english.WordSeries(verbs, "and")
+}
+
+// publicAccess asks the store what is public at t. Other kinds of stores do not answer, so their policy is evaluated.
+func (s *session) publicAccess(ctx context.Context, t target) (public api.PublicAccess, err error) {
+	prefix := strings.TrimRight(t.key, "*")
+	query := url.Values{"ozone-public": {""}, "prefix": {prefix}}
+	address, err := t.Presign(ctx, http.MethodGet, t.bucket, "", presignedFor, query)
+	if err != nil {
+		return public, err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
+	if err != nil {
+		return public, err
+	}
+	client, err := s.httpClient()
+	if err != nil {
+		return public, err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return public, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	switch status := response.StatusCode; {
+	case status == http.StatusOK && strings.Contains(response.Header.Get("Content-Type"), "json"):
+		err = json.NewDecoder(response.Body).Decode(&public)
+		return public, err
+	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
+		return public, fmt.Errorf("the store cannot say what is public: %s", response.Status)
+	}
+	return publicByPolicy(ctx, t, prefix)
+}
+
+// presignedFor allows for a clock that differs from that of the store.
+const presignedFor = 15 * time.Minute
+
+func publicByPolicy(ctx context.Context, t target, prefix string) (public api.PublicAccess, err error) {
+	public.ObjectACLs = true // the store may have them
+	content, err := t.GetBucketPolicy(ctx, t.bucket)
+	if err != nil || content == "" {
+		return public, err
+	}
+	b := authz.Bucket{Name: t.bucket}
+	if b.Policy, err = authz.Parse([]byte(content), ""); err != nil {
+		return public, fmt.Errorf("%w; \"mc anonymous get-json\" prints the policy", err)
+	}
+	public.PublicAccess, public.Folders = b.PublicAccess(prefix, nil), b.PublicFolders(prefix, nil)
+	return public, nil
+}

@@ -1,0 +1,134 @@
+package mc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/minio/minio-go/v7"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+)
+
+// filter are the flags that select files and objects. These must meet all conditions.
+type filter struct {
+	name, path, regex, older, newer, larger, smaller string
+	exclude                                          []string
+}
+
+func (q *filter) addAges(f *pflag.FlagSet) {
+	f.StringVar(&q.older, "older-than", "", "`age`, such as 12h or 7d")
+	f.StringVar(&q.newer, "newer-than", "", "`age`, such as 12h or 7d")
+}
+
+// condition returns a function that reports whether a file or an object meets the conditions.
+func (q *filter) condition(now time.Time) (func(name string, e entry) bool, error) {
+	var before, after time.Time
+	for flag, at := range map[*string]*time.Time{&q.older: &before, &q.newer: &after} {
+		if *flag == "" {
+			continue
+		}
+		age, err := conf.ParseDuration(*flag)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not an age such as 12h or 7d", *flag)
+		}
+		*at = now.Add(-age)
+	}
+	var above, below uint64
+	for flag, size := range map[*string]*uint64{&q.larger: &above, &q.smaller: &below} {
+		if *flag == "" {
+			continue
+		}
+		var err error
+		if *size, err = humanize.ParseBytes(*flag); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := path.Match(q.name, ""); err != nil {
+		return nil, fmt.Errorf("--name: %w", err)
+	}
+	expression, err := regexp.Compile(q.regex)
+	if err != nil {
+		return nil, fmt.Errorf("--regex: %w", err)
+	}
+	within, excluded := wildcards(q.path), wildcards(q.exclude...)
+	return func(name string, e entry) bool {
+		matches, _ := path.Match(q.name, path.Base(name)) // the pattern is valid
+		return (q.name == "" || matches) && (q.path == "" || within.MatchString(name)) &&
+			expression.MatchString(name) &&
+			(len(q.exclude) == 0 || !excluded.MatchString(name)) &&
+			(before.IsZero() || e.modified.Before(before)) && (after.IsZero() || e.modified.After(after)) &&
+			(q.larger == "" || uint64(e.size) > above) && (q.smaller == "" || uint64(e.size) < below)
+	}, nil
+}
+
+// wildcards returns an expression for patterns in which * also matches slashes.
+func wildcards(patterns ...string) *regexp.Regexp {
+	quoted := regexp.QuoteMeta(strings.Join(patterns, "\n"))
+	return regexp.MustCompile("^(" + strings.NewReplacer(`\*`, ".*", `\?`, ".", "\n", "|").Replace(quoted) + ")$")
+}
+
+func (s *session) newFindCommand() *cobra.Command {
+	var q filter
+	var program string
+	cmd := command("find ALIAS[/BUCKET[/PREFIX]]...", "Print the paths of objects that meet all conditions",
+		func(ctx context.Context, args []string) error {
+			wanted, err := q.condition(time.Now())
+			if err != nil {
+				return err
+			}
+			return s.eachBucketOrAll(ctx, args, func(ctx context.Context, t target) error {
+				return t.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
+					name := t.alias + "/" + t.bucket + "/" + o.Key
+					switch {
+					case !wanted(name, entry{o.Size, o.LastModified}):
+						return nil
+					case program != "":
+						return s.execute(ctx, program, name)
+					}
+					return s.print(objectDocument(name, o), "%s\n", name)
+				})
+			})
+		})
+	f := cmd.Flags()
+	f.StringVar(&q.name, "name", "", "`pattern` of the names, such as *.jpg")
+	f.StringVar(&q.path, "path", "", "`pattern` of the paths, such as */2026/*.jpg")
+	f.StringVar(&q.regex, "regex", "", "regular `expression` that the paths contain")
+	f.StringSliceVar(&q.exclude, "ignore", nil, "`pattern` of paths to omit")
+	q.addAges(f)
+	f.StringVar(&q.larger, "larger", "", "`size`, such as 10MiB")
+	f.StringVar(&q.smaller, "smaller", "", "`size`, such as 10MiB")
+	f.StringVar(&program, "exec", "",
+		"run a `command` for each object; {} is its path, {base} its name, and {dir} its folder")
+	return cmd
+}
+
+// execute runs a command for an object. "mc" is this program.
+func (s *session) execute(ctx context.Context, command, name string) error {
+	words := strings.Fields(command)
+	if len(words) == 0 {
+		return errors.New("--exec: there is no command")
+	}
+	for i := range words {
+		words[i] = strings.NewReplacer("{}", name, "{base}", path.Base(name), "{dir}", path.Dir(name)).Replace(words[i])
+	}
+	if words[0] == "mc" {
+		global := []string{"--config-dir", s.configDir, fmt.Sprint("--insecure=", s.insecure)}
+		if code := Main(ctx, append(global, words[1:]...), s.in, s.out, s.errs, s.getenv); code != 0 {
+			return fmt.Errorf("the command failed for %s", name)
+		}
+		return nil
+	}
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.in, cli.Raw(s.out), cli.Raw(s.errs)
+	return cmd.Run()
+}

@@ -1,0 +1,211 @@
+package mc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"mime"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+)
+
+// folder is a folder of this machine, or the objects of a bucket below a prefix.
+type folder interface {
+	// list calls f for each file, with its path in the folder.
+	list(ctx context.Context, f func(name string, e entry) error) error
+	// get opens a file.
+	get(ctx context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error)
+	put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions) error
+	remove(ctx context.Context, name string) error
+	String() string
+}
+
+// entry is a file in a listing.
+type entry struct {
+	size     int64
+	modified time.Time
+}
+
+// disk is a folder of this machine.
+type disk struct{ dir string }
+
+func (d disk) String() string { return d.dir }
+
+func (d disk) path(name string) string { return filepath.Join(d.dir, filepath.FromSlash(name)) }
+
+func (d disk) list(ctx context.Context, f func(string, entry) error) error {
+	top := d.dir + "/" // with the slash, a link to a folder is followed, and a file is an error
+	return filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrNotExist) && path == top {
+			return nil // the target of a copy is created
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil || e.IsDir() {
+			return err
+		}
+		info, err := os.Stat(path)
+		if err != nil || !info.Mode().IsRegular() {
+			return err
+		}
+		name, err := filepath.Rel(d.dir, path)
+		if err != nil {
+			return err
+		}
+		return f(filepath.ToSlash(name), entry{info.Size(), info.ModTime()})
+	})
+}
+
+func (d disk) get(_ context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
+	o := minio.PutObjectOptions{ContentType: mime.TypeByExtension(path.Ext(name))}
+	f, size, err := cli.OpenFile(d.path(name))
+	return f, o, size, err
+}
+
+func (d disk) put(_ context.Context, name string, content io.Reader, _ int64, _ minio.PutObjectOptions) error {
+	if !filepath.IsLocal(filepath.FromSlash(name)) {
+		return fmt.Errorf("the key %q would be a file outside the folder", name)
+	}
+	target := d.path(name)
+	if err := os.MkdirAll(filepath.Dir(target), 0o777); err != nil {
+		return err
+	}
+	return cli.WriteFile(target, true, func(w io.Writer) error {
+		_, err := io.Copy(w, content)
+		return err
+	})
+}
+
+func (d disk) remove(ctx context.Context, name string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return os.Remove(d.path(name))
+}
+
+// objects are the objects of a bucket whose keys begin with the key of the target.
+type objects struct{ target }
+
+func (b objects) list(ctx context.Context, f func(string, entry) error) error {
+	return b.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
+		name := strings.TrimPrefix(o.Key, b.key)
+		if name == "" || strings.HasSuffix(name, "/") {
+			return nil // an empty folder
+		}
+		return f(name, entry{o.Size, o.LastModified})
+	})
+}
+
+func (b objects) get(ctx context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
+	var options minio.PutObjectOptions
+	o, err := b.GetObject(ctx, b.bucket, b.key+name, minio.GetObjectOptions{VersionID: b.version})
+	if err != nil {
+		return nil, options, 0, err
+	}
+	info, err := o.Stat()
+	if err != nil {
+		return nil, options, 0, errors.Join(err, o.Close())
+	}
+	options.UserMetadata = info.UserMetadata
+	for _, name := range headers {
+		setHeader(&options, name, info.Metadata.Get(name))
+	}
+	if info.UserTagCount > 0 {
+		set, err := b.GetObjectTagging(ctx, b.bucket, b.key+name, minio.GetObjectTaggingOptions{VersionID: b.version})
+		if err != nil {
+			return nil, options, 0, errors.Join(err, o.Close())
+		}
+		options.UserTags = set.ToMap()
+	}
+	return o, options, info.Size, nil
+}
+
+func (b objects) put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions) error {
+	_, err := b.PutObject(ctx, b.bucket, b.key+name, content, size, o)
+	return err
+}
+
+func (b objects) remove(ctx context.Context, name string) error {
+	return b.RemoveObject(ctx, b.bucket, b.key+name, minio.RemoveObjectOptions{})
+}
+
+// split returns the folder of a path and the name in it, "" if the path is a folder.
+func (s *session) split(p string) (folder, string, error) {
+	local, err := s.isLocal(p)
+	if err != nil {
+		return nil, "", err
+	}
+	if local {
+		if info, err := os.Stat(p); strings.HasSuffix(p, "/") || (err == nil && info.IsDir()) {
+			return disk{p}, "", nil
+		}
+		return disk{filepath.Dir(p)}, filepath.Base(p), nil
+	}
+	t, err := s.target(p)
+	if err == nil && t.bucket == "" {
+		err = fmt.Errorf("%q names no bucket; expected ALIAS/BUCKET", p)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	slash := strings.LastIndexByte(t.key, '/') + 1
+	name := t.key[slash:]
+	t.key = t.key[:slash]
+	return objects{t}, name, nil
+}
+
+// whole returns everything at or below a path as a folder.
+func (s *session) whole(p string) (folder, error) {
+	f, name, err := s.split(p)
+	if err != nil || name == "" {
+		return f, err
+	}
+	if b, ok := f.(objects); ok {
+		b.key += name + "/"
+		return b, nil
+	}
+	return disk{p}, nil
+}
+
+// source is whole for a folder that must exist.
+func (s *session) source(p string) (folder, error) {
+	f, err := s.whole(p)
+	if d, ok := f.(disk); ok && err == nil {
+		_, err = os.Stat(d.dir)
+	}
+	return f, err
+}
+
+// single returns the file or object that a path names. ok is false if it names a folder, even if an object has the
+// same name.
+func (s *session) single(ctx context.Context, p string) (e entry, ok bool, err error) {
+	f, name, err := s.split(p)
+	b, remote := f.(objects)
+	if err != nil || b.key+name == "" {
+		return e, false, err
+	}
+	if !remote {
+		info, err := os.Stat(p)
+		if err != nil {
+			return e, false, err
+		}
+		return entry{info.Size(), info.ModTime()}, true, nil
+	}
+	below := minio.ListObjectsOptions{Prefix: strings.TrimSuffix(b.key+name, "/") + "/", Recursive: true, MaxKeys: 1}
+	for first := range b.ListObjectsIter(ctx, b.bucket, below) {
+		return e, false, first.Err
+	}
+	if name == "" {
+		return e, false, checkEmptySource(f)
+	}
+	info, err := b.StatObject(ctx, b.bucket, b.key+name, minio.StatObjectOptions{})
+	return entry{info.Size, info.LastModified}, err == nil, err
+}

@@ -1,0 +1,83 @@
+package mc
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+)
+
+func (s *session) newShareCommand() *cobra.Command {
+	download := s.shareCommand("download", "Print URLs with which anyone can read the objects", downloadURL)
+	var recursive bool
+	upload := s.shareCommand("upload", "Print commands with which anyone can store the objects",
+		func(ctx context.Context, t target, age time.Duration) (string, error) {
+			return uploadCommand(ctx, t, age, recursive)
+		})
+	upload.Flags().BoolVarP(&recursive, "recursive", "r", false, "allow any object whose key begins with KEY")
+	return group("share", "Create URLs for people without credentials", download, upload)
+}
+
+// shareCommand returns a command that prints what share returns for each object.
+func (s *session) shareCommand(name, short string,
+	share func(ctx context.Context, t target, age time.Duration) (string, error)) *cobra.Command {
+	var expire string
+	cmd := s.bucketCommand(name+" ALIAS/BUCKET/KEY...", short, func(ctx context.Context, t target) error {
+		age, err := conf.ParseDuration(expire)
+		if err != nil {
+			return err
+		}
+		shared, err := share(ctx, t, age)
+		if err != nil {
+			return err
+		}
+		object := t.EndpointURL().JoinPath(t.bucket, t.key).String()
+		d := document{"url": object, "share": shared, "timeLeft": age}
+		return s.print(d, "URL: %s\nExpire: %s\nShare: %s\n\n", object, age, shared)
+	})
+	cmd.Flags().StringVarP(&expire, "expire", "E", "168h", "`time` until they expire, such as 30m, 12h or 7d")
+	return cmd
+}
+
+// downloadURL returns a URL with which anyone can read an object.
+func downloadURL(ctx context.Context, t target, age time.Duration) (string, error) {
+	if _, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{}); err != nil {
+		return "", err
+	}
+	link, err := t.PresignedGetObject(ctx, t.bucket, t.key, age, url.Values{})
+	if err != nil {
+		return "", err
+	}
+	return link.String(), nil
+}
+
+// uploadCommand returns a command with which anyone can store an object, or any object below a prefix.
+func uploadCommand(ctx context.Context, t target, age time.Duration, isPrefix bool) (string, error) {
+	form, key, set := minio.NewPostPolicy(), t.key, (*minio.PostPolicy).SetKey
+	if isPrefix || key == "" || strings.HasSuffix(key, "/") {
+		key, set = t.key+"<NAME>", (*minio.PostPolicy).SetKeyStartsWith
+	}
+	err := errors.Join(form.SetBucket(t.bucket), set(form, t.key), form.SetExpires(time.Now().UTC().Add(age)))
+	if err != nil {
+		return "", err
+	}
+	address, fields, err := t.PresignedPostPolicy(ctx, form)
+	if err != nil {
+		return "", err
+	}
+	fields["key"] = key
+	curl := "curl " + address.String()
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		curl += " -F " + cli.ShellQuote(name+"="+fields[name])
+	}
+	return curl + " -F file=@<FILE>", nil // the file is the last field
+}

@@ -1,0 +1,73 @@
+// Package root is the command line program: it joins the command groups and runs them.
+package root
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+)
+
+// Main runs a command line and returns its exit code. The first SIGINT or
+// SIGTERM ends the command in order, a second one kills the process.
+func Main(args []string) int {
+	if len(args) > 0 && args[0] == "server" {
+		daemon.RestartWithQuietMonitor()
+	}
+	daemon.SpareProcs() // for "local run"
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	// Signals within the first second count as one: timeout(1) sends its signal to the
+	// process and again to the process group.
+	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
+	code := run(ctx, cli.SystemEnvironment(), args)
+	stop()
+	return code
+}
+
+// run runs one command line in the given environment and returns the exit code.
+func run(ctx context.Context, env cli.Environment, args []string) int {
+	s := &cli.Session{Environment: env}
+	return execute(ctx, s, newRootCommand(s), args)
+}
+
+// execute runs one command line with the commands of a session and returns the exit code.
+func execute(ctx context.Context, s *cli.Session, root *cobra.Command, args []string) int {
+	root.SetArgs(longFlags(args))
+	root.SetIn(s.In)
+	root.SetOut(s.Out)
+	root.SetErr(s.Err)
+	cmd, err := root.ExecuteContextC(ctx)
+	return cli.Report(s.Err, cmd, err, s.Verbose)
+}
+
+// longFlags accepts Ozone's long flags with one dash, as in "getconf -confKey KEY" and
+// "admin om decommission -nodeid ID", and those of getconf without a dash.
+func longFlags(args []string) []string {
+	args = slices.Clone(args)
+	for i, a := range args {
+		name, value, has := strings.Cut(a, "=")
+		if i > 0 && args[i-1] == "getconf" && !strings.HasPrefix(name, "-") {
+			name = "-" + name
+		}
+		group, known := map[string]string{
+			"-confKey": "getconf", "-ozonemanagers": "getconf", "-storagecontainermanagers": "getconf",
+			"-nodeid": "admin", "-hostname": "admin", "-id": "admin",
+		}[name]
+		if !known || !slices.Contains(args[:i], group) {
+			continue
+		}
+		args[i] = "-" + name
+		if has {
+			args[i] += "=" + value
+		}
+	}
+	return args
+}

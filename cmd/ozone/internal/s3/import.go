@@ -1,0 +1,124 @@
+package s3
+
+import (
+	"cmp"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
+)
+
+const importHelp = `Copy buckets from another S3 store: MinIO, AWS, Ceph and others. Without bucket names, all
+buckets are copied. AWS and Ceph are untested as sources.
+
+  ozone s3 import --from http://minio:9000 --access-key minioadmin < secret.txt
+  ozone s3 import --from https://s3.eu-central-1.amazonaws.com --access-key AKIA… photos videos
+
+The secret key is read from the first line of standard input, unless --secret-key is given.
+
+From MinIO, the import also copies users, groups, policies, access keys and quotas, if it has the key
+of an administrator. Without a running server, it reads the files of "mc admin cluster iam export"
+and "mc admin cluster bucket export":
+
+  ozone s3 import --from minio-iam-info.zip
+
+Objects keep their metadata, tags, locks, encryption, dates and ETags, and their versions and delete
+markers. Buckets keep their policies, lifecycle rules and other settings.
+
+The import can be interrupted and repeated. At its end it compares both stores, and prints a line for
+each difference that is left. The first word is its kind:
+
+  missing, outdated   could not be copied
+  different           a user, policy, setting, tag or lock; --overwrite replaces it
+  extra               the other store does not have it, or no longer; --delete removes it
+  kept                a client has written the object to Mini Ozone; it is never deleted
+  unsupported         Mini Ozone cannot have it
+  unchecked           could not be read
+
+The exit code is 0 only if there are no differences but those in the file of --accept.
+
+Access key and secret for Mini Ozone come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. In open
+mode they can be missing.`
+
+// exportedFile returns the content of a zip file, nil if from is the URL of a store.
+func exportedFile(from string) ([]byte, error) {
+	if strings.Contains(from, "://") || !strings.HasSuffix(from, ".zip") {
+		return nil, nil
+	}
+	return os.ReadFile(from)
+}
+
+func newImportCommand(s *cli.Session) *cobra.Command {
+	var o s3import.Options
+	var acceptFile string
+	cmd := &cobra.Command{
+		Use:   "import --from <URL or file> [bucket...]",
+		Short: "Copy buckets from another S3 store",
+		Long:  importHelp,
+		RunE: func(cmd *cobra.Command, buckets []string) error {
+			if o.Keys != "" && len(buckets) != 1 {
+				return cli.Usagef("--keys needs exactly one bucket")
+			}
+			for _, bucket := range buckets {
+				o.Buckets = append(o.Buckets, cli.BucketName(bucket))
+			}
+			if acceptFile != "" {
+				lines, err := os.ReadFile(acceptFile)
+				if err != nil {
+					return err
+				}
+				o.Accept = strings.FieldsFunc(string(lines), func(r rune) bool { return r == '\n' || r == '\r' })
+			}
+			zipped, err := exportedFile(o.From.URL)
+			switch {
+			case err != nil:
+				return err
+			case zipped != nil:
+			case o.From.AccessKey == "":
+				return cli.Usagef("missing option --access-key")
+			case o.From.SecretKey == "":
+				if o.From.SecretKey, err = readLine(s.In); err != nil {
+					return err
+				}
+				if o.From.SecretKey == "" {
+					return cli.Usagef("missing secret key: pass it on standard input, or with --secret-key")
+				}
+			}
+			o.To.AccessKey = cmp.Or(s.Variable("AWS_ACCESS_KEY_ID"), s.User, "ozone")
+			o.To.SecretKey = cmp.Or(s.Variable("AWS_SECRET_ACCESS_KEY"), "any")
+			o.To.SessionToken = s.Variable("AWS_SESSION_TOKEN")
+			var p s3import.Progress
+			r := newImportReport(s, &p)
+			o.Report = r.difference
+			if zipped != nil {
+				err = s3import.Exported(cmd.Context(), zipped, o, &p)
+			} else {
+				err = s3import.Run(cmd.Context(), o, &p)
+			}
+			r.close(err, o.DryRun)
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&o.From.URL, "from", "", "`URL` of the other store, or a zip file that MinIO has exported")
+	f.StringVar(&o.From.AccessKey, "access-key", "", "access `key` for the other store")
+	f.StringVar(&o.From.SecretKey, "secret-key", "",
+		"its `secret`; other users of this machine can see it in the list of processes")
+	f.StringVar(&o.From.SessionToken, "session-token", "", "`token` of temporary credentials")
+	f.StringVar(&o.From.Region, "region", "", "`region` of the other store, if it cannot be found out")
+	f.StringVarP(&o.To.URL, "endpoint", "e", "http://localhost:9878", "`URL` of Mini Ozone's S3 gateway")
+	f.StringVar(&o.Keys, "keys", "",
+		"also copy the keys in this `file`, one on each line, which the listing of the bucket hides")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only print the differences, and change nothing")
+	f.BoolVar(&o.Overwrite, "overwrite", false, "replace users, policies, settings, tags and locks that are different")
+	f.BoolVar(&o.Delete, "delete", false,
+		"remove users, policies, settings, buckets and copied objects that the other store does not have")
+	f.StringVar(&acceptFile, "accept", "",
+		"`file` with lines of differences that may remain; a line that ends with * stands for many")
+	cli.PositiveFlag(f, &o.Threads, "threads", "t", 16, "transfers at a time")
+	return cmd
+}

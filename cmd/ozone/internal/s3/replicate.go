@@ -1,0 +1,173 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
+)
+
+const replicateHelp = `Keep a copy of a bucket in another store: Mini Ozone, MinIO or any other with S3. Gateways send
+each change soon after it was made. A replica repeats mistakes too, so it does not replace a backup.
+
+  ozone replicate add photos https://KEY:SECRET@site2.example.com/photos
+  ozone replicate ls photos
+
+If both buckets have versioning and the other store is a Mini Ozone or MinIO, it gets all versions
+with their ids. Otherwise it gets the current object of each key. docs/replication.md says more.`
+
+// NewReplicateCommand returns "ozone replicate".
+func NewReplicateCommand(s *cli.Session) *cobra.Command {
+	onTargets := func(use, short string, f func(context.Context, cli.Cluster, client.Target) error) *cobra.Command {
+		return &cobra.Command{Use: use, Short: short, Long: short + ".\n\n  ozone replicate " + strings.Fields(use)[0] +
+			" photos https://site2.example.com/photos", RunE: s.OnURI(cli.ParseS3Bucket, eachTarget(f))}
+	}
+	return cli.NewGroup("replicate", "Replicate buckets to other stores", replicateHelp,
+		newAddTargetCommand(s),
+		onTargets("ls <bucket> [<url>]", "Show the targets of a bucket, and how far each one is",
+			func(_ context.Context, _ cli.Cluster, t client.Target) error {
+				return s.Printf("%s/%s (%s): %s\n", t.URL, t.Bucket, replication.ARN(t), replication.Summary(t))
+			}),
+		onTargets("backlog <bucket> [<url>]", "List the changes that have failed or wait",
+			func(ctx context.Context, c cli.Cluster, t client.Target) error { return printBacklog(ctx, s, c, t) }),
+		onTargets("wait <bucket> [<url>]", "Wait until no change waits, then download all copies to compare them",
+			func(ctx context.Context, c cli.Cluster, t client.Target) error {
+				fmt.Fprintf(s.Err, "When no change waits, every copy is downloaded from %s/%s and compared.\n",
+					t.URL, t.Bucket)
+				return awaitTarget(ctx, c, t, differencePatience)
+			}),
+		onTargets("resync <bucket> [<url>]", "Download all copies to compare them, and send what a target lacks",
+			func(ctx context.Context, c cli.Cluster, t client.Target) error {
+				return s.Done(c.ResyncTarget(ctx, t.Source, t.ID), "The resync to %s/%s has begun.\n", t.URL, t.Bucket)
+			}),
+		onTargets("rm <bucket> <url>", "Remove a target with its rules, and drop what has not been sent",
+			func(ctx context.Context, c cli.Cluster, t client.Target) error {
+				return s.Done(replication.Remove(ctx, c, t), "%s/%s is no longer a target.\n", t.URL, t.Bucket)
+			}))
+}
+
+func newAddTargetCommand(s *cli.Session) *cobra.Command {
+	var o replication.RuleOptions
+	var region string
+	var noRule bool
+	cmd := &cobra.Command{
+		Use:   "add <bucket> <url>",
+		Short: "Replicate a bucket, with its existing objects, to a bucket of another store",
+		Long: `Register a target and add a rule for it. The other bucket must exist. Repeat the command with
+--no-rule to change the key. Without a key in the URL, it comes from OZONE_TARGET_ACCESS_KEY and
+OZONE_TARGET_SECRET_KEY.
+
+  ozone replicate add photos https://KEY:SECRET@site2.example.com/photos`,
+		RunE: s.OnURI(cli.ParseS3Bucket, func(ctx context.Context, uri cli.URI, c cli.Cluster, args []string) error {
+			a, err := parseTarget(args[0])
+			if err != nil {
+				return err
+			}
+			if a.Region = region; a.AccessKey == "" {
+				a.AccessKey, a.Secret = s.Variable("OZONE_TARGET_ACCESS_KEY"), s.Variable("OZONE_TARGET_SECRET_KEY")
+			}
+			t, err := replication.Register(ctx, c, uri.BucketRef(), 0, a)
+			if err == nil && !noRule {
+				err = replication.AddRule(ctx, c, t, o)
+			}
+			return s.Done(err, "%s/%s is the target %s. It %s.\n", t.URL, t.Bucket, replication.ARN(t),
+				replication.Gets(t))
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Prefix, "prefix", "", "replicate only keys that begin with this `text`")
+	f.BoolVar(&o.KeepsDeleted, "no-deletes", false, "send no deletions at all")
+	f.BoolVar(&o.KeepsVersions, "no-version-deletes", false, "send delete markers, but no deletions of versions")
+	f.StringVar(&region, "region", "", "`region` of the other bucket (default: ask its store)")
+	f.BoolVar(&noRule, "no-rule", false, "only register the target, for rules of PutBucketReplication")
+	return cmd
+}
+
+// parseTarget parses https://KEY:SECRET@host/bucket. The secret may have any characters, and is not escaped.
+func parseTarget(text string) (a client.TargetAddress, err error) {
+	scheme, rest, _ := strings.Cut(text, "://")
+	if at := strings.LastIndex(rest, "@"); at >= 0 {
+		a.AccessKey, a.Secret, _ = strings.Cut(rest[:at], ":")
+		rest = rest[at+1:]
+	}
+	u, err := url.Parse(scheme + "://" + rest)
+	if err == nil {
+		a.URL, a.Bucket = u.Scheme+"://"+u.Host, strings.Trim(u.Path, "/")
+	}
+	if a.Bucket == "" || strings.Contains(a.Bucket, "/") {
+		return a, cli.Usagef("a target has the form https://KEY:SECRET@host/bucket")
+	}
+	return a, nil
+}
+
+// eachTarget returns a command that calls f for the target in its arguments, or for all targets of the bucket.
+func eachTarget(f func(context.Context, cli.Cluster, client.Target) error,
+) func(context.Context, cli.URI, cli.Cluster, []string) error {
+	return func(ctx context.Context, uri cli.URI, c cli.Cluster, args []string) error {
+		targets, err := c.ListTargets(ctx, uri.BucketRef())
+		var named client.TargetAddress
+		if err == nil && len(args) > 0 {
+			named, err = parseTarget(args[0])
+		}
+		found := false
+		for _, t := range targets {
+			if err == nil && (len(args) == 0 || (t.URL == named.URL && t.Bucket == named.Bucket)) {
+				found, err = true, f(ctx, c, t)
+			}
+		}
+		if err == nil && !found {
+			return ozerr.New(ozerr.InvalidArgument, `bucket %s has no such target; "ozone replicate add" adds one`,
+				uri.Bucket)
+		}
+		return err
+	}
+}
+
+func printBacklog(ctx context.Context, s *cli.Session, c cli.Cluster, t client.Target) error {
+	for row, err := range replication.Backlog(ctx, c, t, true) {
+		if err == nil {
+			err = s.Printf("%s/%s  %s  %q %s  %s\n", t.URL, t.Bucket, row.Time.Format(time.DateTime), row.Key,
+				row.VersionID, cmp.Or(row.Error, "waiting"))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// differencePatience is how long a version may differ from its copy before "ozone replicate wait" fails. A target that
+// replicates to this store needs up to ten seconds to notice that this store is back.
+const differencePatience = 15 * time.Second
+
+// awaitTarget waits until no change waits for a target, and then compares the target with its source.
+func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, patience time.Duration) error {
+	for name := t.URL + "/" + t.Bucket; ticks.Sleep(ctx, 100*time.Millisecond); {
+		now, _, err := c.ListUnsent(ctx, &t, true, nil)
+		switch {
+		case err != nil:
+			return err
+		case !now.Enabled:
+			return ozerr.New(ozerr.InvalidRequest, "no enabled rule uses %s", name)
+		case now.Scanning || now.Waiting > 0:
+		case now.Failed > 0:
+			return ozerr.New(ozerr.Unavailable, `%d changes have not arrived at %s; "ozone replicate backlog" says why`,
+				now.Failed, name)
+		case now.Doubt != "":
+			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.Doubt)
+		default:
+			return ozerr.Wrap(ozerr.Unavailable, replication.Verify(ctx, c, now, patience), "%s", name)
+		}
+	}
+	return ctx.Err()
+}

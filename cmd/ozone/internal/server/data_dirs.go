@@ -1,0 +1,58 @@
+package server
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// Folders for the data in images that people replace with ours.
+var imageDirs = []string{"/bitnami/minio/data", "/data"}
+
+// packageDir is the folder for the data in release/systemd/ozone.service.
+const packageDir = "/var/lib/ozone/data"
+
+// defaultFolders returns the folders in which the machine with this name may have the data of a single server. A
+// loopback address stands for a trial on one host, which has nothing to do with the server of that host.
+func defaultFolders(host string) []string {
+	if net.ParseIP(host).IsLoopback() {
+		return nil
+	}
+	return append([]string{packageDir}, imageDirs...)
+}
+
+// dataDirs returns the folders for the data: the arguments, or MINIO_VOLUMES, or the one of the
+// image. In a cluster, they are URLs. It refuses folders with the data of MinIO.
+func dataDirs(env *environment, args []string) ([]string, error) {
+	if volumes := env.get("MINIO_VOLUMES"); len(args) == 0 {
+		args = strings.Fields(volumes)
+	}
+	if i := slices.IndexFunc(imageDirs, exists); len(args) == 0 && i >= 0 {
+		args = imageDirs[i : i+1]
+	}
+	var dirs []string
+	for _, arg := range args {
+		if strings.Count(arg, "://") > 1 {
+			return nil, cli.Usagef("%q has several URLs: give each one as an argument of its own", arg)
+		}
+		dirs = append(dirs, cli.ExpandFolders(arg)...)
+	}
+	switch {
+	case len(dirs) == 0:
+		return nil, cli.Usagef("missing argument <DIR>, the folder for the data")
+	case len(dirs) == 1 && exists(filepath.Join(dirs[0], ".minio.sys")): // a store on several disks looks itself
+		return nil, ozerr.New(ozerr.InvalidArgument, "%s has data of MinIO, which only MinIO can read; "+
+			"use another folder, and copy the buckets with \"ozone s3 import\"", dirs[0])
+	}
+	return dirs, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

@@ -1,0 +1,121 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	s3buckets "github.com/mini-ozone/mini-ozone/s3g/buckets"
+)
+
+// newBucket is a bucket to create before the server accepts requests.
+type newBucket struct {
+	name   string
+	access string // of anonymous users: a key of cli.AnonymousAccess
+}
+
+// newBuckets returns the buckets that variables ask for, and the folders in dir unless it is "".
+func newBuckets(env *environment, dir string) ([]newBucket, error) {
+	buckets, err := defaultBuckets(env.get("MINIO_DEFAULT_BUCKETS", "S3_BUCKET"))
+	if err != nil || dir == "" {
+		return buckets, err
+	}
+	folders, err := folderBuckets(dir)
+	return append(buckets, folders...), err
+}
+
+// defaultBuckets parses a list such as "a,b:download;c:public".
+func defaultBuckets(list string) ([]newBucket, error) {
+	var buckets []newBucket
+	for _, entry := range strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(",; \t\n", r) }) {
+		name, access, _ := strings.Cut(entry, ":")
+		if access == "" {
+			access = "none"
+		}
+		if _, known := cli.AnonymousAccess[access]; !known || !s3buckets.ValidName(name) {
+			return nil, cli.Usagef(
+				"%q is not a bucket name with none, download, upload or public after an optional colon", entry)
+		}
+		buckets = append(buckets, newBucket{name, access})
+	}
+	return buckets, nil
+}
+
+// folderBuckets returns a bucket for each empty folder in the data directory: compose files
+// create buckets with "mkdir -p /data/bucket1" before the server starts.
+func folderBuckets(dir string) ([]newBucket, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	var buckets []newBucket
+	for _, e := range entries {
+		if !e.IsDir() || !s3buckets.ValidName(e.Name()) {
+			continue
+		}
+		// A folder that cannot be read belongs to something else.
+		if inside, err := os.ReadDir(filepath.Join(dir, e.Name())); err == nil && len(inside) == 0 {
+			buckets = append(buckets, newBucket{e.Name(), "none"})
+		}
+	}
+	return buckets, err
+}
+
+// folderInterval is how soon a new folder becomes a bucket.
+const folderInterval = 250 * time.Millisecond
+
+// watchFolders creates a bucket for each empty folder that appears in the data directory, until stop is called. The
+// folders stay, because whoever made them may have other plans.
+func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func()) {
+	done := map[newBucket]bool{}
+	return ticks.Start(folderInterval, func(time.Time) {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		folders, _ := folderBuckets(dir) // the store reports a folder that cannot be read
+		for _, b := range folders {
+			done[b] = done[b] || create(ctx, c, b) == nil
+		}
+	})
+}
+
+// createAll creates the buckets, and removes their empty folders in dir.
+func createAll(ctx context.Context, c *client.Client, dir string, buckets []newBucket) error {
+	for _, b := range buckets {
+		if err := create(ctx, c, b); err != nil {
+			return err
+		}
+		if dir != "" {
+			_ = os.Remove(filepath.Join(dir, b.name))
+		}
+	}
+	return nil
+}
+
+// create creates a bucket, unless it exists. It belongs to the account, like those of the administrator.
+func create(ctx context.Context, c *client.Client, b newBucket) error {
+	const owner = identity.Account
+	o := client.CreateBucketOptions{Volume: s3buckets.VolumeFor(owner), Bucket: b.name, Owner: owner, S3: true}
+	content, err := authz.SetPublicRights(nil, b.name, "", cli.AnonymousAccess[b.access])
+	if err != nil {
+		return err
+	}
+	if content != nil {
+		o.Documents = []client.Document{{Kind: client.DocumentPolicy, Content: content}}
+	}
+	_, err = c.CreateBucket(client.WithCaller(ctx, owner), o)
+	if err != nil && !errors.Is(err, ozerr.BucketAlreadyExists) && !errors.Is(err, ozerr.BucketAlreadyOwned) {
+		return fmt.Errorf("create bucket %s: %w", b.name, err)
+	}
+	return nil
+}

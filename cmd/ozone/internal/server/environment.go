@@ -1,0 +1,209 @@
+package server
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+)
+
+// environment holds the environment variables that configure the server, by name. It records
+// which ones were read, so that the others can be reported.
+type environment struct {
+	values  map[string]string
+	read    map[string]bool
+	secrets string // the folder of mounted secrets
+
+	overridden []string // warnings about variables whose keys are set in another way
+}
+
+// secretsDir is where container engines mount secrets.
+const secretsDir = "/run/secrets"
+
+// defaultSecrets are the mounted secrets that MinIO's image uses without being told, by variable.
+var defaultSecrets = map[string]string{
+	"MINIO_ROOT_USER": "access_key", "MINIO_ROOT_PASSWORD": "secret_key", "MINIO_KMS_SECRET_KEY": "kms_master_key",
+}
+
+// newEnvironment returns the variables of vars, which is formatted like os.Environ, and those in
+// the file that MINIO_CONFIG_ENV_FILE names. Variables without a value count as not set.
+func newEnvironment(vars []string) (*environment, error) {
+	e := &environment{values: map[string]string{}, read: map[string]bool{}, secrets: secretsDir}
+	for _, v := range vars {
+		name, value, _ := strings.Cut(v, "=")
+		e.add(name, value)
+	}
+	path := e.get("MINIO_CONFIG_ENV_FILE")
+	if path == "" {
+		return e, nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, cli.Usagef("MINIO_CONFIG_ENV_FILE: %v", err)
+	}
+	defer func() { _ = f.Close() }()
+	lines := bufio.NewScanner(f)
+	for lines.Scan() {
+		line := strings.TrimPrefix(strings.TrimSpace(lines.Text()), "export ")
+		if name, value, ok := strings.Cut(line, "="); ok && !strings.HasPrefix(line, "#") {
+			e.add(strings.TrimSpace(name), unquote(strings.TrimSpace(value)))
+		}
+	}
+	return e, lines.Err()
+}
+
+func (e *environment) add(name, value string) {
+	if value != "" {
+		e.values[name] = value
+	}
+}
+
+// unquote removes a pair of quotes around s.
+func unquote(s string) string {
+	if n := len(s); n >= 2 && s[0] == s[n-1] && (s[0] == '"' || s[0] == '\'') {
+		return s[1 : n-1]
+	}
+	return s
+}
+
+// get returns the value of the first of the names that is set, "" if none is.
+func (e *environment) get(names ...string) string {
+	value := ""
+	for _, name := range names {
+		e.read[name] = true
+		if value == "" {
+			value = e.values[name]
+		}
+	}
+	return value
+}
+
+// secret returns the value of the variable name, or the content of the file that the variable
+// name_FILE names: a path, or the name of a mounted secret. A file that cannot be read is an
+// error: the server must not start with other credentials than intended.
+func (e *environment) secret(name string) (string, error) {
+	path := e.get(name + "_FILE")
+	if file := defaultSecrets[name]; path == "" && file != "" {
+		if _, err := os.Stat(filepath.Join(e.secrets, file)); !errors.Is(err, fs.ErrNotExist) {
+			path = filepath.Join(e.secrets, file)
+		}
+	}
+	if value := e.get(name); value != "" || path == "" {
+		return value, nil
+	}
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) && !filepath.IsAbs(path) {
+		content, err = os.ReadFile(filepath.Join(e.secrets, path))
+	}
+	if err != nil {
+		return "", cli.Usagef("%s_FILE: %v", name, err)
+	}
+	return strings.TrimSpace(string(content)), nil
+}
+
+// credentials are the access key and the secret key of the administrator.
+type credentials struct {
+	accessKey, secretKey string
+	source               string // the variable with the access key; "" for the default
+}
+
+// Credentials of a server without configured ones, and the least lengths of others. They are
+// those of MinIO, because scripts rely on them.
+const (
+	defaultCredential = "minioadmin"
+	minAccessKey      = 3
+	minSecretKey      = 8
+)
+
+// credentials returns the credentials of the first pair of variables that is set.
+func (e *environment) credentials() (credentials, error) {
+	found := credentials{accessKey: defaultCredential, secretKey: defaultCredential}
+	for _, pair := range [][2]string{
+		{"MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"},
+		{"MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"},
+	} {
+		access, err := e.secret(pair[0])
+		if err != nil {
+			return found, err
+		}
+		secret, err := e.secret(pair[1])
+		switch {
+		case err != nil:
+			return found, err
+		case found.source != "" || (access == "" && secret == ""):
+			continue
+		case access == "" || secret == "":
+			return found, cli.Usagef("%s and %s must be set together", pair[0], pair[1])
+		case len(access) < minAccessKey || len(secret) < minSecretKey:
+			return found, cli.Usagef("%s needs at least %d characters, %s at least %d; "+
+				"choose the administrator's keys with MINIO_ROOT_USER and MINIO_ROOT_PASSWORD",
+				pair[0], minAccessKey, pair[1], minSecretKey)
+		}
+		found = credentials{access, secret, pair[0]}
+	}
+	return found, nil
+}
+
+// settings returns the configuration that follows from the variables, as keys and values.
+func (e *environment) settings() (map[string]string, error) {
+	set := map[string]string{}
+	for key, value := range map[string]string{
+		"mini.s3g.region":       e.get("MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"),
+		"ozone.s3g.domain.name": e.get("MINIO_DOMAIN"),
+		"mini.s3g.public.url":   e.get("MINIO_SERVER_URL"),
+		"mini.s3g.cors.origins": e.get("MINIO_API_CORS_ALLOW_ORIGIN"),
+
+		"ozone.om.open.mpu.expire.threshold":         e.get("MINIO_API_STALE_UPLOADS_EXPIRY"),
+		"ozone.om.open.mpu.cleanup.service.interval": e.get("MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL"),
+	} {
+		if value != "" {
+			set[key] = value
+		}
+	}
+	if v := e.get("MINIO_BROWSER"); v == "off" || v == "false" {
+		set["mini.s3g.console.enabled"] = "false"
+	}
+	if e.get("MINIO_PROMETHEUS_AUTH_TYPE") == "public" {
+		set["mini.s3g.metrics.public"] = "true"
+	}
+	key, err := e.secret("MINIO_KMS_SECRET_KEY")
+	if err != nil {
+		return nil, err
+	}
+	if key != "" {
+		set["ozone.s3g.sse.keys"], set["mini.s3g.kms.static"] = key, "true"
+	}
+	if err := cmp.Or(e.auditWebhook(set), e.singleSignOn(set), e.checkProtections()); err != nil {
+		return nil, err
+	}
+	targets, err := e.notificationTargets()
+	if len(targets) > 0 {
+		set["mini.om.notification.targets"] = strings.Join(targets, ",")
+	}
+	return set, err
+}
+
+// harmless are variables that can be ignored silently: they turn something off that does not
+// exist here, or only affect output.
+var harmless = []string{
+	"MINIO_UPDATE", "MINIO_CI_CD", "MINIO_HTTP_TRACE", "MINIO_SKIP_CLIENT", "MINIO_UPDATE_MINISIGN_PUBKEY",
+	"MINIO_CONFIG_ENV_FILE", "MINIO_USERNAME", "MINIO_GROUPNAME",
+}
+
+// unsupported returns the names of MinIO's variables that are set and were not read.
+func (e *environment) unsupported() []string {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(e.values)) {
+		if strings.HasPrefix(name, "MINIO_") && !e.read[name] && !slices.Contains(harmless, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

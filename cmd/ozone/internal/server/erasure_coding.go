@@ -1,0 +1,52 @@
+package server
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+)
+
+// configureSchemes sets the schemes of erasure coding that MinIO's variables ask for, unless the user has configured
+// them in Ozone's way. mostShards returns on how many disks a stripe with some parity can be.
+func configureSchemes(c *conf.Config, env *environment, mostShards func(parity int) int) error {
+	const classes = "mini.s3g.storage.classes"
+	for _, v := range []struct{ variable, key, prefix string }{
+		{"MINIO_STORAGE_CLASS_STANDARD", "mini.om.encoding.default", ""},
+		{"MINIO_STORAGE_CLASS_RRS", classes, strings.Join(append(c.Strings(classes), "REDUCED_REDUNDANCY="), ",")},
+	} {
+		value := env.get(v.variable)
+		if value == "" {
+			continue
+		}
+		scheme, err := schemeOf(value, mostShards)
+		if err == nil {
+			err = env.apply(c, v.variable, map[string]string{v.key: v.prefix + scheme})
+		}
+		if err != nil {
+			return cli.Usagef("%s: %v", v.variable, err)
+		}
+	}
+	return nil
+}
+
+// The largest schemes.
+const (
+	maxParity = 4
+	maxShards = 16 // as in MinIO
+)
+
+// schemeOf returns the scheme for MinIO's EC:N, which is N parity shards among the shards on all disks.
+func schemeOf(value string, mostShards func(parity int) int) (string, error) {
+	number, ok := strings.CutPrefix(value, "EC:")
+	parity, err := strconv.Atoi(number)
+	folders := mostShards(math.MaxInt)
+	if most := min(folders/2, maxParity); !ok || err != nil || parity < 1 || parity > most {
+		return "", fmt.Errorf("invalid value %q; with %d folders, use EC:N with N from 1 to %d", value, folders, most)
+	}
+	return client.Scheme{Data: min(mostShards(parity), maxShards) - parity, Parity: parity}.String(), nil
+}

@@ -1,0 +1,215 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/notification"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// minioClient starts a server with these variables and returns a client of its administrator, and its address.
+func minioClient(t *testing.T, vars ...string) (*minio.Client, string, func() error) {
+	t.Helper()
+	s := &cli.Session{Environment: cli.Environment{Err: io.Discard, Vars: append(vars, "MINIO_DEFAULT_BUCKETS=bucket:download")}}
+	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() }) // a test that needs the result closes it itself
+	client, err := minio.New(strings.TrimPrefix(c.Endpoint(), "http://"), &minio.Options{Creds: miniocredentials.NewStaticV4("minioadmin", "minioadmin", "")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client, strings.TrimPrefix(c.Endpoint(), "http://"), c.Close
+}
+
+func put(t *testing.T, c *minio.Client, key string, o minio.PutObjectOptions) {
+	t.Helper()
+	if _, err := c.PutObject(t.Context(), "bucket", key, strings.NewReader("text"), 4, o); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// "mc watch" and "mc mirror --watch" listen to a bucket. An event arrives when the change has been
+// made, and a client that listens does not delay the end of the server.
+func TestListen(t *testing.T) {
+	c, _, stop := minioClient(t)
+	put(t, c, "before.txt", minio.PutObjectOptions{})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	events := c.ListenBucketNotification(ctx, "bucket", "in/", ".txt", []string{"s3:ObjectRemoved:*", "s3:ObjectCreated:*"})
+	// The client does not report when the server has accepted the request, so the first object is
+	// written until its event arrives.
+	var got []string
+	for len(got) == 0 {
+		put(t, c, "in/first.txt", minio.PutObjectOptions{})
+		select {
+		case e := <-events:
+			if e.Err != nil {
+				t.Fatal(e.Err)
+			}
+			got = append(got, e.Records[0].EventName+" "+e.Records[0].S3.Object.Key)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+	put(t, c, "in/other.png", minio.PutObjectOptions{})
+	put(t, c, "out/other.txt", minio.PutObjectOptions{})
+	if err := c.RemoveObject(ctx, "bucket", "in/first.txt", minio.RemoveObjectOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for last := ""; last != "s3:ObjectRemoved:Delete in/first.txt"; got = append(got, last) {
+		e, ok := <-events
+		if !ok || e.Err != nil {
+			t.Fatal("the response ended", e.Err)
+		}
+		for _, r := range e.Records {
+			last = r.EventName + " " + r.S3.Object.Key
+		}
+	}
+	for _, e := range got[:len(got)-1] {
+		if e != "s3:ObjectCreated:Put in/first.txt" {
+			t.Errorf("unexpected event %s", e)
+		}
+	}
+	begin := time.Now()
+	if err := stop(); err != nil || time.Since(begin) > 10*time.Second {
+		t.Errorf("the server stopped after %v: %v", time.Since(begin), err)
+	}
+}
+
+// A webhook that is configured with MinIO's variables gets what MinIO sends. "mc event add" can also
+// name events that do not occur here.
+func TestWebhookOfMinIO(t *testing.T) {
+	messages := make(chan string, 10)
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		b, _ := io.ReadAll(r.Body)
+		messages <- string(b)
+	}))
+	defer hook.Close()
+	c, _, _ := minioClient(t, "MINIO_NOTIFY_WEBHOOK_ENABLE_A=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_A="+hook.URL)
+	queue := notification.NewConfig(notification.NewArn("minio", "sqs", "", "A", "webhook"))
+	queue.AddEvents(notification.ObjectCreatedAll, notification.ObjectAccessedAll, notification.ObjectRemovedAll)
+	var config notification.Configuration
+	config.AddQueue(queue)
+	if err := c.SetBucketNotification(t.Context(), "bucket", config); err != nil {
+		t.Fatal(err)
+	}
+	put(t, c, "in/a b.txt", minio.PutObjectOptions{ContentType: "text/x", UserMetadata: map[string]string{"Color": "red"}})
+	var got struct {
+		EventName, Key string
+		Records        []notification.Event
+	}
+	select {
+	case m := <-messages:
+		if err := json.Unmarshal([]byte(m), &got); err != nil || len(got.Records) != 1 {
+			t.Fatal(m, err)
+		}
+	case <-time.After(time.Minute):
+		t.Fatal("no message")
+	}
+	r := got.Records[0]
+	if got.EventName != "s3:ObjectCreated:Put" || got.Key != "bucket/in/a b.txt" || r.EventName != got.EventName || r.S3.Object.Key != "in%2Fa+b.txt" {
+		t.Errorf("%+v", got)
+	}
+	if r.S3.Object.ContentType != "text/x" || r.S3.Object.UserMetadata["X-Amz-Meta-Color"] != "red" {
+		t.Errorf("%+v", r.S3.Object)
+	}
+	if r.Source.Host != "127.0.0.1" || !strings.Contains(r.Source.UserAgent, "minio-go") {
+		t.Errorf("%+v", r.Source)
+	}
+}
+
+// Listings with metadata=true have metadata and tags, which "mc find" and "mc mirror -a" use, but
+// only for those who may read them.
+func TestListingWithMetadata(t *testing.T) {
+	admin, address, _ := minioClient(t)
+	put(t, admin, "key", minio.PutObjectOptions{
+		ContentType: "text/x", UserMetadata: map[string]string{"Color": "red & <blue>"}, UserTags: map[string]string{"a": "1 2", "b": "x=y"},
+	})
+	anonymous, err := minio.New(address, &minio.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	metadata := map[string]string{"content-type": "text/x", "X-Amz-Meta-Color": "red & <blue>"}
+	tags := map[string]string{"a": "1 2", "b": "x=y"}
+	for _, o := range []minio.ListObjectsOptions{{}, {WithVersions: true}} {
+		for _, o.WithMetadata = range []bool{true, false} {
+			for name, c := range map[string]*minio.Client{"administrator": admin, "anonymous": anonymous} {
+				if name == "anonymous" && o.WithVersions {
+					continue // not allowed
+				}
+				var wantMetadata, wantTags map[string]string
+				if o.WithMetadata {
+					wantMetadata = metadata // the bucket policy allows everyone to read objects
+				}
+				if o.WithMetadata && name == "administrator" {
+					wantTags = tags
+				}
+				for info := range c.ListObjects(t.Context(), "bucket", o) {
+					if info.Err != nil || !maps.Equal(info.UserMetadata, wantMetadata) || !maps.Equal(info.UserTags, wantTags) {
+						t.Errorf("%s, %+v: %v %q %q", name, o, info.Err, info.UserMetadata, info.UserTags)
+					}
+				}
+			}
+		}
+	}
+}
+
+// The S3 port has the metrics of all servers. MINIO_PROMETHEUS_AUTH_TYPE=public allows them without a
+// token.
+func TestMetrics(t *testing.T) {
+	for auth, want := range map[string]int{"public": http.StatusOK, "jwt": http.StatusForbidden} {
+		_, address, _ := minioClient(t, "MINIO_PROMETHEUS_AUTH_TYPE="+auth)
+		resp, err := http.Get("http://" + address + "/minio/v2/metrics/cluster")
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		_ = resp.Body.Close()
+		if err != nil || resp.StatusCode != want {
+			t.Fatalf("%s: %d %.200s %v", auth, resp.StatusCode, body, err)
+		}
+		for _, name := range []string{"ozone_om_missing_objects", "ozone_datanode_disk_bytes", "ozone_s3g_requests_total", "process_open_fds", `server="datanode-1"`} {
+			if want == http.StatusOK && !strings.Contains(string(body), name) {
+				t.Errorf("%s is missing", name)
+			}
+		}
+	}
+}
+
+// An empty folder that is made in the data directory while the server runs becomes a bucket.
+func TestNewFolder(t *testing.T) {
+	s, dir := &cli.Session{Environment: cli.Environment{Err: io.Discard}}, t.TempDir()
+	c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0"}, []string{dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer running{c, watchFolders(t.Context(), c.Client(), dir)}.Close()
+	client, err := minio.New(strings.TrimPrefix(c.Endpoint(), "http://"), &minio.Options{Creds: miniocredentials.NewStaticV4("minioadmin", "minioadmin", "")})
+	if err = errors.Join(err, os.Mkdir(filepath.Join(dir, "uploads"), 0o777)); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for range ticks.Every(ctx, 20*time.Millisecond) {
+		if buckets, err := client.ListBuckets(ctx); err == nil && len(buckets) == 1 && buckets[0].Name == "uploads" {
+			return
+		}
+	}
+	t.Error("the folder has not become the only bucket")
+}

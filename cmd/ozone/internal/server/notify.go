@@ -1,0 +1,149 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+)
+
+// properties returns the value of a property of a notification target, "" if it is not set.
+type properties func(name string) string
+
+// on reports whether a property is switched on.
+func (p properties) on(name string) bool { return p(name) == "on" || p(name) == "true" }
+
+// notificationTargets returns the targets of bucket notifications, in the form of the setting
+// mini.om.notification.targets. They get events in the format of MinIO. A target has one variable for
+// each property, such as MINIO_NOTIFY_WEBHOOK_ENDPOINT_ID. Without an id it is "_".
+func (e *environment) notificationTargets() ([]string, error) {
+	var targets []string
+	for _, name := range slices.Sorted(maps.Keys(e.values)) {
+		kind, id, ok := strings.Cut(strings.TrimPrefix(name, "MINIO_NOTIFY_"), "_ENABLE")
+		convert := targetKinds[kind]
+		if !ok || !strings.HasPrefix(name, "MINIO_NOTIFY_") || convert == nil {
+			continue
+		}
+		get := properties(func(p string) string { return e.get("MINIO_NOTIFY_" + kind + "_" + p + id) })
+		if !get.on("ENABLE") {
+			continue
+		}
+		target, err := convert(get)
+		if err != nil {
+			return nil, cli.Usagef("%s: %v", name, err)
+		}
+		for _, p := range [...]string{"QUEUE_DIR", "QUEUE_LIMIT", "COMMENT"} { // events always wait in om's log
+			get(p)
+		}
+		if id = strings.TrimPrefix(id, "_"); id == "" {
+			id = "_"
+		}
+		targets = append(targets, id+"=minio:"+strings.ReplaceAll(target, ",", "%2C")) // commas separate targets
+	}
+	return targets, nil
+}
+
+// targetKinds converts the properties of each kind of target.
+var targetKinds = map[string]func(properties) (string, error){
+	"WEBHOOK": webhook, "NATS": nats, "KAFKA": kafka, "AMQP": amqp, "MQTT": mqtt,
+}
+
+// webhook sends the token as a bearer token.
+func webhook(get properties) (string, error) {
+	scheme, rest, ok := strings.Cut(get("ENDPOINT"), "://")
+	if !ok {
+		return "", errors.New("the endpoint of the webhook is not a URL")
+	}
+	if token := strings.TrimPrefix(get("AUTH_TOKEN"), "Bearer "); token != "" {
+		rest = url.UserPassword("", token).String() + "@" + rest
+	}
+	return "webhook:" + scheme + "://" + rest, nil
+}
+
+func nats(get properties) (string, error) {
+	return "nats://" + get("ADDRESS") + "/" + get("SUBJECT"), nil
+}
+
+func kafka(get properties) (string, error) {
+	brokers := strings.Split(get("BROKERS"), ",")
+	u := url.URL{Scheme: "kafka", Host: brokers[0], Path: "/" + get("TOPIC")}
+	options := url.Values{}
+	for _, b := range brokers[1:] {
+		options.Add("broker", strings.TrimSpace(b))
+	}
+	if get.on("SASL") {
+		u.User = url.UserPassword(get("SASL_USERNAME"), get("SASL_PASSWORD"))
+		switch mechanism := strings.ToLower(get("SASL_MECHANISM")); mechanism {
+		case "", "plain":
+		case "sha256", "sha512":
+			options.Set("sasl", "scram-sha-"+mechanism[3:])
+		default:
+			return "", fmt.Errorf("unknown SASL mechanism %q", mechanism)
+		}
+	}
+	if get.on("TLS") {
+		u.Scheme = "kafkas"
+		if get.on("TLS_SKIP_VERIFY") {
+			options.Set("verify", "false")
+		}
+		if cert := get("CLIENT_TLS_CERT"); cert != "" {
+			options.Set("certfile", cert)
+			options.Set("keyfile", get("CLIENT_TLS_KEY"))
+		}
+	}
+	u.RawQuery = options.Encode()
+	return u.String(), nil
+}
+
+// amqp always sends persistent messages and waits for confirmations.
+func amqp(get properties) (string, error) {
+	u, err := url.Parse(get("URL"))
+	if err != nil || (u.Scheme != "amqp" && u.Scheme != "amqps") {
+		return "", errors.New("the URL does not begin with amqp:// or amqps://") // not err, which may show a password
+	}
+	options := u.Query()
+	for property, option := range map[string]string{"EXCHANGE": "exchange", "EXCHANGE_TYPE": "exchange_type",
+		"ROUTING_KEY": "routing_key"} {
+		if value := get(property); value != "" {
+			options.Set(option, value)
+		}
+	}
+	if get("EXCHANGE_TYPE") != "" && !get.on("DURABLE") {
+		options.Set("durable", "false")
+	}
+	if get.on("AUTO_DELETED") {
+		options.Set("auto_deleted", "true")
+	}
+	if get("MANDATORY") == "off" || get("MANDATORY") == "false" {
+		options.Set("mandatory", "false")
+	}
+	for _, p := range [...]string{"DELIVERY_MODE", "NO_WAIT", "PUBLISHING_CONFIRMS"} {
+		get(p)
+	}
+	u.RawQuery = options.Encode()
+	return u.String(), nil
+}
+
+// mqtt always uses quality of service 1.
+func mqtt(get properties) (string, error) {
+	scheme, host, _ := strings.Cut(get("BROKER"), "://")
+	u := url.URL{Scheme: "mqtt", Host: host, Path: "/" + get("TOPIC")}
+	switch scheme {
+	case "tcp", "mqtt":
+	case "ssl", "tls", "tcps", "mqtts":
+		u.Scheme = "mqtts"
+	default:
+		return "", errors.New("the address of the broker does not begin with tcp:// or ssl://")
+	}
+	if user := get("USERNAME"); user != "" {
+		u.User = url.UserPassword(user, get("PASSWORD"))
+	}
+	for _, p := range [...]string{"QOS", "KEEP_ALIVE_INTERVAL", "RECONNECT_INTERVAL"} {
+		get(p)
+	}
+	return u.String(), nil
+}

@@ -1,0 +1,65 @@
+package server
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+)
+
+// protections are the variables with which MinIO restricts access, protects data or keeps evidence, and which have no
+// equivalent. A store that ignored them would be less safe than its operator believes, so it does not start.
+var protections = []struct {
+	prefix   string
+	harmless func(value string) bool
+	instead  string
+}{
+	{"MINIO_API_ROOT_ACCESS", isOn, "give the administrator a long random password that nobody uses"},
+	{"MINIO_KMS_AUTO_ENCRYPTION", isOff, `encrypt each bucket with "mc encrypt set sse-s3"`},
+	{"MINIO_KMS_KES_ENDPOINT", isOff, "use MINIO_KMS_SECRET_KEY or Vault (docs/encryption.md)"},
+	{"MINIO_KMS_SERVER", isOff, "use MINIO_KMS_SECRET_KEY or Vault (docs/encryption.md)"},
+	{"MINIO_POLICY_PLUGIN_URL", isOff, "write the plugin's rules as policies (docs/minio-policies.md)"},
+	{"MINIO_POLICY_OPA_URL", isOff, "write the plugin's rules as policies (docs/minio-policies.md)"},
+	{"MINIO_AUDIT_KAFKA_ENABLE", isOff, "send the audit log to a webhook or a file (docs/access.md)"},
+	{"MINIO_AUDIT_WEBHOOK_CLIENT_CERT", isOff, "authenticate with MINIO_AUDIT_WEBHOOK_AUTH_TOKEN"},
+	{"MINIO_WORM", isOff, `create buckets with "mc mb --with-lock"`},
+}
+
+func isOff(value string) bool {
+	return slices.Contains([]string{"off", "false", "f", "0", "disabled"}, strings.ToLower(value))
+}
+
+func isOn(value string) bool {
+	return slices.Contains([]string{"on", "true", "t", "1", "enabled"}, strings.ToLower(value))
+}
+
+// checkProtections returns an error for the first of the protections that is in use.
+func (e *environment) checkProtections() error {
+	for _, name := range slices.Sorted(maps.Keys(e.values)) {
+		for _, p := range protections {
+			if strings.HasPrefix(name, p.prefix) && !p.harmless(e.get(name)) {
+				return cli.Usagef("%s is not supported, and ignoring it would remove a protection: %s, and unset it",
+					name, p.instead)
+			}
+		}
+	}
+	return nil
+}
+
+// auditWebhook adds the settings for the webhook of MinIO's audit log, if one is enabled.
+func (e *environment) auditWebhook(set map[string]string) error {
+	const prefix, url = "MINIO_AUDIT_WEBHOOK_", "mini.s3g.audit.webhook.url"
+	for name := range e.values {
+		id, ok := strings.CutPrefix(name, prefix+"ENABLE")
+		if !ok || isOff(e.get(name)) {
+			continue
+		}
+		endpoint := e.get(prefix + "ENDPOINT" + id)
+		if endpoint == "" || set[url] != "" {
+			return cli.Usagef("the audit log can go to one webhook, which needs %sENDPOINT%s", prefix, id)
+		}
+		set[url], set["mini.s3g.audit.webhook.token"] = endpoint, e.get(prefix+"AUTH_TOKEN"+id)
+	}
+	return nil
+}

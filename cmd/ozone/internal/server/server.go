@@ -1,0 +1,250 @@
+// Package server implements "ozone server", which starts a whole store the way people start MinIO:
+// with its arguments, environment variables, ports and first credentials. The store itself is
+// that of "ozone local run" in secure mode.
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	cmdlocal "github.com/mini-ozone/mini-ozone/cmd/ozone/internal/local"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/version"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+// options are the flags.
+type options struct {
+	standalone.Options
+	address, consoleAddress string
+	certsDir                string
+	quiet, json             bool
+}
+
+// NewCommand returns "ozone server".
+func NewCommand(s *cli.Session) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use:   "server [DIR]...",
+		Short: "Run a whole store with the arguments and variables of MinIO",
+		Long: `Run a whole store in this process until Ctrl-C, in secure mode, with one administrator. The
+command has the arguments, the environment variables and the ports of MinIO's server:
+
+  ozone server ~/data
+  ozone server /disk{1...4}
+  ozone server http://node{1...4}/disk{1...6}
+  MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=secret-password ozone server ~/data --console-address :9001
+
+With 2 to 60 folders on different disks, in any order, the store survives the loss of any one
+of them, and with four or more of any two. "ozone admin disk" manages them while it runs.
+
+With URLs, three or more machines form a cluster that survives the loss of any one of them. Run the
+same line on each, with the same credentials and OZONE_ADMIN_KEY ("openssl rand -hex 32"). One of
+the machines may have the data of a single server, which then grows into the cluster.
+
+The administrator may do everything; "ozone s3 getsecret" creates further users. The folder is
+created if necessary. If it is the only one, empty folders in it become buckets. Other variables:
+
+  MINIO_DEFAULT_BUCKETS=a,b:download    buckets to create, with the access of anonymous users
+  MINIO_REGION, MINIO_DOMAIN            region of new buckets; domains for bucket.domain addresses
+  MINIO_STORAGE_CLASS_STANDARD=EC:2     parity shards of erasure coding; also ..._RRS
+  MINIO_KMS_SECRET_KEY=name:BASE64      key for server-side encryption
+  MINIO_IDENTITY_OPENID_CONFIG_URL=URL  with ..._CLIENT_ID and ..._CLIENT_SECRET: single sign-on;
+                                        only Dex has been tested
+  MINIO_NOTIFY_WEBHOOK_ENABLE_ID=on     with ..._ENDPOINT_ID: target of bucket notifications;
+                                        also NATS, KAFKA, AMQP and MQTT`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("om") {
+				return cli.Usagef("ozone server does not use --om; %s says where its metadata server listens",
+					cli.OMAddressKey)
+			}
+			return run(cmd.Context(), s, o, args)
+		},
+	}
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&o.address, "address", "", "`host:port` of S3 (default :9000)")
+	f.StringVar(&o.consoleAddress, "console-address", "", "`host:port` of the web console (default: that of S3)")
+	f.StringVarP(&o.certsDir, "certs-dir", "S", "",
+		"`folder` with public.crt and private.key for HTTPS (default ~/.minio/certs)")
+	f.StringVar(&o.TablesDir, "metadata-dir", "",
+		"`folder` on an SSD for the metadata database, with several disks")
+	f.BoolVar(&o.quiet, "quiet", false, "print only warnings and errors")
+	f.BoolVar(&o.json, "json", false, "print log lines as JSON")
+	return cmd
+}
+
+// run starts the store and waits until ctx is done or a server fails.
+func run(ctx context.Context, s *cli.Session, o options, args []string) error {
+	c, err := s.Config()
+	if err != nil {
+		return err
+	}
+	if err := setDefaults(c); err != nil {
+		return err
+	}
+	return daemon.Serve(ctx, "ozone", c, o.logger(c, s.Err),
+		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
+			o.Traces, o.OwnsProcess = traces, true
+			cluster, err := start(ctx, s, c, o, args)
+			if err != nil {
+				return nil, err
+			}
+			if !cluster.HasOneFolder() {
+				return cluster, nil
+			}
+			return running{cluster, watchFolders(ctx, cluster.Client(), cluster.DataDir())}, nil
+		})
+}
+
+// running is a store whose data directory is watched for new folders.
+type running struct {
+	*standalone.Cluster
+	stopWatching func()
+}
+
+// Close implements daemon.Service.
+func (r running) Close() error {
+	r.stopWatching()
+	return r.Cluster.Close()
+}
+
+// start starts the store, and prints its addresses and warnings.
+func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
+	args []string) (*standalone.Cluster, error) {
+	env, err := newEnvironment(s.Vars)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.configure(c, env, s.Home); err != nil {
+		return nil, err
+	}
+	dir, err := o.chooseFolders(ctx, s, c, env, args)
+	if err != nil {
+		return nil, err
+	}
+	buckets, err := newBuckets(env, dir)
+	if err != nil {
+		return nil, err
+	}
+	o.Conf, o.Log, o.Announce = c, o.logger(c, s.Err), s.Running
+	o.Prepare = func(ctx context.Context, store *client.Client) error {
+		if !c.IsSet(secretKeySetting) && isRestored(ctx, store) {
+			return errors.New("a restored store does not start with the default credentials, which would open it to " +
+				"everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
+		}
+		return createAll(ctx, store, dir, buckets)
+	}
+	cluster, err := startStore(ctx, o.Options, s.Err)
+	if err != nil {
+		return nil, err
+	}
+	if !o.quiet {
+		printStarted(s.Err, cluster, c)
+	}
+	printWarnings(s.Err, env, c)
+	if o.certsDir != "" && c.String("mini.s3g.tls.cert.file") == "" {
+		fmt.Fprintf(s.Err, "WARNING: no HTTPS, because %s has no %s\n", o.certsDir, certificateFile)
+	}
+	return cluster, nil
+}
+
+// chooseFolders sets the options and the schemes for the folders or URLs in args. It returns the folder of a store that
+// has only one. Other folders are used by the store alone, because their disks may hang.
+func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Config, env *environment,
+	args []string) (only string, _ error) {
+	dirs, err := dataDirs(env, args)
+	if err != nil {
+		return "", err
+	}
+	o.OM = cmdlocal.OMProcess(s)
+	if slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") }) {
+		if o.Machine, err = findMachine(ctx, c, env, dirs); err != nil {
+			return "", err
+		}
+		return "", configureSchemes(c, env, o.Machine.Line.MostShards)
+	}
+	if env.get(adminKeyVariable) != "" {
+		env.overridden = append(env.overridden, adminKeyVariable+" has no effect on one machine")
+	}
+	if o.DataDir = dirs[0]; len(dirs) == 1 {
+		return dirs[0], nil
+	}
+	o.DataDirs = dirs
+	return "", configureSchemes(c, env, func(int) int { return len(dirs) })
+}
+
+// isRestored reports whether a store is paused after a restore. Its backup did not have the root credentials.
+func isRestored(ctx context.Context, store *client.Client) bool {
+	state, _ := store.BackupState(ctx, &ompb.GetBackupState{}) // a store that cannot answer serves nothing either
+	return state.GetRestore().GetPaused()
+}
+
+// startStore starts the store. If another store on this machine has om's port, om takes a free one, which commands
+// find, unless the command line asks for that port.
+func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (*standalone.Cluster, error) {
+	cluster, err := standalone.Start(ctx, o)
+	isPortFixed := o.Machine != nil || strings.HasPrefix(o.Conf.Source(cli.OMAddressKey), "command line")
+	if errors.Is(err, syscall.EADDRINUSE) && !isPortFixed {
+		_, taken, _ := net.SplitHostPort(o.Conf.String(cli.OMAddressKey))
+		if err := o.Conf.Set(cli.OMAddressKey, "127.0.0.1:0", conf.SourceDefault); err != nil {
+			return nil, err
+		}
+		if cluster, err = standalone.Start(ctx, o); err == nil {
+			fmt.Fprintf(warnings,
+				"WARNING: port %s is in use, probably by another store; \"ozone --om %s\" reaches this one\n",
+				taken, cluster.OMAddress())
+		}
+	}
+	return cluster, cli.StartError(err, "--address and --console-address choose other ports",
+		"start with another folder, or stop that process")
+}
+
+func (o options) logger(c *conf.Config, w io.Writer) zerolog.Logger {
+	level := daemon.LogLevel(c)
+	if o.json {
+		return zerolog.New(w).Level(level).With().Timestamp().Logger()
+	}
+	return daemon.NewLogger(cli.Raw(w), "ozone", level)
+}
+
+// printStarted prints the addresses and the administrator.
+func printStarted(w io.Writer, c *standalone.Cluster, settings *conf.Config) {
+	fmt.Fprintf(w, "Mini Ozone %s\nAPI: %s\n", version.Get().Version, cli.Listeners(c.Endpoint(), c.TLSEndpoint()))
+	if console := c.Console(); console != "" {
+		fmt.Fprintf(w, "WebUI: %s\n", cli.Listeners(console))
+	}
+	fmt.Fprintf(w, "Data: %s\n", strings.Join(c.Folders(), " "))
+	if settings.IsSet(accessKeySetting) {
+		fmt.Fprintf(w, "Administrator: %s (%s)\n", settings.String(accessKeySetting), settings.Source(accessKeySetting))
+	}
+	fmt.Fprintf(w, "Commands and status pages: %s\n", cli.Listeners(c.OMAddress(), c.OMPages(), c.GatewayPages()))
+}
+
+func printWarnings(w io.Writer, env *environment, c *conf.Config) {
+	if !c.IsSet(secretKeySetting) && c.Bool("ozone.security.enabled") {
+		fmt.Fprintf(w, "WARNING: the administrator has the default credentials %s:%s; "+
+			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD\n", c.String(accessKeySetting), defaultCredential)
+	}
+	for _, warning := range append(c.WithoutEffect(standalone.WhyUnused), env.overridden...) {
+		fmt.Fprintln(w, "WARNING:", warning)
+	}
+	if names := env.unsupported(); len(names) > 0 {
+		fmt.Fprintf(w, "WARNING: not supported and ignored: %s\n", strings.Join(names, ", "))
+	}
+}

@@ -1,0 +1,124 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+)
+
+// The settings with the administrator's keys.
+const (
+	accessKeySetting = "mini.s3g.root.access.key"
+	secretKeySetting = "mini.s3g.root.secret.key"
+)
+
+// setDefaults adds the defaults in which "ozone server" differs from the other ways to start. Most are MinIO's.
+func setDefaults(c *conf.Config) error {
+	err := c.SetDefaults(map[string]string{
+		"ozone.security.enabled":             "true",
+		accessKeySetting:                     defaultCredential,
+		secretKeySetting:                     defaultCredential,
+		cli.OMAddressKey:                     "127.0.0.1:9862",
+		"mini.log.level":                     "warn",
+		"ozone.s3g.bucket.recreate.conflict": "true",
+	})
+	if err != nil || !c.Bool("ozone.security.enabled") { // a store in open mode must refuse foreign web pages
+		return err
+	}
+	return c.SetDefaults(map[string]string{"mini.s3g.cors.origins": "*"})
+}
+
+// configure sets the keys that the flags and MinIO's variables stand for.
+func (o options) configure(c *conf.Config, env *environment, home string) error {
+	root, err := env.credentials()
+	if err == nil && root.source != "" {
+		keys := map[string]string{accessKeySetting: root.accessKey, secretKeySetting: root.secretKey}
+		err = env.apply(c, root.source, keys)
+	}
+	if err != nil {
+		return err
+	}
+	settings, err := env.settings()
+	if err != nil {
+		return err
+	}
+	return cmp.Or(env.apply(c, "MinIO's variable", settings), o.configureTLS(c, home), o.configureAddresses(c, env))
+}
+
+// configureTLS sets the keys for the files in the folder of certificates.
+func (o options) configureTLS(c *conf.Config, home string) error {
+	dir := certsDir(o.certsDir, home)
+	certs, err := certificates(dir)
+	if err != nil || dir == "" {
+		return err
+	}
+	defaults := map[string]string{"mini.tls.authorities.dir": filepath.Join(dir, authorities)}
+	if o.certsDir != "" {
+		return cmp.Or(c.SetDefaults(defaults), applyFlags(c, certs))
+	}
+	return cmp.Or(c.SetDefaults(defaults), c.SetDefaults(certs))
+}
+
+// configureAddresses sets the addresses. As with MinIO, S3 has one address, which uses TLS if there is a certificate.
+func (o options) configureAddresses(c *conf.Config, env *environment) error {
+	const console = "mini.s3g.console.address"
+	s3, other := "ozone.s3g.http-address", "ozone.s3g.https-address"
+	host := ""
+	if c.String("mini.s3g.tls.cert.file") != "" {
+		s3, other = other, s3
+		if c.IsSet(other) { // a certificate must not open more interfaces than the user has named
+			host, _, _ = net.SplitHostPort(c.String(other))
+		}
+	}
+	address := func(variable, portVariable string) string {
+		if port := env.get(portVariable); port != "" {
+			return cmp.Or(env.get(variable), ":"+port)
+		}
+		return env.get(variable)
+	}
+	err := cmp.Or(
+		c.SetDefaults(map[string]string{s3: net.JoinHostPort(host, "9000"), other: ""}),
+		env.apply(c, "MinIO's variable", map[string]string{
+			s3:      address("MINIO_ADDRESS", "MINIO_API_PORT_NUMBER"),
+			console: address("MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"),
+		}),
+		applyFlags(c, map[string]string{s3: o.address, console: o.consoleAddress}),
+	)
+	if both := c.String(s3); err == nil && both == c.String(other) && !strings.HasSuffix(both, ":0") {
+		return cli.Usagef("%s and %s are both %q: remove one setting, or name another port", s3, other, both)
+	}
+	return err
+}
+
+// applyFlags sets the keys whose values are not empty.
+func applyFlags(c *conf.Config, settings map[string]string) error {
+	for key, value := range settings {
+		if value == "" {
+			continue
+		}
+		if err := c.Set(key, value, "command line"); err != nil {
+			return cli.Usagef("%v", err)
+		}
+	}
+	return nil
+}
+
+// apply sets the keys whose values are not empty. A key that is set in Ozone's way keeps its value, with a warning.
+func (e *environment) apply(c *conf.Config, source string, settings map[string]string) error {
+	for key, value := range settings {
+		if value == "" {
+			continue
+		}
+		if c.IsSet(key) {
+			e.overridden = append(e.overridden, fmt.Sprintf("%s: %s overrides %s", c.Source(key), key, source))
+		} else if err := c.Set(key, value, source); err != nil {
+			return cli.Usagef("%v", err)
+		}
+	}
+	return nil
+}

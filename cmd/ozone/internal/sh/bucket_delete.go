@@ -1,0 +1,132 @@
+package sh
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/s3g/buckets"
+)
+
+func newBucketDeleteCommand(s *cli.Session) *cobra.Command {
+	var recursive, yes bool
+	cmd := &cobra.Command{
+		Use:   "delete <bucket-uri>",
+		Short: "Delete a bucket",
+		Long: `Delete a bucket. It must be empty, unless -r is given: that first deletes its keys with all
+versions and its unfinished uploads.
+
+  ozone sh bucket delete vol1/bucket1
+  ozone sh bucket delete -r -y vol1/bucket1`,
+		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
+			b, err := c.GetBucket(ctx, a.BucketRef(), "")
+			if err != nil {
+				return err
+			}
+			if err = checkNoLink(ctx, c, a, b); err != nil {
+				return err
+			}
+			if recursive {
+				if err = checkNoSnapshots(b); err == nil && !yes {
+					err = cli.ConfirmBuckets(s, "the bucket "+a.Volume+"/"+a.Bucket+" with every key in it")
+				}
+				if err != nil {
+					return err
+				}
+				bar := cli.NewCounter(s.Err, int64(b.Usage.Objects), "delete "+b.Name)
+				defer bar.Close()
+				if err := emptyBucket(ctx, a.BucketRef(), c, bar); err != nil {
+					return err
+				}
+			}
+			return s.Done(c.DeleteBucket(ctx, a.BucketRef(), ""), "Bucket %s is deleted\n", a.Bucket)
+		}),
+	}
+	f := cmd.Flags()
+	f.BoolVarP(&recursive, "recursive", "r", false, "delete its keys too")
+	f.BoolVarP(&yes, "yes", "y", false, "with -r: do not ask for confirmation")
+	return cmd
+}
+
+// checkNoLink refuses to delete a bucket by the name of its link. Users of Ozone expect that to remove only the link.
+func checkNoLink(ctx context.Context, c cli.Cluster, named cli.URI, b client.Bucket) error {
+	if named.Volume != cli.S3Volume {
+		return nil
+	}
+	if ofS3, err := isVolumeOfS3(ctx, c, b.Volume); err != nil || (ofS3 && b.LinkSource == "") {
+		return err
+	}
+	return ozerr.New(ozerr.NotSupported, `%s is a link: "ozone sh bucket link" changes it, and deleting /%s/%s `+
+		"deletes the bucket with its link", named.Bucket, b.Volume, b.Ref().Bucket)
+}
+
+// isVolumeOfS3 reports whether a volume is s3v, or the volume in which its owner creates buckets through S3.
+func isVolumeOfS3(ctx context.Context, c cli.Cluster, name string) (bool, error) {
+	if name == cli.S3Volume || name == buckets.AnonymousVolume {
+		return true, nil
+	}
+	v, err := c.GetVolume(ctx, name)
+	return name == buckets.VolumeFor(v.Owner), err
+}
+
+// emptyBucket deletes all versions of all keys and the unfinished uploads. It fails with
+// KEY_LOCKED if a version is locked.
+func emptyBucket(ctx context.Context, ref client.BucketRef, c cli.Cluster, bar cli.Progress) error {
+	if err := deleteAllVersions(ctx, ref, c, bar); err != nil {
+		return err
+	}
+	return abortAllUploads(ctx, ref, c)
+}
+
+// deleteAllVersions deletes every version of every key. In a bucket without versioning each
+// key has one version, "null".
+func deleteAllVersions(ctx context.Context, ref client.BucketRef, c cli.Cluster, bar cli.Progress) error {
+	for next, more := (client.VersionListOptions{Limit: cli.ListPage}), true; more; {
+		page, err := c.ListVersions(ctx, ref, next)
+		if err != nil {
+			return err
+		}
+		doomed := make([]client.DeleteKey, 0, len(page.Versions))
+		for _, v := range page.Versions {
+			doomed = append(doomed, client.DeleteKey{Key: v.Key, VersionID: cmp.Or(v.VersionID, "null")})
+		}
+		if err := cli.DeleteKeys(ctx, c, ref, doomed); err != nil {
+			return err
+		}
+		bar.Add(len(doomed))
+		next.AfterKey, next.AfterVersion, more = page.NextKey, page.NextVersion, page.Truncated
+	}
+	return nil
+}
+
+func abortAllUploads(ctx context.Context, ref client.BucketRef, c cli.Cluster) error {
+	o := client.UploadListOptions{Limit: cli.ListPage}
+	for more := true; more; {
+		page, err := c.ListUploads(ctx, ref, o)
+		if err != nil {
+			return err
+		}
+		for _, u := range page.Uploads {
+			key := client.KeyRef{BucketRef: ref, Key: u.Key}
+			if err := c.AbortUpload(ctx, client.UploadRef{KeyRef: key, ID: u.ID}); err != nil {
+				return err
+			}
+		}
+		o.AfterKey, o.AfterUploadID, more = page.NextKey, page.NextUploadID, page.Truncated
+	}
+	return nil
+}
+
+// checkNoSnapshots returns an error if b cannot be deleted because of its snapshots, so that it is not emptied
+// in vain.
+func checkNoSnapshots(b client.Bucket) error {
+	if b.History == nil || b.History.Snapshots == 0 {
+		return nil
+	}
+	return ozerr.New(ozerr.BucketNotEmpty, `%s has %s; "ozone sh snapshot delete" deletes them`, bucketPath(b),
+		counted(uint64(b.History.Snapshots), "snapshot"))
+}

@@ -1,0 +1,125 @@
+package sh
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+func newBucketPurgeCommand(s *cli.Session) *cobra.Command {
+	var o client.PurgeOptions
+	var deleted, yes bool
+	cmd := &cobra.Command{
+		Use:   "purge-history <bucket-uri>",
+		Short: "Erase deleted and overwritten keys for good",
+		Long: `Erase the deleted and overwritten keys that a bucket keeps for undo. The keys that it has now stay, and
+so do copies in forks. Datanodes overwrite the bytes some minutes later, and within seconds if
+space is short.
+
+  ozone sh bucket purge-history vol1/photos
+  ozone sh bucket purge-history vol1/customers --prefix 4711/ --snapshots -y`,
+		RunE: s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
+			buckets, err := purgedBuckets(ctx, c, a, deleted)
+			if o.Prefix = a.Key + o.Prefix; err == nil && !yes {
+				err = cli.Confirm(s, fmt.Sprintf("the history of /%s/%s/%s*", a.Volume, a.Bucket, o.Prefix))
+			}
+			for i := 0; err == nil && i < len(buckets); i++ {
+				if deleted {
+					o.DeletedID = buckets[i].ID
+				}
+				err = purge(ctx, s, c, a.BucketRef(), o)
+			}
+			if err == nil {
+				err = printBackupNote(ctx, s, c)
+			}
+			if err != nil || deleted {
+				return err
+			}
+			return printUnpurged(ctx, s, c, a.BucketRef(), o.Prefix)
+		}),
+	}
+	f := cmd.Flags()
+	f.StringVarP(&o.Prefix, "prefix", "p", "", "only keys that begin with this `prefix`")
+	f.BoolVar(&o.Snapshots, "snapshots", false, "erase them in snapshots too")
+	f.BoolVar(&deleted, "deleted", false, "erase the history of the deleted buckets with this name")
+	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+// purgedBuckets returns the existing bucket with a name, or the deleted ones.
+func purgedBuckets(ctx context.Context, c cli.Cluster, a cli.URI, deleted bool) ([]client.Bucket, error) {
+	if deleted {
+		return deletedBuckets(ctx, c, a, 0)
+	}
+	b, err := c.GetBucket(ctx, a.BucketRef(), "")
+	if errors.Is(err, ozerr.BucketNotFound) {
+		err = ozerr.Wrap(ozerr.BucketNotFound, err, "use --deleted for a deleted bucket")
+	}
+	return []client.Bucket{b}, err
+}
+
+func purge(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, o client.PurgeOptions) error {
+	done, err := c.PurgeHistory(ctx, ref, o)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Out, "Erased %s (%s).\n", counted(done.Objects, "soft-deleted object"), humanize.IBytes(done.Bytes))
+	if done.Kept > 0 {
+		fmt.Fprintf(s.Out, "Snapshots keep %s; --snapshots erases them too.\n",
+			counted(done.Kept, "soft-deleted object"))
+	}
+	if done.Locked > 0 {
+		fmt.Fprintf(s.Out, "Locked snapshots keep %s.\n", counted(done.Locked, "soft-deleted object"))
+	}
+	if done.Shared > 0 {
+		fmt.Fprintf(s.Out, "The bytes of %s remain in copies, in other versions, or under earlier names. Delete and "+
+			"purge those too.\n", counted(done.Shared, "soft-deleted object"))
+	}
+	if len(done.Forks) > 0 {
+		fmt.Fprintf(s.Out, "Forks may have copies; delete and purge those too: %s\n", strings.Join(done.Forks, " "))
+	}
+	return nil
+}
+
+// printBackupNote says how long a backup of the whole store keeps what was purged.
+func printBackupNote(ctx context.Context, s *cli.Session, c cli.Cluster) error {
+	status, err := c.Status(ctx)
+	if !status.HasBackup() {
+		return err
+	}
+	return s.Printf("The backup keeps the data for mini.backup.keep, which is 30 days by default, and two more days; " +
+		"with object lock, for twice that time.\n")
+}
+
+// printUnpurged says where data remains that the user probably wants to erase.
+func printUnpurged(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, prefix string) error {
+	if prefix != "" {
+		left, err := c.ListVersions(ctx, ref, client.VersionListOptions{Prefix: prefix, Limit: 1})
+		if err != nil {
+			return err
+		}
+		if len(left.Versions) > 0 {
+			fmt.Fprintln(s.Out,
+				"The bucket still has keys or versions with this prefix. To erase them, delete them and purge again.")
+		}
+	}
+	open, err := c.ListUploads(ctx, ref, client.UploadListOptions{Prefix: prefix, Limit: 1})
+	if err != nil {
+		return err
+	} else if len(open.Uploads) > 0 {
+		fmt.Fprintln(s.Out, "Unfinished multipart uploads keep their parts until they are aborted.")
+	}
+	earlier, err := c.ListDeletedBuckets(ctx, ref, "")
+	if len(earlier) > 0 {
+		fmt.Fprintln(s.Out, "A deleted bucket with this name has a history too; --deleted erases it.")
+	}
+	return err
+}

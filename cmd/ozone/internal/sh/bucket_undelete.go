@@ -1,0 +1,131 @@
+package sh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+func newBucketUndeleteCommand(s *cli.Session) *cobra.Command {
+	u := &undo{s: s}
+	var id uint64
+	var name string
+	var merge bool
+	cmd := &cobra.Command{
+		Use:   "undelete <bucket-uri>",
+		Short: "Bring back a deleted bucket with its keys",
+		Long: `Bring back a deleted bucket with its settings, and the keys that were deleted to empty it. Keys
+that were deleted earlier come back with --at, or with "ozone undo" afterwards.
+
+  ozone sh bucket list vol1 --deleted
+  ozone sh bucket undelete vol1/photos
+  ozone sh bucket undelete s3v/photos --as photos-old --at 10:05
+  ozone sh bucket undelete s3v/photos --merge`,
+		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
+			deleted, err := deletedBuckets(ctx, c, a, id)
+			if u.store = c; err != nil {
+				return explainMissing(ctx, c, a, err)
+			}
+			b := firstDeletedAfter(deleted, u.options.At)
+			if !merge {
+				return u.undelete(ctx, b, name)
+			}
+			if u.bucket, err = c.GetBucket(ctx, a.BucketRef(), ""); err != nil {
+				return err
+			}
+			u.options.At, u.options.DeletedID = cmp.Or(u.options.At, b.History.Full), b.ID
+			u.warnOfOlderVersions(b)
+			return u.confirmAndRestore(ctx)
+		}),
+	}
+	f := cmd.Flags()
+	momentFlag(f, "at", &u.options.At, "bring back the keys that were deleted after this `time`")
+	f.StringVar(&name, "as", "", "give the bucket another `name`")
+	f.BoolVar(&merge, "merge", false, "bring the keys back into the new bucket with that name, where they are missing")
+	f.Uint64Var(&id, "id", 0, "the `id` of the bucket, if several had the name (default: the last one)")
+	cmd.MarkFlagsMutuallyExclusive("as", "merge")
+	return cmd
+}
+
+// explainMissing adds advice to the error of deletedBuckets if the bucket exists, as after an interrupted undelete.
+func explainMissing(ctx context.Context, c cli.Cluster, a cli.URI, err error) error {
+	b, getErr := c.GetBucket(ctx, a.BucketRef(), "")
+	if getErr != nil || !errors.Is(err, ozerr.BucketNotFound) {
+		return err
+	}
+	return ozerr.Wrap(ozerr.BucketNotFound, err,
+		`the bucket exists, and "ozone undo %s" finishes an interrupted undelete`, bucketPath(b))
+}
+
+// warnOfOlderVersions says that a merge into another bucket brings back only one version of each key.
+func (u *undo) warnOfOlderVersions(deleted client.Bucket) {
+	if u.options.At.Emptied {
+		fmt.Fprintf(u.s.Out, "Each key gets its last version. For what was deleted or overwritten earlier, "+
+			"choose its line in \"ozone undo %s\".\n", bucketPath(u.bucket))
+	}
+	if deleted.Versioning != "" {
+		fmt.Fprintf(u.s.Out, "The present bucket gets no older versions. For those, use: %s\n", u.undeleteCommand())
+	}
+}
+
+// firstDeletedAfter returns the bucket that was the first to be deleted after a time, or else the last deleted one.
+// deleted has the latest deletion first.
+func firstDeletedAfter(deleted []client.Bucket, at client.Moment) client.Bucket {
+	chosen := deleted[0]
+	for _, b := range deleted {
+		if !at.Time.IsZero() && !b.History.Deleted.Before(at.Time) {
+			chosen = b
+		}
+	}
+	return chosen
+}
+
+// undelete brings back a deleted bucket and its keys, under another name unless that is "".
+func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string) (err error) {
+	u.bucket, err = u.store.UndeleteBucket(ctx, deleted.ID, name)
+	if errors.Is(err, ozerr.BucketAlreadyExists) || errors.Is(err, ozerr.BucketAlreadyOwned) {
+		return ozerr.New(ozerr.BucketAlreadyExists,
+			"the name %s is taken; choose another with --as, or add the keys to the new bucket with --merge",
+			cmp.Or(name, deleted.Name))
+	} else if err != nil {
+		return err
+	}
+	fmt.Fprintf(u.s.Out, "Bucket %s is back. For what was deleted or overwritten earlier, run an undo.\n",
+		bucketPath(u.bucket))
+	cli.WarnIfHiddenFromS3(u.s.Err, u.bucket)
+	if _, ok := u.bucket.Documents[client.DocumentPolicy]; ok && u.bucket.Name != deleted.Name {
+		fmt.Fprintln(u.s.Out, "Its policy has the old name, so it neither allows nor denies anything: write it again.")
+	}
+	if err := u.describeUndeletedSettings(ctx); err != nil {
+		return err
+	}
+	u.options.At = cmp.Or(u.options.At, u.bucket.History.Full)
+	u.options.DeletedBy = deleted.History.DeletedBy
+	if u.options.At.IsZero() {
+		return nil
+	}
+	if err := u.confirmLaterSettings(ctx); err != nil {
+		return err
+	}
+	return ozerr.Wrap(ozerr.Internal, u.report(ctx, u.restore(ctx)), `"ozone undo" brings back the other keys`)
+}
+
+// deletedBuckets returns the deleted buckets with a name, and with an id unless it is 0: at least one.
+func deletedBuckets(ctx context.Context, c cli.Cluster, a cli.URI, id uint64) ([]client.Bucket, error) {
+	all, err := c.ListDeletedBuckets(ctx, a.BucketRef(), "")
+	all = slices.DeleteFunc(all, func(b client.Bucket) bool { return id != 0 && b.ID != id })
+	if err == nil && len(all) == 0 {
+		err = ozerr.New(ozerr.BucketNotFound,
+			`no deleted bucket /%s/%s is kept; "ozone sh bucket list %[1]s --deleted" shows those that are`,
+			a.Volume, a.Bucket)
+	}
+	return all, err
+}

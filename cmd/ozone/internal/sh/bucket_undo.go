@@ -1,0 +1,235 @@
+package sh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
+)
+
+const undoHelp = `The place is a bucket, a folder or one object. The period begins at --at, and ends at --until
+or now. Changes after the period stay. For one object without --at, its last content comes back.
+
+New objects stay unless you add --exact, and the bucket's settings stay unless you add --settings.
+Tags and ACLs of objects are never reverted. An undo prints the command that reverses it. If an
+undo is interrupted, run it again.
+
+` + momentHelp
+
+// NewUndoCommand returns "ozone undo", which shows what has happened in a bucket and asks what to undo.
+func NewUndoCommand(s *cli.Session) *cobra.Command {
+	u := &undo{s: s, command: "ozone undo", asks: true}
+	cmd := u.define(&cobra.Command{
+		Use:   "undo <bucket>[/<folder-or-object>]",
+		Short: "Show what was deleted or overwritten in a bucket, and bring it back",
+		Long: `Restore the objects that were deleted or overwritten in a place and a period, after a preview.
+Without --at, list who has changed what; a line of that list fills in the period and the user.
+
+` + undoHelp + `
+
+  ozone undo photos/hello.txt
+  ozone undo photos
+  ozone undo s3://photos/holiday/ --at 15m
+  ozone undo photos --at monday --exact`,
+	})
+	cmd.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+func newBucketUndoCommand(s *cli.Session) *cobra.Command {
+	u := &undo{s: s, command: "ozone sh bucket undo"}
+	return u.define(&cobra.Command{
+		Use:   "undo <bucket-uri> --at <time>",
+		Short: "Bring back deleted and overwritten keys",
+		Long: `Restore the objects that were deleted or overwritten after a point in time. This is "ozone undo"
+for scripts: it does not ask for confirmation.
+
+` + undoHelp + `
+
+  ozone sh bucket undo vol1/photos --at 10:05 --dry-run
+  ozone sh bucket undo vol1/photos --at "15m ago" --prefix holiday/ --by alice`,
+	})
+}
+
+// undo is one run of an undo command.
+type undo struct {
+	s                      *cli.Session
+	command                string
+	asks, yes, dryRun      bool
+	settings, keepSettings bool
+	options                client.UndoOptions
+
+	store  cli.Cluster
+	place  cli.URI
+	bucket client.Bucket
+}
+
+// define gives cmd the flags and the action of an undo.
+func (u *undo) define(cmd *cobra.Command) *cobra.Command {
+	f := cmd.Flags()
+	momentFlag(f, "at", &u.options.At, "a point in `time` before the changes to undo")
+	momentFlag(f, "until", &u.options.Until, "the end of the period: changes after this `time` stay")
+	f.StringVarP(&u.options.Prefix, "prefix", "p", "", "only keys that begin with this `prefix`")
+	f.StringVar(&u.options.By, "by", "", "only what this `user` has changed")
+	f.BoolVar(&u.options.Exact, "exact", false, "also delete keys created in the period, and cut off appends")
+	f.BoolVar(&u.options.LockFiles, "all", false, "also bring back lock files")
+	f.BoolVar(&u.settings, "settings", false, "also revert the bucket's settings, such as its policy")
+	f.BoolVar(&u.keepSettings, "keep-settings", false, "accept the other settings of a bucket that was created again")
+	cmd.MarkFlagsMutuallyExclusive("settings", "keep-settings")
+	f.BoolVar(&u.dryRun, "dry-run", false, "list what would change, and change nothing")
+	cmd.RunE = u.s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
+		u.store = c
+		// A container has no login name, and the undo must not pass for the work of anonymous clients.
+		ctx = client.WithCaller(ctx, cmp.Or(u.s.User, "command-line"))
+		return u.run(ctx, a, f.Arg(0))
+	})
+	return cmd
+}
+
+func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
+	if u.options.At.IsZero() && !u.options.Until.IsZero() {
+		return cli.Usagef("--until needs --at")
+	}
+	err := u.findPlace(ctx, a, argument)
+	if err == nil && u.options.SingleKey && u.options.At.IsZero() {
+		err = u.selectLastLoss(ctx)
+	}
+	missing := errors.Is(err, ozerr.BucketNotFound)
+	switch {
+	case err != nil && !missing:
+		return err
+	case u.options.At.IsZero():
+		return u.choose(ctx, err)
+	case missing:
+		return ozerr.Wrap(ozerr.BucketNotFound, err, `use "ozone sh bucket undelete" for a deleted bucket`)
+	}
+	if err := cmp.Or(u.resolveSnapshot(ctx, "--at", &u.options.At),
+		u.resolveSnapshot(ctx, "--until", &u.options.Until)); err != nil {
+		return err
+	}
+	if err = u.confirmAndRestore(ctx); err != nil && !errors.Is(err, ozerr.HistoryExpired) {
+		return err
+	}
+	return cmp.Or(u.checkSameBucket(ctx, u.place.BucketRef()), err)
+}
+
+// checkSameBucket returns an error if the name has belonged to another bucket since the moment. The undo has not
+// brought back the objects of that bucket.
+func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error {
+	at := u.options.At.Time
+	if at.IsZero() || at.After(u.bucket.Created) {
+		return nil
+	}
+	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
+	if !slices.ContainsFunc(deleted, func(b client.Bucket) bool { return !b.History.Deleted.Before(at) }) {
+		return err
+	}
+	return ozerr.New(ozerr.HistoryExpired, `an earlier bucket with this name was deleted after that point in time, `+
+		`and this undo does not reach its objects. `+
+		`"ozone sh bucket undelete %[1]s --at %[2]s --merge" restores them, but leaves new objects alone. `+
+		`Only if you need none of the present objects, run "ozone sh bucket delete -r %[1]s" and `+
+		`"ozone sh bucket undelete %[1]s --at %[2]s" instead`, bucketPath(u.bucket), u.options.At)
+}
+
+// resolveSnapshot checks the snapshot that a flag names. If there is none, a duration such as 5m means "5m ago".
+func (u *undo) resolveSnapshot(ctx context.Context, flag string, moment *client.Moment) error {
+	name := moment.Snapshot
+	if name == "" {
+		return nil
+	}
+	all, err := u.store.ListSnapshots(ctx, u.bucket.Ref())
+	if err != nil || slices.ContainsFunc(all, func(s client.Snapshot) bool { return s.Name == name }) {
+		return err
+	}
+	span, err := conf.ParseDuration(name)
+	if err != nil {
+		return ozerr.New(ozerr.SnapshotNotFound,
+			`%s needs a time such as 10:05 or "15m ago", or a snapshot: bucket %s has no snapshot %q`,
+			flag, u.bucket.Name, name)
+	}
+	*moment = client.Moment{Time: time.Now().Add(-span).Truncate(time.Second)}
+	return nil
+}
+
+// previewed is the number of keys that are listed before the question.
+const previewed = 10
+
+// confirmAndRestore shows what the undo would do and asks, if the command does that, and then carries it out.
+func (u *undo) confirmAndRestore(ctx context.Context) error {
+	if u.dryRun {
+		return u.report(ctx, u.preview(ctx, -1))
+	}
+	if !u.asks || u.yes {
+		return u.report(ctx, u.restore(ctx))
+	}
+	preview := u.preview(ctx, previewed)
+	if preview.err != nil || preview.changes() == 0 {
+		return u.report(ctx, preview)
+	}
+	_ = u.report(ctx, preview) // the undo restores what it can, and then returns the same error
+	if err := u.confirm(); err != nil {
+		return err
+	}
+	endsNow := u.options.Until.IsZero()
+	if endsNow { // the user has not agreed to revert what was written during the question
+		u.options.Until = preview.began
+	}
+	done := u.restore(ctx)
+	err := u.report(ctx, done)
+	if err == nil && endsNow && (done.warnings.Has(undowarning.KeepsLater) || done.settings < preview.settings) {
+		return ozerr.New(ozerr.PreconditionFailed, "clients have made changes since the preview: if you need the "+
+			"earlier state, stop those clients and repeat the undo")
+	}
+	return err
+}
+
+func (u *undo) confirm() error {
+	if u.yes || cli.AskYes(u.s) {
+		return nil
+	}
+	_ = u.s.Printf("\n") // the error that follows matters more
+	return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
+}
+
+// commandLine returns the command for an undo of the bucket with these options.
+func (u *undo) commandLine(o client.UndoOptions) string {
+	if o.DeletedID != 0 { // no flag expresses this
+		return "the same command"
+	}
+	place := bucketPath(u.bucket)
+	if o.SingleKey {
+		place, o.Prefix = cli.ShellQuote(place+"/"+o.Prefix), ""
+	}
+	words := []string{cmp.Or(u.command, "ozone sh bucket undo"), place, "--at", o.At.String()}
+	if !o.Until.IsZero() {
+		words = append(words, "--until", o.Until.String())
+	}
+	for _, flag := range [][2]string{{"--prefix", o.Prefix}, {"--by", o.By}} {
+		if flag[1] != "" {
+			words = append(words, flag[0], cli.ShellQuote(flag[1]))
+		}
+	}
+	if o.Exact {
+		words = append(words, "--exact")
+	}
+	if o.LockFiles {
+		words = append(words, "--all")
+	}
+	if u.settings {
+		words = append(words, "--settings")
+	}
+	if om := cmp.Or(u.place.Host, u.s.NamedOM()); om != "" {
+		words = append(words, "--om", cli.ShellQuote(om))
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,197 @@
+package sh
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// incident is a line of the list: an accident in a bucket, or the deletion of a bucket.
+type incident struct {
+	client.Accident
+	deleted *client.Bucket // nil: the line is about the present bucket
+}
+
+// incidents returns what has happened to the selected keys of the bucket, and of earlier buckets with its name. The
+// latest incident comes first.
+func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]incident, error) {
+	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
+	var all []incident
+	add := func(of *client.Bucket, suffix string) {
+		accidents, failed := u.store.ListAccidents(ctx, ref, o)
+		err = cmp.Or(err, failed)
+		for _, a := range accidents {
+			a.Description += suffix
+			all = append(all, incident{Accident: a, deleted: of})
+		}
+	}
+	if u.bucket.ID != 0 {
+		add(nil, "")
+	}
+	for i, b := range deleted {
+		h := b.History
+		text := fmt.Sprintf("%s deleted the bucket (%s)", ompb.UserName(h.DeletedBy), humanize.IBytes(h.Bytes))
+		all = append(all, incident{client.Accident{Description: text, Began: h.Deleted, At: h.Full}, &b})
+		if i == 0 || i == len(deleted)-1 { // an attacker can create and delete many more
+			o.DeletedID = b.ID
+			add(&b, ", in the deleted bucket")
+		}
+	}
+	slices.SortStableFunc(all, func(a, b incident) int { return b.Began.Compare(a.Began) })
+	return all, err
+}
+
+// choose lists the incidents of a place, and undoes the one that the user chooses. missing is the error that says that
+// the bucket does not exist now, or nil.
+func (u *undo) choose(ctx context.Context, missing error) error {
+	all, err := u.incidents(ctx, u.place.BucketRef(), u.options)
+	name := cli.OneLine(strings.TrimSuffix(u.place.Bucket+"/"+u.options.Prefix, "/"))
+	switch {
+	case err != nil:
+		return err
+	case len(all) == 0 && missing != nil:
+		return missing
+	case len(all) == 0 && u.options.SingleKey:
+		return ozerr.New(ozerr.KeyNotFound, "the history has no earlier content of %s%s", name, u.ofUser())
+	case len(all) == 0 && (u.bucket.History == nil || u.bucket.History.Window == 0):
+		return u.s.Printf("Bucket %s has no undo window. With --at, you can go back to a snapshot.\n", u.place.Bucket)
+	case len(all) == 0:
+		fmt.Fprintf(u.s.Out, "The history of %s has no deleted or overwritten objects%s.\n"+
+			"To undo appends and new keys, use --at with --exact.\n", name, u.ofUser())
+		return u.printUnlisted(ctx)
+	}
+	fmt.Fprintf(u.s.Out, "Deleted and overwritten in %s (it is now %s):\n", name, time.Now().Format("15:04 MST"))
+	u.printList(all)
+	if err := u.printUnlisted(ctx); err != nil {
+		return err
+	}
+	fmt.Fprint(u.s.Out, "Undo which? ")
+	lines := bufio.NewReader(u.s.In)
+	u.s.In = lines // it may have read the next answer too
+	answer, _ := lines.ReadString('\n')
+	fmt.Fprintln(u.s.Out)
+	n, err := strconv.Atoi(strings.TrimSpace(answer))
+	if err != nil || n < 1 || n > len(all) {
+		return ozerr.New(ozerr.Canceled, "nothing was changed: answer with a number from the list, or use --at")
+	}
+	chosen := all[n-1]
+	if chosen.deleted != nil {
+		return u.undoInDeletedBucket(ctx, chosen)
+	}
+	u.options.At, u.options.Until, u.options.By = chosen.At, chosen.Until, chosen.By
+	fmt.Fprintf(u.s.Out, "Line %d stands for: %s\n", n, u.commandLine(u.options))
+	return u.confirmAndRestore(ctx)
+}
+
+func (u *undo) ofUser() string {
+	if u.options.By == "" {
+		return ""
+	}
+	return " from changes by " + cli.OneLine(u.options.By)
+}
+
+func (u *undo) printList(all []incident) {
+	for i, in := range all {
+		whole := slices.IndexFunc(all, func(other incident) bool {
+			return !other.IsPart && other.By == in.By &&
+				other.At.Index <= in.At.Index && in.Until.Index <= other.Until.Index
+		})
+		if in.IsPart && whole >= 0 {
+			in.Description += fmt.Sprintf(", as part of line %d", whole+1)
+		}
+		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, time.Now()), cli.OneLine(in.Description))
+	}
+	if len(all) >= ompb.LatestAccidents+ompb.LargestAccidents { // an attacker can cause many, to hide one
+		fmt.Fprintln(u.s.Out, "These are only the latest and the largest changes; --at with --dry-run lists all.")
+	}
+}
+
+// printUnlisted names what the list cannot show: gaps in the history, and changes of settings.
+func (u *undo) printUnlisted(ctx context.Context) error {
+	h := u.bucket.History
+	if h == nil {
+		return nil
+	}
+	if h.Oldest.After(u.bucket.Created.Add(time.Second)) && time.Since(h.Oldest) < h.Window {
+		fmt.Fprintf(u.s.Out, "The history is incomplete before %s, so earlier changes may be missing.\n",
+			dayAndTime(h.Oldest, time.Now()))
+	}
+	if u.options.Prefix != "" {
+		return nil
+	}
+	_, err := u.printSettingChanges(ctx)
+	return err
+}
+
+// undoInDeletedBucket brings back a deleted bucket, or adds its objects to the bucket that has its name now.
+func (u *undo) undoInDeletedBucket(ctx context.Context, in incident) error {
+	if u.options.Exact || u.settings {
+		return cli.Usagef("that line is about a deleted bucket: undo it without --exact and --settings first")
+	}
+	u.options.At = in.At
+	if u.bucket.ID != 0 {
+		fmt.Fprintln(u.s.Out, "The bucket exists again. It can get the missing objects, but keeps its settings.")
+		u.options.DeletedID = in.deleted.ID
+		u.warnOfOlderVersions(*in.deleted)
+		return u.confirmAndRestore(ctx)
+	}
+	fmt.Fprintln(u.s.Out, "This brings back the bucket with its settings, and the objects that it had before that.")
+	if u.dryRun {
+		return nil
+	}
+	if err := u.confirm(); err != nil {
+		return err
+	}
+	u.options.By = ""
+	return u.undelete(ctx, *in.deleted, "")
+}
+
+// mentionEarlierChanges names the last series of changes that the selected user has made before the period.
+func (u *undo) mentionEarlierChanges(ctx context.Context) error {
+	if u.options.By == "" || u.options.DeletedID != 0 {
+		return nil
+	}
+	before := u.options
+	before.Until = u.options.At
+	earlier, err := u.store.ListAccidents(ctx, u.bucket.Ref(), before)
+	if i := slices.IndexFunc(earlier, func(a client.Accident) bool { return !a.IsPart }); i >= 0 {
+		longer := u.options
+		longer.At = earlier[i].At
+		fmt.Fprintf(u.s.Out, "Earlier changes are not included: from %s, %s.\nTo include them: %s\n",
+			dayAndTime(earlier[i].Began, time.Now()), cli.OneLine(earlier[i].Description), u.commandLine(longer))
+	}
+	return err
+}
+
+// hint says what else could be undone, after an undo that has found nothing.
+func (u *undo) hint(ctx context.Context) error {
+	const shown = 3
+	ref := u.bucket.Ref()
+	if u.bucket.S3 {
+		ref = client.S3Bucket(u.bucket.Name)
+	}
+	all, err := u.incidents(ctx, ref, client.UndoOptions{})
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	fmt.Fprintf(u.s.Out, "These are the latest changes; \"ozone undo %s\" lets you choose one:\n", bucketPath(u.bucket))
+	for _, in := range all[:min(shown, len(all))] {
+		if in.deleted != nil {
+			in.Description += `; see also "ozone sh bucket undelete"`
+		}
+		fmt.Fprintf(u.s.Out, "  %-18s  %s\n", dayAndTime(in.Began, time.Now()), cli.OneLine(in.Description))
+	}
+	return nil
+}

@@ -1,0 +1,165 @@
+package sh
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// undoSettings prints the changes of the bucket's settings, and with --settings takes them back. It comes before the
+// objects, so that no policy, lifecycle rule or default retention of an attacker applies to these.
+func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
+	if u.options.DeletedID != 0 {
+		return u.compareWithDeleted(ctx)
+	}
+	if u.command == "" || u.options.At.Emptied { // a deleted bucket is filled again
+		return nil
+	}
+	ref, dryRun := u.bucket.Ref(), o.preview || !u.settings
+	plan, err := u.store.UndoSettings(ctx, ref, u.options, dryRun)
+	if err != nil {
+		return err
+	}
+	if !dryRun && len(plan.Steps) > 0 {
+		o.before.Index, o.after.Index, o.by = plan.BeforeIndex, plan.AfterIndex, client.Caller(ctx)
+		if u.bucket, err = u.store.GetBucket(ctx, ref, ""); err != nil {
+			return err
+		}
+	}
+	for _, step := range plan.Steps {
+		if !u.settings {
+			step.Stays = "only --settings reverts settings"
+		}
+		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
+			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
+			o.countSetting(step))
+		if step.Setting == bucketsetting.Rules && !dryRun && step.Stays == "" {
+			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
+				u.bucket.Name)
+		}
+	}
+	if o.settings > 0 && u.options.By != "" {
+		fmt.Fprintf(u.s.Out, "What other callers have done under these settings stays; "+
+			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
+	}
+	if o.preview && o.settings > 0 && u.options.By == "" {
+		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by.")
+	}
+	if plan.KnownFromNs != 0 && u.settings {
+		fmt.Fprintf(u.s.Out, "Changes of settings before %s are no longer known, and stay.\n",
+			dayAndTime(time.Unix(0, plan.KnownFromNs), time.Now()))
+	}
+	if u.bucket.ObjectLock != nil && !o.preview {
+		fmt.Fprintln(u.s.Out, locksHint)
+	}
+	return nil
+}
+
+const locksHint = `An undo does not take back changes of locks; "ozone admin locks list" shows who has made some.
+For a stolen key, run "ozone admin locks release ACCESS-KEY" within a day, and repeat the undo if it has failed.`
+
+// compareWithDeleted names the settings in which the bucket differs from the deleted one whose objects it is to get.
+// An attacker may have created it, so a difference is an error unless the administrator keeps the settings.
+func (u *undo) compareWithDeleted(ctx context.Context) error {
+	found, err := u.store.UndoSettings(ctx, u.bucket.Ref(), u.options, true)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(u.s.Out, "The present bucket was created %s by %s.\n", dayAndTime(u.bucket.Created, time.Now()),
+		cli.OneLine(cmp.Or(found.CreatedBy, "-")))
+	if len(found.Differing) == 0 {
+		return nil
+	}
+	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
+	trusted, consent := u.keepSettings, "add --keep-settings"
+	if u.command == "" { // a merge has no such flag
+		fmt.Fprintln(u.s.Out, "The present settings will apply to the restored objects, and may open them to others.")
+		trusted, consent = u.confirm() == nil, "answer 'yes'"
+	}
+	if trusted {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidBucketState, "nothing was changed: if you trust the present settings, %s; "+
+		"otherwise delete the present bucket and undelete the earlier one with --id %d, or use: %s",
+		consent, u.options.DeletedID, u.undeleteCommand())
+}
+
+// countSetting adds the result of a step, and returns it in words.
+func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
+	o.namedSettings = true
+	if step.Stays != "" {
+		return "stays: " + step.Stays
+	}
+	if err := ozerr.FromProto(step.Error); err != nil {
+		o.settingFailure = cmp.Or(o.settingFailure, err)
+		return "cannot be taken back: " + cli.OneLine(err.Error())
+	}
+	if o.settings++; o.preview {
+		return "would be taken back"
+	}
+	return "is taken back"
+}
+
+// printSettingChanges prints who has changed settings of the bucket, and returns the names of those settings.
+func (u *undo) printSettingChanges(ctx context.Context) (names []string, err error) {
+	list, err := u.store.UndoSettings(ctx, u.bucket.Ref(), client.UndoOptions{}, true)
+	for _, user := range slices.Backward(list.GetUsers()) {
+		fmt.Fprintf(u.s.Out, "Since %s, %s changed settings: %s.\n",
+			dayAndTime(time.Unix(0, user.First.DateNs), time.Now()), cli.OneLine(user.First.User),
+			strings.Join(user.Settings, ", "))
+		names = append(names, user.Settings...)
+	}
+	if len(names) > 0 {
+		fmt.Fprintln(u.s.Out, "An undo reverts settings only with --at and --settings.")
+	}
+	return names, err
+}
+
+// describeUndeletedSettings names the recent settings of a bucket that is back, which an attacker may have made, and
+// the replication that is not back.
+func (u *undo) describeUndeletedSettings(ctx context.Context) error {
+	changed, err := u.printSettingChanges(ctx)
+	if slices.ContainsFunc(changed, survivesDeletion) {
+		fmt.Fprintln(u.s.Out, "Check those settings now: they apply again, and may open the objects to others.")
+	}
+	if slices.Contains(changed, bucketsetting.Targets) {
+		fmt.Fprintf(u.s.Out, "The bucket is no longer replicated, because the history keeps no secrets. "+
+			"To replicate it again: ozone replicate add %s URL\n", u.bucket.Name)
+	}
+	if u.bucket.ObjectLock != nil {
+		fmt.Fprintln(u.s.Out, locksHint)
+	}
+	return err
+}
+
+func survivesDeletion(setting string) bool {
+	return setting != bucketsetting.Targets && setting != bucketsetting.Rules
+}
+
+// confirmLaterSettings asks before an undeleted bucket gets objects of an earlier time. Its later settings may never
+// have applied to those objects, and could make them public.
+func (u *undo) confirmLaterSettings(ctx context.Context) error {
+	if u.options.At.Emptied {
+		return nil
+	}
+	changed, err := u.store.ChangedSettings(ctx, u.bucket.Ref(), u.options)
+	if err != nil || !slices.ContainsFunc(changed, survivesDeletion) {
+		return err
+	}
+	fmt.Fprintln(u.s.Out, "The objects would come back under settings that are newer than that point in time.")
+	if u.confirm() == nil {
+		return nil
+	}
+	u.command, u.settings = "ozone undo", true
+	return ozerr.New(ozerr.Canceled, "the bucket is still empty. To revert its settings and restore its objects: %s",
+		u.commandLine(u.options))
+}

@@ -1,0 +1,96 @@
+package sh
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
+)
+
+// printWarnings prints each warning with its keys, and with what the user can do about it.
+func (u *undo) printWarnings(warnings undowarning.List) {
+	for _, w := range warnings {
+		text := w.Kind.Text(u.options.By)
+		if w.Count > 0 {
+			text += ": " + w.First
+		}
+		if w.Count > 1 {
+			text += " and " + counted(w.Count-1, "other")
+		}
+		fmt.Fprintf(u.s.Out, "%s.%s\n", cli.OneLine(text), u.advice(w))
+	}
+}
+
+// advice returns the text that follows a warning on the command line, or "".
+func (u *undo) advice(w undowarning.Warning) string {
+	switch w.Kind {
+	case undowarning.LockFile:
+		return u.adviceForLockFiles()
+	case undowarning.Shared:
+		return " Use --at without --by for that."
+	case undowarning.OfOthers:
+		return " If a thief may have used those names, preview the undo with --at and without --by."
+	case undowarning.ChangedSince, undowarning.KeepsLater:
+		return u.adviceForChangedKeys(w)
+	case undowarning.ShortLived:
+		return " To leave them out, name only the damaged folder, or add --exact, which also deletes new objects."
+	case undowarning.Published:
+		return "\nTo keep them private: aws s3api put-public-access-block --bucket " + u.bucket.Name +
+			" --public-access-block-configuration IgnorePublicAcls=true\n" +
+			"An undo with --settings reverts that block, unless --by names another user."
+	case undowarning.Filled:
+		return " --exact empties them."
+	case undowarning.Uncovered:
+		return "\nTo delete them again, use --exact and --at with a time before the markers were erased."
+	case undowarning.Superseded:
+		return " If you need them, undo that deletion, and then repeat this undo."
+	case undowarning.Newer:
+		return fmt.Sprintf(` If they are damaged, use a later --at, or "ozone undo %s/KEY".`, bucketPath(u.bucket))
+	case undowarning.Expired:
+		ofAll := u.options
+		ofAll.By, ofAll.Exact = "", false
+		return "\nTo restore them, and what other users have deleted or overwritten: " + u.commandLine(ofAll)
+	case undowarning.Uploads:
+		return ` "ozone mc rm --incomplete" aborts them.`
+	case undowarning.LostDeletions:
+		return " Undo the changes there too, or replicate to a new bucket."
+	}
+	return ""
+}
+
+// adviceForChangedKeys names the narrowest undo that also reverts the later changes to the keys of a warning.
+func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
+	ofAll := client.UndoOptions{At: u.options.At, Prefix: u.options.Prefix, Exact: u.options.Exact}
+	caution := "\nRead its preview: it reverts the changes of all users until now, also to other keys."
+	if w.Count == 1 && cli.OneLine(w.First) == w.First {
+		ofAll.Prefix, ofAll.SingleKey, caution = w.First, true, ""
+	}
+	withPreview := undo{s: u.s, command: "ozone undo", place: u.place, bucket: u.bucket}
+	return "\nTo revert the later changes too: " + withPreview.commandLine(ofAll) + caution
+}
+
+// adviceForLockFiles names a command for those who cannot simply repeat theirs with --all, as after an undelete.
+func (u *undo) adviceForLockFiles() string {
+	switch {
+	case u.options.DeletedID != 0:
+		return fmt.Sprintf(` To bring them back, choose the line of the deleted bucket in "ozone undo %s --all".`,
+			bucketPath(u.bucket))
+	case u.options.DeletedBy != "":
+		return "\nTo bring them back: " + u.commandLine(client.UndoOptions{At: u.options.At, LockFiles: true})
+	}
+	return " --all brings them back."
+}
+
+// findStaleTargets returns the targets of replication that may have missed deletions which the undo cannot send.
+func (u *undo) findStaleTargets(ctx context.Context, warnings undowarning.List) (names []string, err error) {
+	if !warnings.Has(undowarning.LostDeletions) {
+		return nil, nil
+	}
+	targets, err := u.store.ListTargets(ctx, u.bucket.Ref())
+	for _, t := range targets {
+		names = append(names, cli.OneLine(t.URL+"/"+t.Bucket))
+	}
+	return names, err
+}

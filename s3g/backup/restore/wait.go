@@ -1,0 +1,179 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/keytrial"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// patience is how long the backup may be unreadable before "ozone backup wait" gives up.
+const patience = 30 * time.Second
+
+// Observer follows the steps of Wait.
+type Observer struct {
+	// Fetching is called twice a second while objects are fetched, with the bytes that are done and with all bytes.
+	Fetching func(done, all uint64)
+	// Fetched is called when nothing is left to fetch, before the result is checked.
+	Fetched func()
+	// Notices receives a line for each check that takes long.
+	Notices io.Writer
+}
+
+// Wait fills the disks of a restored store, and returns nil when the store does not need the backup any more.
+func Wait(ctx context.Context, c *client.Client, observer Observer) error {
+	if err := c.FillDisks(ctx); err != nil {
+		return err
+	}
+	var room roomWatch
+	for worked := (time.Time{}); ; {
+		state, err := c.BackupState(ctx, &ompb.GetBackupState{})
+		all := state.GetRestore().GetBytes()
+		switch {
+		case err != nil:
+			return err
+		case state.Restore == nil:
+			return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
+		case !state.Restoring:
+			observer.Fetched()
+			return checkEnd(ctx, observer.Notices, c)
+		case worked.IsZero() || state.Trouble == "":
+			worked = time.Now()
+		case time.Since(worked) > patience:
+			return ozerr.New(ozerr.Unavailable, "the restore cannot go on: %s", state.Trouble)
+		}
+		if err := room.check(ctx, c, state.BytesLeft); err != nil {
+			return err
+		}
+		observer.Fetching(all-min(all, state.BytesLeft), all)
+		if !ticks.Sleep(ctx, time.Second/2) {
+			return ctx.Err()
+		}
+	}
+}
+
+// roomWatch notices that a restore stands still because the disks are too small.
+type roomWatch struct {
+	left  uint64    // bytes that are only in the backup
+	since time.Time // of the last progress, or of the last look at the status
+}
+
+// check fails if the restore has made no progress for repairPatience, and the rest does not fit on the disks.
+func (w *roomWatch) check(ctx context.Context, c statusSource, left uint64) error {
+	if left != w.left {
+		w.left, w.since = left, time.Now()
+	}
+	if time.Since(w.since) < repairPatience {
+		return nil
+	}
+	w.since = time.Now()
+	status, err := c.Status(ctx)
+	if err != nil || status.CheckFigures() != nil || status.Copies > 0 || status.RoomBytes >= left {
+		return err
+	}
+	return ozerr.New(ozerr.DiskFull, "%s are only in the backup, and the disks that work have room for %s: "+
+		"keep the backup, add disks, and repeat this command",
+		humanize.IBytes(left), humanize.IBytes(status.RoomBytes))
+}
+
+// awaitChecks returns when om knows which blocks are missing. After a start or an election it has to find out again.
+func awaitChecks(ctx context.Context, notices io.Writer, c *client.Client) (waited bool, err error) {
+	for polls := 0; ; polls++ {
+		if state, err := c.BackupState(ctx, &ompb.GetBackupState{}); err != nil || !state.Checking {
+			return polls > 0, err
+		}
+		if polls == 20 {
+			_, _ = fmt.Fprintln(notices, "Waiting until all datanodes have compared their blocks with the metadata.")
+		}
+		if !ticks.Sleep(ctx, time.Second/2) {
+			return true, ctx.Err()
+		}
+	}
+}
+
+// statusSource is the part of *client.Client that awaitCopies needs.
+type statusSource interface {
+	Status(ctx context.Context) (client.ClusterStatus, error)
+}
+
+// repairPatience is how long copies may be missing while om makes none, before "ozone backup wait" gives up.
+const repairPatience = time.Minute
+
+// awaitCopies waits until the datanodes confirm every copy and shard. A restore fetches only one copy from the backup,
+// and the datanode with that copy may have failed since.
+func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
+	worked, before := time.Now(), uint64(0)
+	for polls := 0; ; polls++ {
+		status, err := c.Status(ctx)
+		incomplete := status.Safety.IncompleteContainers
+		switch {
+		case err != nil || (incomplete == 0 && !status.Safety.Unknown):
+			return err
+		case status.Copies > 0 || incomplete != before:
+			worked, before = time.Now(), incomplete
+		case time.Since(worked) > repairPatience:
+			return ozerr.New(ozerr.Unavailable, "some objects have too few copies or none on the disks that work, "+
+				`so keep the backup: "ozone admin status" says what to do`)
+		}
+		if polls == 10 {
+			fmt.Fprintln(notices, "Waiting until all objects have their further copies.")
+		}
+		if !ticks.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+}
+
+// checkEnd fails if the restore has ended without some objects.
+func checkEnd(ctx context.Context, notices io.Writer, c *client.Client) error {
+	lost := func(client.MissingObject) error {
+		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read: "+
+			`"ozone admin container report" lists them. If a disk has failed, the store fetches them again: keep `+
+			`the backup, and repeat this command. Otherwise the backup lacks them, and "ozone backup verify" lists `+
+			"the damaged files. Put good copies back: the store reads them within an hour, or within a minute "+
+			"of a restart")
+	}
+	if err := c.TestDisks(ctx); err != nil {
+		return err
+	}
+	again := true
+	_, err := awaitChecks(ctx, notices, c)
+	for err == nil && again { // a new leader may have answered meanwhile
+		if err = cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost)); err == nil {
+			again, err = awaitChecks(ctx, notices, c)
+		}
+	}
+	if err == nil {
+		err = awaitCopies(ctx, notices, c)
+	}
+	if err == nil {
+		err = checkKeys(ctx, c)
+	}
+	return err
+}
+
+// checkKeys fails unless every running gateway can use each encryption key that the objects need.
+func checkKeys(ctx context.Context, c *client.Client) error {
+	failures, err := c.UnusableKeys(ctx)
+	if errors.Is(err, keytrial.ErrNoGateway) {
+		return ozerr.New(ozerr.Unavailable, "%v: start a gateway, and repeat this command", err)
+	} else if len(failures) == 0 {
+		return err
+	}
+	advice := "Add the key to OZONE_SSE_KEYS or to the key file and restart the gateway"
+	if failures[0].Key.InVault() {
+		advice = "Check that Vault works and that mini.s3g.kms.vault.* is set as in the original store"
+	}
+	return ozerr.New(ozerr.InvalidArgument, "all objects are on the disks, but %s. %s. If the key is lost for good, "+
+		"delete and purge the objects that cannot be read", failures[0].Text(), advice)
+}

@@ -1,0 +1,195 @@
+package standalone
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// A working disk is removed in two steps: its datanode is decommissioned, and once om has moved the
+// data, the disk is removed from the labels. A lost disk is removed from the labels at once. om
+// forgets a datanode when no container needs it any more.
+
+// changeDisks answers ChangeDisks.
+func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error {
+	if (op.Add != "" && !filepath.IsAbs(op.Add)) || op.Add+op.Remove == "" {
+		return ozerr.New(ozerr.InvalidArgument, "name the folder of a disk with its absolute path")
+	}
+	if err := s.membersMu.LockContext(ctx); err != nil {
+		return ozerr.Ended(ctx, "waiting for another change of the disks")
+	}
+	defer s.membersMu.Unlock()
+	if err := s.welcomeBack(ctx); err != nil { // if this ran after a removal, it would undo the removal
+		return err
+	}
+	members, add := s.members(), filepath.Clean(op.Add)
+	old := slices.IndexFunc(members, func(d disks.Info) bool {
+		return d.ID == op.Remove || d.Path == filepath.Clean(op.Remove)
+	})
+	if old < 0 && op.Remove != "" {
+		return ozerr.New(ozerr.InvalidArgument, `%s is no disk of this store; "ozone admin disk list" shows them`,
+			op.Remove)
+	}
+	if old >= 0 && members[old].ID != op.Remove && sharesPath(members[old], members) {
+		return ozerr.New(ozerr.InvalidArgument, `several disks were last seen at %s; name one by its id, which `+
+			`"ozone admin disk list" shows`, op.Remove)
+	}
+	if op.Add != "" {
+		inUse := slices.ContainsFunc(members, func(d disks.Info) bool { return d.Path == add && d.Trouble == nil })
+		if inUse && old >= 0 {
+			return ozerr.New(ozerr.InvalidRequest, "%s is in use and works; name the folder of the new disk", add)
+		}
+		if err := s.addDisk(ctx, add, op.Force); err != nil || old < 0 || members[old].Path == add {
+			return err
+		}
+	}
+	return s.removeDisk(ctx, members[old])
+}
+
+func (s *diskStore) members() []disks.Info {
+	return slices.DeleteFunc(s.set.Status().Disks, func(d disks.Info) bool { return d.ID == "" })
+}
+
+// sharesPath reports whether another member was last seen at the path of d.
+func sharesPath(d disks.Info, all []disks.Info) bool {
+	return slices.ContainsFunc(all, func(o disks.Info) bool { return o.Path == d.Path && o.ID != d.ID })
+}
+
+// welcomeBack puts the datanodes of former disks that have returned back into service.
+func (s *diskStore) welcomeBack(ctx context.Context) error {
+	for _, d := range s.members() {
+		if !d.Returned {
+			continue
+		}
+		nodes, err := s.c.client.ListNodes(ctx)
+		if err != nil {
+			return err
+		}
+		for _, n := range nodesOf(d, nodes) {
+			if err := s.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}); err != nil {
+				return err
+			}
+		}
+		if err := s.set.Welcomed(ctx, d.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addDisk adds a disk. If the disk was removed earlier or is being drained, its datanode is put back into service.
+func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error {
+	nodes, err := s.c.client.ListNodes(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.set.Add(ctx, path, force); err != nil {
+		return err
+	}
+	s.startDatanodes()
+	for _, d := range s.members() {
+		for _, n := range nodesOf(d, nodes) {
+			if d.Path == path && n.OpState != string(ompb.InService) {
+				if err := s.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (s *diskStore) removeDisk(ctx context.Context, old disks.Info) error {
+	nodes, err := s.c.client.ListNodes(ctx)
+	if err != nil {
+		return err
+	}
+	staying := slices.DeleteFunc(s.members(), func(d disks.Info) bool { return d.ID == old.ID || leaving(d, nodes) })
+	if err := s.set.CheckEnough(len(staying)); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(staying, func(d disks.Info) bool { return !d.Added }) { // no start would find a label
+		return ozerr.New(ozerr.InvalidRequest, "%s stays, because the command line of the server names no other disk. "+
+			`Restart it with the folders that "ozone admin disk list" shows, then remove the disk`, old.Path)
+	}
+	if old.Trouble != nil || len(nodesOf(old, nodes)) == 0 {
+		return s.set.Remove(ctx, old.ID)
+	}
+	for _, n := range nodesOf(old, nodes) {
+		if err := s.c.client.SetNodeState(ctx, n.ID, string(ompb.Decommissioning), time.Time{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nodesOf returns the datanodes in nodes that are on the disk d.
+func nodesOf(d disks.Info, nodes []client.NodeInfo) []client.NodeInfo {
+	return slices.DeleteFunc(slices.Clone(nodes),
+		func(n client.NodeInfo) bool { return !slices.Contains(d.Nodes, n.ID) })
+}
+
+// leaving reports whether the data of a disk are being moved to the others.
+func leaving(d disks.Info, nodes []client.NodeInfo) bool {
+	return !d.Returned && slices.ContainsFunc(nodesOf(d, nodes), func(n client.NodeInfo) bool {
+		return n.OpState == string(ompb.Decommissioning) || n.OpState == string(ompb.Decommissioned)
+	})
+}
+
+// machineLeaves reports whether a whole machine is being decommissioned. Such a machine keeps its disks, because it may
+// be recommissioned.
+func machineLeaves(members []disks.Info, nodes []client.NodeInfo) bool {
+	return !slices.ContainsFunc(members, func(d disks.Info) bool { return !leaving(d, nodes) })
+}
+
+// removeEmptied removes the disks whose datanodes are decommissioned.
+func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo) {
+	needed := func(n client.NodeInfo) bool { return n.OpState != string(ompb.Decommissioned) }
+	members := s.members()
+	if machineLeaves(members, nodes) {
+		return
+	}
+	for _, d := range members {
+		isEmptied := leaving(d, nodes) && !slices.ContainsFunc(nodesOf(d, nodes), needed)
+		if isEmptied && (s.c.member == nil || s.c.member.om.vacate(d.Path)) {
+			s.c.opts.Log.Warn().AnErr("error", s.set.Remove(ctx, d.ID)).Str("folder", d.Path).
+				Msg("the store no longer needs the data of this disk, and removes it")
+		}
+	}
+}
+
+// retireNodes takes the datanodes of removed and replaced disks out of service, so that they do not affect
+// the choice of the erasure coding scheme, and asks om to forget them.
+func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo) {
+	members := s.members()
+	if slices.ContainsFunc(members, func(d disks.Info) bool { return d.Nodes == nil }) { // any node may be on it
+		return
+	}
+	for _, n := range nodes {
+		if s.c.member != nil && !s.c.member.mayRetire(n) {
+			continue
+		}
+		_, runs := s.c.nodes.byID.Load(n.ID)
+		runs = runs && !onlyReads(n)
+		if runs || slices.ContainsFunc(members, func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) }) {
+			continue
+		}
+		var err error
+		switch {
+		case n.OpState == string(ompb.InService):
+			err = s.c.client.SetNodeState(ctx, n.ID, string(ompb.Decommissioning), time.Time{})
+		case n.Health == "DEAD" && n.OpState == string(ompb.Decommissioned):
+			err = s.c.client.ForgetNode(ctx, n.ID)
+		}
+		if err != nil {
+			s.c.opts.Log.Debug().Err(err).Str("node", n.ID).
+				Msg("the metadata server still has the datanode of a former disk")
+		}
+	}
+}

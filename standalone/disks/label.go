@@ -1,0 +1,171 @@
+package disks
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/standalone/machines"
+)
+
+// label says to which store a disk belongs, and what the disk knows of the others.
+type label struct {
+	Disk     string // id of this disk; a disk that replaces it gets another
+	Reserved uint64 // the highest generation that a server has reserved
+	state
+}
+
+// state is the part of a label that is the same on all disks in use.
+type state struct {
+	Store string
+	version
+	Members []Member
+	Former  []Former `json:",omitempty"` // the disks that have left most recently, limited to Most entries
+	// Before holds the ids of the previous voters while a membership change is in progress.
+	Before  []string          `json:",omitempty"`
+	InUse   []string          // ids of the disks to which this state was written
+	Journal []string          // of these, the ones with a complete copy of the journal
+	Tables  string            // name of the folder with om's tables, on whichever disk it is
+	Cluster string            // id that om has given to the store
+	Keys    map[string]string // checksums of the key files, by name
+	// Role is set if the disks are those of one machine of a cluster. See in_cluster.go.
+	Role *machines.Role `json:",omitempty"`
+}
+
+// version orders the states of a store. Generation 0 means that no state has been written to the disk yet.
+type version struct {
+	Recovery   uint64 // time of the last Recover in microseconds since 1970, 0 if there was none
+	Generation uint64
+}
+
+func (v version) compare(other version) int {
+	return cmp.Or(cmp.Compare(v.Recovery, other.Recovery), cmp.Compare(v.Generation, other.Generation))
+}
+
+// Member is a disk of the store.
+type Member struct {
+	ID    string
+	Path  string   // where it was seen last
+	Mount string   // the mount point of Path at that time
+	Nodes []string // ids of its datanodes
+	Added bool     `json:",omitempty"` // it was added to a running server, and Options.Paths do not name it
+	// Lost is set if an operator has given the disk up, so that it has no vote. The value is the version of the store's
+	// state at that time.
+	Lost *version `json:",omitempty"`
+	// Returned is set if the disk has rejoined with its old datanodes, which om may have taken out of service. See
+	// Set.Welcomed.
+	Returned bool `json:",omitempty"`
+}
+
+// Former is a disk that has left the store. It has no vote, but it may have the only copies of some data.
+type Former struct {
+	ID    string
+	Path  string `json:",omitempty"` // where it was seen last
+	Nodes []string
+	// Successor is the id of the replacement disk. It is empty if an operator removed this disk without a replacement.
+	Successor string `json:",omitempty"`
+	// Until is the newest version of the label that this store can have written to the disk. If the disk returns with
+	// a newer label, the disk has run as a separate store in the meantime.
+	Until version
+}
+
+func (s state) clone() state {
+	s.Members, s.Before, s.Journal = slices.Clone(s.Members), slices.Clone(s.Before), slices.Clone(s.Journal)
+	s.Keys, s.Former = maps.Clone(s.Keys), slices.Clone(s.Former)
+	return s
+}
+
+// member returns the member with this id, nil if there is none.
+func (s state) member(id string) *Member {
+	if i := slices.IndexFunc(s.Members, func(m Member) bool { return m.ID == id }); i >= 0 {
+		return &s.Members[i]
+	}
+	return nil
+}
+
+// former returns the former member whose data is in a folder, or nil. It also matches by datanode id, because the
+// folder's label may be damaged.
+func (s state) former(c *contents) *Former {
+	for i, f := range slices.Backward(s.Former) {
+		if f.ID == c.label.Disk || slices.Contains(f.Nodes, c.node) {
+			return &s.Former[i]
+		}
+	}
+	return nil
+}
+
+// vacated reports whether an operator has removed the disk at a path, and no other has been there since.
+func (s state) vacated(path string) bool {
+	return slices.ContainsFunc(s.Former, func(f Former) bool { return f.Path == path && f.Successor == "" }) &&
+		!slices.ContainsFunc(s.Members, func(m Member) bool { return m.Path == path })
+}
+
+// retire moves a member to Former. It does nothing if there is no such member.
+func (s *state) retire(id, successor string) {
+	if m := s.member(id); m != nil {
+		until := cmp.Or(m.Lost, &version{s.Recovery, math.MaxUint64}) // a voter cannot go on alone without Recover
+		s.Former = append(s.Former[max(0, len(s.Former)+1-Most):], Former{id, m.Path, m.Nodes, successor, *until})
+		s.drop(id)
+	}
+}
+
+// The label file holds two copies of the label. Each copy consists of the format version, JSON and a
+// checksum, padded with zeros. The copies are overwritten in place, one after the other, so a label
+// survives a torn write or a damaged sector, and can be changed on a full disk.
+const (
+	labelFile  = "label"
+	labelBytes = 64 << 10
+)
+
+func labelPrefix() string { return fmt.Sprintf("format %d ", dataformat.Version) }
+
+// parseLabel returns the first good copy in a file, and false if there is none.
+func parseLabel(file []byte) (l label, ok bool) {
+	for part := range slices.Chunk(file, labelBytes) {
+		text, ok := crc32c.ParseLine(string(bytes.TrimRight(part, "\x00")))
+		text, known := strings.CutPrefix(text, labelPrefix())
+		if ok && known && json.Unmarshal([]byte(text), &l) == nil {
+			return l, true
+		}
+	}
+	return label{}, false
+}
+
+// encode returns one copy of the label.
+func (l label) encode() ([]byte, error) {
+	text, err := json.Marshal(l)
+	if err != nil {
+		return nil, err
+	}
+	line, padded := crc32c.FormatLine(labelPrefix()+string(text)), make([]byte, labelBytes)
+	if copy(padded, line) < len(line) {
+		return nil, fmt.Errorf("a label of %d bytes is too large; use shorter paths", len(line))
+	}
+	return padded, nil
+}
+
+func writeLabel(root *os.Root, l label) error {
+	padded, err := l.encode()
+	if err != nil {
+		return err
+	}
+	f, err := root.OpenFile(labelFile, os.O_WRONLY, 0)
+	if errors.Is(err, os.ErrNotExist) {
+		return replaceFile(root, labelFile, append(padded, padded...))
+	} else if err != nil {
+		return err
+	}
+	if err = writeSynced(f, padded, 0); err == nil {
+		err = writeSynced(f, padded, labelBytes)
+	}
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,18 @@
+package standalone
+
+import (
+	"github.com/mini-ozone/mini-ozone/om/safety"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// describeDiskSet returns what om has to know of the disks to say how many of them may fail.
+func describeDiskSet(now disks.Status) safety.DiskSet {
+	set := safety.DiskSet{JournalCopies: now.Bearable + 1}
+	for _, d := range now.Disks {
+		if d.ID != "" {
+			set.Members = append(set.Members, safety.MemberDisk{ID: d.ID, Path: d.Path, Datanodes: d.Nodes,
+				Works: d.Trouble == nil, Votes: d.Lost == nil, Journal: d.Journal && !now.Damaged})
+		}
+	}
+	return set
+}

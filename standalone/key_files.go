@@ -1,0 +1,121 @@
+package standalone
+
+import (
+	"path/filepath"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// sseKeyConfigured reports whether the settings contain the cluster keys for SSE-S3, or name their file.
+func (c *Cluster) sseKeyConfigured() bool {
+	return c.opts.Conf.String("ozone.s3g.sse.keys") != "" || c.opts.Conf.String("ozone.s3g.sse.key.file") != ""
+}
+
+// encryptionKeys returns the file of the cluster keys for SSE-S3 in a folder, or "" if the keys are configured. With
+// one folder, it creates the file at the first start. Production clusters should not store keys next to the data.
+func (c *Cluster) encryptionKeys(dir string) (string, error) {
+	if c.sseKeyConfigured() {
+		return "", nil
+	}
+	path := filepath.Join(dir, disks.SSEKey)
+	if c.several() { // see completeKeys
+		return path, nil
+	}
+	return path, sse.CreateKeyFile(path)
+}
+
+// fromAnyFolder calls read, which reads key files, with one folder after the other until it succeeds. Every disk has
+// the keys, and any of them may fail at any time.
+func (c *Cluster) fromAnyFolder(read func(dir string) error) error {
+	err := read(c.DataDir())
+	if err == nil || c.disks == nil {
+		return err
+	}
+	for _, d := range c.disks.set.InUse() {
+		if d.Path != c.DataDir() && read(d.Path) == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// checkSSEKey returns an error if the store once had cluster keys for SSE-S3 but has none now. The function
+// has reports whether a file exists in the store.
+func (c *Cluster) checkSSEKey(has func(name string) bool) error {
+	if !has(disks.SSEKeyNeeded) || c.sseKeyConfigured() || has(disks.SSEKey) {
+		return nil
+	}
+	var from string
+	if spare := disks.KeyCopy(disks.SSEKey); has(spare) {
+		from = " from " + spare
+	}
+	var notes []string
+	for _, dir := range c.Folders() {
+		notes = append(notes, filepath.Join(dir, disks.SSEKeyNeeded))
+	}
+	return ozerr.New(ozerr.InvalidRequest, "%s is missing, and encrypted objects cannot be read without it. "+
+		"Put it back%s, or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
+		"If it is lost for good or nothing is encrypted, delete %s to get a new key",
+		filepath.Join(c.Folders()[0], disks.SSEKey), from, strings.Join(notes, " "))
+}
+
+// checkConfiguredSSEKeys returns an error if the configured keys would hide a key that the store has in its folders.
+// The objects with that key could not be read, and the backup would lose the key.
+func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
+	if !c.sseKeyConfigured() {
+		return nil
+	}
+	path := filepath.Join(c.DataDir(), disks.SSEKey)
+	// A file that is missing or damaged hides no usable key.
+	if own, err := sse.ReadKeyring(path); err == nil && !configured.Includes(own) {
+		return ozerr.New(ozerr.InvalidRequest, "%s has a key that the configured keys lack, and encrypted objects may "+
+			"need it. Append its lines to the configured keys (in MINIO_KMS_SECRET_KEY, after a comma). "+
+			"If no object needs it, move %s out of every folder of the store", path, disks.SSEKey)
+	}
+	return nil
+}
+
+// noteSSEKey records that a store with one folder has cluster keys for SSE-S3.
+func (c *Cluster) noteSSEKey() {
+	if !c.has(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
+		_, _ = atomicfile.CreateFile(filepath.Join(c.DataDir(), disks.SSEKeyNeeded), nil)
+	}
+}
+
+// completeKeys adds the key files that a store on several disks needs and does not have yet.
+func (c *Cluster) completeKeys(keys map[string][]byte) error {
+	has := func(name string) bool { _, ok := keys[name]; return ok }
+	if err := c.checkSSEKey(has); err != nil {
+		return err
+	}
+	keys[disks.SSEKeyNeeded] = nil
+	if !has(disks.SSEKey) && !c.sseKeyConfigured() {
+		keys[disks.SSEKey] = sse.NewKeyFile()
+	}
+	for _, name := range []string{disks.AdminKey, disks.SecretKey} {
+		if !has(name) && c.Secure() {
+			keys[name] = keyfile.New()
+		}
+	}
+	return nil
+}
+
+// AdminKeyFile returns the path of the admin key, or "" in open mode.
+func (c *Cluster) AdminKeyFile() string { return c.adminKeyIn(c.opts.DataDir) }
+
+// adminKeyIn returns the path of the admin key for a server in one of the folders.
+func (c *Cluster) adminKeyIn(dir string) string {
+	switch path := c.opts.Conf.String("ozone.admin.key.file"); {
+	case !c.Secure():
+		return ""
+	case path != "":
+		return path
+	}
+	return filepath.Join(dir, adminkey.FileName)
+}

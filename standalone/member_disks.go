@@ -1,0 +1,116 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+	"github.com/mini-ozone/mini-ozone/standalone/machines"
+)
+
+// submit answers "ozone admin disk" for the disks of this machine, and passes other requests on to the leader.
+func (m *member) submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	if !m.started.Load() {
+		return nil, ozerr.New(ozerr.Unavailable, "%s waits for its cluster; its log says why", m.Self.Host)
+	}
+	if op := req.GetChangeDisks(); op != nil {
+		return &ompb.Response{}, m.c.disks.changeDisks(ctx, op)
+	}
+	resp, err := m.c.om.Submit(ctx, req)
+	if err != nil || resp.GetStatus() == nil {
+		return resp, err
+	}
+	nodes, err := m.c.client.ListNodes(ctx)
+	resp.GetStatus().Disks = m.describeDisks(m.c.disks.set.Status(), nodes)
+	return resp, err
+}
+
+func (m *member) describeDisks(now disks.Status, nodes []client.NodeInfo) (list []*ompb.StoreDisk) {
+	for _, d := range now.Disks {
+		d.Journal = d.Trouble == nil && d.Path == m.om.folder()
+		list = append(list, describeDisk(d, nodes))
+	}
+	return list
+}
+
+// reportDisks adds the problems of this machine's disks to the status of the cluster. The disks of a machine that is
+// being decommissioned need no attention, and om reports the data that still have to move. But a machine with
+// an om cannot be removed, so its decommissioning is a problem itself.
+func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
+	s := m.c.disks
+	now := s.set.Status()
+	var problems []*ompb.Problem
+	if !machineLeaves(s.members(), nodes) {
+		problems = s.problems(now, m.describeDisks(now, nodes), refilling(now, nodes), nil)
+	}
+	for _, p := range problems {
+		p.Action = "On the machine with the folder: " + p.Action
+		for i, item := range p.Items {
+			p.Items[i] = m.Self.Host + ":" + item
+		}
+	}
+	if machineLeaves(s.members(), nodes) && m.om.id != "" {
+		problems = append(problems, &ompb.Problem{
+			Severity: ompb.Problem_WARNING, Kind: "machine-decommissioned", Count: 1, Items: []string{m.Self.Host},
+			Title:   "A machine with a metadata server is decommissioned",
+			Meaning: "The machine cannot leave the line, but gets no data, so uploads may stop when another one fails.",
+			Action:  `Run "ozone admin datanode recommission HOST", or replace the machine.`,
+		})
+	}
+	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: problems}
+	_, _ = s.leader.Submit(ctx, ompb.New(report)) // the next round reports again
+}
+
+// mayRetire reports whether this machine decides about a datanode that is on none of its disks: the datanode of a disk
+// that was removed here, or a dead one of the machine that this one has replaced.
+func (m *member) mayRetire(n client.NodeInfo) bool {
+	return m.wasRemoved(n) || (n.Host == m.Self.Host && n.Health == "DEAD")
+}
+
+// isOfNamesake reports whether a datanode is in service under the name of this machine, but was never on its disks.
+func (m *member) isOfNamesake(n client.NodeInfo) bool {
+	_, runs := m.c.nodes.byID.Load(n.ID)
+	return n.Host == m.Self.Host && n.OpState == string(ompb.InService) && !runs && !m.owns(n) && !m.wasRemoved(n)
+}
+
+func (m *member) owns(n client.NodeInfo) bool {
+	return slices.ContainsFunc(m.c.disks.members(), func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) })
+}
+
+// keepsName reports whether this machine may still manage the datanodes with its name. A machine that was replaced
+// while it was cut off or suspended notices that here, and stops.
+func (m *member) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
+	if !slices.ContainsFunc(nodes, m.isOfNamesake) {
+		return true
+	}
+	err := m.greeter.CheckName(ctx)
+	if errors.Is(err, machines.ErrNameTaken) {
+		m.c.fail(err)
+	}
+	return err == nil
+}
+
+func (m *member) wasRemoved(n client.NodeInfo) bool {
+	return slices.ContainsFunc(m.c.disks.set.Status().Former,
+		func(f disks.Former) bool { return slices.Contains(f.Nodes, n.ID) })
+}
+
+// reclaimDatanodes puts the datanodes of this machine back into service if a replacement has retired them. That happens
+// if the machine has run with other disks in the meantime, for example because its own were not mounted.
+func (m *member) reclaimDatanodes(ctx context.Context) error {
+	nodes, err := m.c.client.ListNodes(ctx)
+	if err != nil || !slices.ContainsFunc(nodes, m.isOfNamesake) {
+		return err
+	}
+	for _, n := range nodes {
+		if m.owns(n) && n.OpState != string(ompb.InService) {
+			err = errors.Join(err, m.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}))
+		}
+	}
+	return err
+}

@@ -1,0 +1,227 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// InCluster returns the configuration of an om in a cluster that one command line has formed.
+func InCluster(cfg om.Config) om.Config {
+	cfg.JoinOnly, cfg.Blocks.AcrossMachines, cfg.Repair.AlwaysBalance = true, true, true
+	return cfg
+}
+
+// memberOM keeps the om of a machine in a cluster running, in a process of its own like omProcess. Its metadata is
+// never copied between disks: on another disk, the om begins with an empty directory and rejoins its group.
+type memberOM struct {
+	m   *member
+	id  string // "" if this machine has no om
+	log zerolog.Logger
+
+	preferred *disks.Disk                // Options.TablesDir; nil if there was no usable one at the start
+	disk      atomic.Pointer[disks.Disk] // with the om's directory
+	leaving   atomic.Pointer[disks.Disk] // see vacate
+}
+
+// omDir returns the directory of an om on a disk.
+func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
+
+// keepRunning restarts the om whenever it exits, until ctx is done.
+func (p *memberOM) keepRunning(ctx context.Context) {
+	p.preferred = p.m.c.metadataFolder(ctx)
+	var next *disks.Disk
+	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
+		began, err := time.Now(), errNoDisk
+		if disk := cmp.Or(next, p.lastJoined(ctx), p.forNewDirectory("")); disk != nil {
+			next, err = p.run(ctx, disk)
+		}
+		if time.Since(began) > longestPause || next != nil {
+			pause = 0
+		}
+		if next == nil && ctx.Err() == nil {
+			pause = min(max(2*pause, time.Second/4), longestPause)
+			p.log.Error().Err(err).Str("folder", p.folder()).Dur("again_in", pause).
+				Msg("the metadata server has failed")
+		}
+	}
+}
+
+// run runs the om on a disk until it fails, or until it is stopped to go on with the disk next.
+func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (next *disks.Disk, err error) {
+	p.disk.Store(disk)
+	cmd, err := p.command(disk)
+	if err != nil {
+		return nil, err
+	}
+	err = superviseOM(ctx, cmd, p.log, func(ctx context.Context) (err error) {
+		next, err = p.watch(ctx, disk)
+		return err
+	})
+	if ctx.Err() == nil {
+		_ = checkDisk(ctx, p.m.c.disks.set, disk) // takes a failed disk out of use
+	}
+	return next, err
+}
+
+func (p *memberOM) command(disk *disks.Disk) (*exec.Cmd, error) {
+	c, keys := p.m.c, disk
+	if disk == p.preferred {
+		if keys = c.disks.set.Roomiest(""); keys == nil {
+			return nil, errNoDisk
+		}
+	}
+	own := p.m.role.Settings(p.m.Line)
+	own["ozone.om.db.dirs"], own["ozone.om.s3.secret.key.file"] = omDir(disk), filepath.Join(keys.Path, disks.SecretKey)
+	own["mini.om.encoding.default"], own["mini.log.level"] = c.scheme(), "error"
+	settings, err := c.settings(keys.Path, own)
+	if err != nil {
+		return nil, err
+	}
+	if err := settings.Set("ozone.om.node.id", p.id, "local"); err != nil {
+		return nil, err
+	}
+	cmd := c.opts.OM()
+	cmd.Env = append(cmd.Env, settings.Environ()...)
+	return cmd, nil
+}
+
+// watch returns an error when the om's disk fails, and another disk when the om should go on there.
+//
+// Invariant: a directory with metadata is left or deleted only while all three oms keep up.
+func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, error) {
+	var tidied []*disks.Disk
+	known := p.usable()
+	for range ticks.Every(ctx, watchInterval) {
+		if err := disk.Ended(); err != nil {
+			return nil, fmt.Errorf("the disk of the metadata is lost: %w", err)
+		}
+		target, usable := p.target(disk), p.usable()
+		if target == disk && slices.Equal(tidied, usable) {
+			continue
+		}
+		if !p.m.allOMsKeepUp(ctx) {
+			if last := p.lastJoined(ctx); last != nil && !slices.Contains(known, last) {
+				return last, nil // the disk with the metadata was mounted late
+			}
+			continue
+		}
+		if err := p.tidy(ctx, disk, usable); err != nil && ctx.Err() == nil {
+			p.log.Warn().Err(err).Msg("could not delete outdated metadata")
+		}
+		if tidied = usable; target != disk && p.joinedAt(ctx, target).IsZero() {
+			return target, nil
+		}
+	}
+	return nil, nil
+}
+
+// usable returns the disks on which the om can have its directory.
+func (p *memberOM) usable() []*disks.Disk {
+	list := p.m.c.disks.set.InUse()
+	if p.preferred != nil && p.preferred.Trouble() == nil {
+		list = append(list, p.preferred)
+	}
+	return list
+}
+
+// forNewDirectory returns the best disk for an empty directory, if possible not the one at the path avoid, or nil.
+func (p *memberOM) forNewDirectory(avoid string) *disks.Disk {
+	if slices.Contains(p.usable(), p.preferred) {
+		return p.preferred
+	}
+	return p.m.c.disks.set.Roomiest(avoid)
+}
+
+// target returns the disk to which the om should move, or its present disk.
+func (p *memberOM) target(disk *disks.Disk) *disks.Disk {
+	if other := p.forNewDirectory(disk.Path); other != nil && (other == p.preferred || disk == p.leaving.Load()) {
+		return other
+	}
+	return disk
+}
+
+// lastJoined returns the disk whose directory has joined the group last, or nil if no disk has metadata.
+func (p *memberOM) lastJoined(ctx context.Context) (last *disks.Disk) {
+	var latest time.Time
+	for _, d := range p.usable() {
+		if at := p.joinedAt(ctx, d); at.After(latest) {
+			last, latest = d, at
+		}
+	}
+	return last
+}
+
+func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
+	var at time.Time
+	if p.m.c.disks.set.Do(ctx, d, func() error { at = raftnode.JoinedAt(omDir(d)); return nil }) != nil {
+		return time.Time{}
+	}
+	return at
+}
+
+// tidy deletes the journal from before the cluster, and the directories that the om has left. Metadata of another
+// cluster, or from before a recovery, is kept.
+func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.Disk) error {
+	set, own := p.m.c.disks.set, raftnode.Identity{}
+	err := set.Do(ctx, current, func() error { own = raftnode.NotedIdentity(omDir(current)); return nil })
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, d := range all {
+		if d != p.preferred {
+			errs = append(errs, set.EraseJournal(ctx, d))
+		}
+		errs = append(errs, set.Do(ctx, d, func() error {
+			if d.Path == current.Path || own.Cluster == "" || raftnode.NotedIdentity(omDir(d)) != own {
+				return nil
+			}
+			return raftnode.DiscardState(omDir(d))
+		}))
+	}
+	return errors.Join(errs...)
+}
+
+// vacate asks the om to leave the disk at a path, and reports whether the om is elsewhere.
+func (p *memberOM) vacate(path string) bool {
+	disk := p.disk.Load()
+	if disk == nil || disk.Path != path {
+		return true
+	}
+	p.leaving.Store(disk)
+	return false
+}
+
+// folder returns the path of the om's disk, or "" if there is none.
+func (p *memberOM) folder() string {
+	if disk := p.disk.Load(); disk != nil {
+		return disk.Path
+	}
+	return ""
+}
+
+func (p *memberOM) displaced() bool {
+	wanted := p.m.c.opts.TablesDir
+	return wanted != "" && p.folder() != "" && p.folder() != wanted
+}
+
+func (p *memberOM) pagesAddress() string {
+	if p.id == "" {
+		return ""
+	}
+	return p.m.c.opts.Conf.Dial("ozone.om.http-address")
+}

@@ -1,0 +1,138 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone/machines"
+)
+
+const (
+	askTimeout     = 5 * time.Second
+	noticeInterval = 15 * time.Second
+	// completeWait is how long a new member waits for all oms and machines, if the cluster can do without some.
+	completeWait = 20 * time.Second
+)
+
+// awaitCluster returns when clients can use the cluster through this machine.
+func (m *member) awaitCluster(ctx context.Context, isNew, nameChecked bool) error {
+	if !nameChecked {
+		if err := m.await(ctx, m.checkNameInCluster); err != nil {
+			return err
+		}
+	}
+	if err := m.await(ctx, m.reclaimDatanodes); err != nil {
+		return err
+	}
+	m.c.background(m.c.disks.watch)
+	m.started.Store(true)
+	if err := m.await(ctx, m.checkMetadataCopied); err != nil {
+		return err
+	}
+	if isNew {
+		limited, cancel := context.WithTimeout(ctx, completeWait)
+		defer cancel()
+		_ = m.await(limited, m.checkComplete) // the status names what is missing
+	}
+	// Meanwhile the om and the datanodes, which need no master key, work for the other machines.
+	if err := m.await(ctx, m.greeter.CheckMasterKeys); err != nil {
+		return err
+	}
+	if m.c.Replication() == 1 {
+		return ctx.Err()
+	}
+	// Every start does this, because the founder may have been killed before. Otherwise it finds no such bucket.
+	return m.await(ctx, m.c.replicateOldBuckets)
+}
+
+// checkNameInCluster checks the name of a machine that has started before the others, as soon as those have a leader.
+func (m *member) checkNameInCluster(ctx context.Context) error {
+	if _, err := m.c.client.ListNodes(ctx); err != nil {
+		return err
+	}
+	return m.greeter.CheckName(ctx)
+}
+
+// await repeats a step until it succeeds, the machine must stop or ctx ends, and logs its error from time to time.
+func (m *member) await(ctx context.Context, step func(context.Context) error) error {
+	for nextNotice := time.Now().Add(askTimeout); ; {
+		err := step(ctx)
+		if err == nil || errors.Is(err, machines.ErrNameTaken) {
+			return err
+		}
+		if !ticks.Sleep(ctx, 200*time.Millisecond) {
+			return ctx.Err()
+		}
+		if time.Now().After(nextNotice) {
+			m.notice(err.Error())
+			nextNotice = time.Now().Add(noticeInterval)
+		}
+	}
+}
+
+// checkMetadataCopied returns an error while the founder is the only voter, because changes would be on one disk. After
+// a recovery, the operator has chosen to go on with one om.
+func (m *member) checkMetadataCopied(ctx context.Context) error {
+	for _, om := range m.askOMs(ctx) {
+		if om.Leader == om.Id && (voters(om) > 1 || om.Recovery != 0) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the metadata is not yet copied to %s or %s", m.role.OMs[1].Host, m.role.OMs[2].Host)
+}
+
+// checkComplete returns an error unless all oms keep up, and the disks of all machines have reported.
+func (m *member) checkComplete(ctx context.Context) error {
+	if !m.allOMsKeepUp(ctx) {
+		return errors.New("a metadata server has not caught up")
+	}
+	nodes, err := m.c.client.ListNodes(ctx)
+	for _, machine := range m.Line {
+		works := func(n client.NodeInfo) bool { return n.Host == machine.Host && n.Health == "HEALTHY" }
+		if err == nil && !slices.ContainsFunc(nodes, works) {
+			return fmt.Errorf("no disk of %s has reported", machine.Host)
+		}
+	}
+	return err
+}
+
+// askOMs returns what the oms of this cluster say about their group, as far as they answer.
+func (m *member) askOMs(ctx context.Context) []*ompb.GroupInfo {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers := make([]*ompb.GroupInfo, machines.OMs)
+	var asking sync.WaitGroup
+	for i, om := range m.c.disks.leader.OMs() {
+		asking.Go(func() {
+			resp, _ := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
+			answers[i] = resp.GetGroup()
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(answers, func(info *ompb.GroupInfo) bool { return info == nil })
+}
+
+// allOMsKeepUp reports whether each of the three oms has the metadata and a vote, so that any one can be spared.
+func (m *member) allOMsKeepUp(ctx context.Context) bool {
+	oms := m.askOMs(ctx)
+	lags := func(om *ompb.GroupInfo) bool {
+		return (!om.CaughtUp && om.Leader != om.Id) || voters(om) < machines.OMs || om.Term != oms[0].Term
+	}
+	return len(oms) == machines.OMs && !slices.ContainsFunc(oms, lags)
+}
+
+func voters(group *ompb.GroupInfo) (count int) {
+	for _, om := range group.Members {
+		if om.Role != "LEARNER" {
+			count++
+		}
+	}
+	return count
+}

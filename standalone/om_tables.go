@@ -1,0 +1,183 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// tablesPlace is the location of om's tables. The tables are a cache of the journal, and the labels record
+// the name of their folder. Rebuilt tables always get a new folder name, because a hung om still holds the
+// lock on the old folder, and because a returning disk may contain outdated tables.
+type tablesPlace struct {
+	disk *disks.Disk
+	dir  string
+}
+
+var (
+	errNoDisk     = errors.New("no disk works")
+	errTablesFull = errors.New("the disk of the metadata database is full, so the database moves to another disk")
+)
+
+// choosePlace decides where the next om keeps its tables. failures counts the consecutive failures so
+// far, and last is the location that the previous om used.
+func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures int) (tablesPlace, error) {
+	works := func(d *disks.Disk) bool { return d != nil && d.Trouble() == nil && checkDisk(ctx, p.set, d) == nil }
+	if failures == 1 && works(last.disk) {
+		return last, nil
+	}
+	p.dropOldTables(last) // those of a failed attempt
+	candidates, fresh := p.set.InUse(), (*disks.Disk)(nil)
+	if failures <= 2 {
+		if fresh = p.c.metadataFolder(ctx); fresh != nil {
+			candidates = []*disks.Disk{fresh}
+		}
+	}
+	for _, d := range candidates {
+		dir := filepath.Join(d.Path, p.set.Tables())
+		exists := func() error { _, err := os.Stat(dir); return err }
+		if last.disk == nil && p.set.Tables() != "" && p.set.Do(ctx, d, exists) == nil {
+			return tablesPlace{d, dir}, nil
+		}
+	}
+	if fresh = cmp.Or(fresh, p.set.Roomiest(filepath.Dir(last.dir))); fresh == nil {
+		return last, errNoDisk
+	}
+	return tablesPlace{fresh, filepath.Join(fresh.Path, disks.TablesPrefix+strings.ToLower(rand.Text()[:8]))}, nil
+}
+
+// metadataFolder returns Options.TablesDir, or nil if there is none or it cannot be used.
+func (c *Cluster) metadataFolder(ctx context.Context) *disks.Disk {
+	folder := disks.Folder(c.opts.TablesDir)
+	create := func() error {
+		if err := disks.CheckMounted(folder.Path, c.opts.fstab); err != nil {
+			return err
+		}
+		return atomicfile.MkdirAll(folder.Path, 0o750)
+	}
+	if folder.Path == "" || c.disks.set.Do(ctx, folder, create) != nil || checkDisk(ctx, c.disks.set, folder) != nil {
+		return nil
+	}
+	return folder
+}
+
+// checkDisk returns an error if a disk cannot be written to, unless it is only full.
+func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
+	return set.Do(ctx, d, func() error {
+		if err := d.Ended(); err != nil {
+			return err
+		}
+		path := filepath.Join(d.Path, "disk-check")
+		err := atomicfile.ReplaceFile(path, nil, atomicfile.Sync)
+		if err == nil || errors.Is(err, syscall.ENOSPC) {
+			_ = os.Remove(path) // a leftover does no harm
+			return nil
+		}
+		d.Fail(err)
+		return err
+	})
+}
+
+// watchDisk returns an error when the disk with the tables fails, hangs or is so full that the tables should
+// move. It returns nil when ctx is done. It tests the disk rather than om, because om may merely be slow. While
+// om is idle and has room, the disk is not accessed, so it can spin down. While om makes changes, occasional
+// checks show that the disk is awake, so that a hang is detected without the extra time allowed for spinning up.
+func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
+	inUse := p.set.InUse()
+	for range ticks.Every(ctx, watchInterval) {
+		if now := p.set.InUse(); !slices.Equal(now, inUse) && p.trouble() == nil {
+			inUse = now
+			p.dropOldTables(place) // a disk that returns may bring some
+		}
+		err, busy := place.disk.Ended(), p.changed.Swap(false)
+		if err == nil && (p.trouble() != nil || p.quiet() > shortSilence || (busy && p.set.Asleep(place.disk))) {
+			err = checkDisk(ctx, p.set, place.disk)
+		} else if err == nil && p.shouldMove(ctx, place) {
+			return errTablesFull
+		}
+		if err != nil && ctx.Err() == nil {
+			return fmt.Errorf("the disk of the metadata database is lost: %w", err)
+		}
+	}
+	return nil
+}
+
+// omReserve returns how many bytes om keeps free on a disk with this capacity.
+func (c *Cluster) omReserve(capacity uint64) uint64 {
+	return om.Reserve(uint64(c.opts.Conf.Size("mini.om.min.free.space")), capacity)
+}
+
+// shouldMove reports whether om refuses new objects for lack of space while another disk has room for twice the
+// size of the tables. After the move, the old disk has less room than that, so the tables do not move back. The
+// tables never move out of Options.TablesDir for lack of space, because that folder's free space is not tracked.
+func (p *omProcess) shouldMove(ctx context.Context, place tablesPlace) bool {
+	spare := func(d *disks.Disk) int64 {
+		capacity, free := d.Space()
+		reserve := p.c.omReserve(capacity)
+		return int64(free) - int64(reserve+reserve/8) // once om refuses writes, it goes on only with an eighth more
+	}
+	to, size := p.set.Roomiest(place.disk.Path), int64(0)
+	if _, stuck := p.set.Limits(); stuck != nil || to == nil || spare(place.disk) >= 0 || spare(to) <= 0 {
+		return false
+	}
+	err := p.set.Do(ctx, place.disk, func() error {
+		return filepath.Walk(place.dir, func(_ string, info os.FileInfo, err error) error {
+			if err == nil {
+				size += info.Sys().(*syscall.Stat_t).Blocks * 512
+			}
+			return err
+		})
+	})
+	return err == nil && spare(to) > 2*size
+}
+
+// dropOldTables deletes, in the background, the folders with tables that the labels do not name and no om uses.
+func (p *omProcess) dropOldTables(current tablesPlace) {
+	if current.disk == nil {
+		return
+	}
+	for _, d := range append(p.set.InUse(), current.disk) {
+		var old []string
+		if d.Trouble() != nil || p.set.Do(context.Background(), d, func() (err error) {
+			old, err = filepath.Glob(filepath.Join(d.Path, disks.TablesPrefix+"????????", "in_use.lock")) // only om's
+			return err
+		}) != nil {
+			continue
+		}
+		for _, lock := range old {
+			if dir := filepath.Dir(lock); filepath.Base(dir) != p.set.Tables() {
+				go removeUnlocked(dir) // it may hang like any use of a disk
+			}
+		}
+	}
+}
+
+func removeUnlocked(dir string) {
+	if dataformat.CheckDir(dir) != nil { // an older store has the same folder for its tables
+		return
+	}
+	if lock, err := dirlock.Acquire(dir); err == nil {
+		_ = errors.Join(os.RemoveAll(dir), lock.Release()) // the next om tries again
+	}
+}
+
+// displaced reports whether the tables are outside the folder that the user chose with Options.TablesDir.
+func (p *omProcess) displaced() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.c.opts.TablesDir != "" && p.address != "" && p.place.disk.Path != p.c.opts.TablesDir
+}

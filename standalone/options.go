@@ -1,0 +1,105 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/rs/zerolog"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// maxDatanodes limits Options.Datanodes, to catch typing errors.
+const maxDatanodes = 20
+
+// Options describe a cluster.
+type Options struct {
+	// DataDir holds all data. It is created if necessary. Required unless Ephemeral.
+	DataDir string
+	// DataDirs are 2 to 60 folders on different disks, in any order, which replace DataDir.
+	DataDirs []string
+	// Machine makes this process one machine of a cluster, whose folders replace DataDirs; nil: the store is all here.
+	Machine *Machine
+	// TablesDir is an optional folder on a fast disk for om's tables, and requires DataDirs. Losing it
+	// loses no data. If it is "", the tables are kept in one of DataDirs.
+	TablesDir string
+	// OM returns a command whose process calls RunOM with its environment. It is required with DataDirs.
+	OM func() *exec.Cmd
+	// Ephemeral stores the data in a new directory, which Close removes. It is in DataDir, or
+	// else in the system's directory for temporary files.
+	Ephemeral bool
+	// Datanodes is the number of datanodes, 1 to 20; 0 is 1.
+	Datanodes int
+	// OwnsProcess says that nothing else runs in this process, so that the store may set Go's memory limit.
+	OwnsProcess bool
+	// Announce lists folders for the announcement to the command line, see discovery.Announce; nil: none.
+	Announce []string
+	// Prepare is called once the store is usable and before S3 clients can connect.
+	Prepare func(context.Context, *client.Client) error
+	// Conf holds the settings; nil: none. By default, all servers listen on free ports of 127.0.0.1.
+	Conf *conf.Config
+	// Log receives the log of all servers; the zero value discards it.
+	Log zerolog.Logger
+	// Traces records the traces of S3 requests; nil: none.
+	Traces trace.TracerProvider
+	// WallClock is the clock of om, for tests without DataDirs; nil is time.Now.
+	WallClock func() time.Time
+
+	fstab string // path of the file, for tests
+}
+
+// complete sets defaults and checks the options.
+func (o Options) complete() (Options, error) {
+	o.Datanodes = cmp.Or(o.Datanodes, 1)
+	o.Conf = cmp.Or(o.Conf, conf.Default()).Clone()
+	if o.Machine != nil {
+		o.DataDirs = o.Machine.Self.Folders
+	}
+	if len(o.DataDirs) > 0 {
+		return o.completeForDisks()
+	}
+	if o.TablesDir != "" {
+		return o, ozerr.New(ozerr.InvalidArgument, "a store with one folder keeps its metadata there")
+	}
+	if o.Datanodes < 1 || o.Datanodes > maxDatanodes {
+		return o, fmt.Errorf("%d datanodes: want 1 to %d", o.Datanodes, maxDatanodes)
+	}
+	if o.DataDir == "" && !o.Ephemeral {
+		return o, errors.New("a data directory must be given, or ephemeral")
+	}
+	if o.DataDir != "" { // datanodes store the names of their directories
+		dir, err := filepath.Abs(o.DataDir)
+		if err != nil {
+			return o, err
+		}
+		o.DataDir = dir
+	}
+	return o, nil
+}
+
+func (o Options) completeForDisks() (_ Options, err error) {
+	if n := len(o.DataDirs); (n < disks.Fewest && o.Machine == nil) || n > disks.Most {
+		return o, ozerr.New(ozerr.InvalidArgument, "%d folders: name one, or %d to %d on different disks",
+			n, disks.Fewest, disks.Most)
+	}
+	o.DataDirs = slices.Clone(o.DataDirs)
+	for i, dir := range o.DataDirs {
+		if o.DataDirs[i], err = filepath.Abs(dir); err != nil {
+			return o, err
+		}
+	}
+	if o.TablesDir != "" {
+		o.TablesDir, err = filepath.Abs(o.TablesDir)
+	}
+	return o, err
+}

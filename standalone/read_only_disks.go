@@ -1,0 +1,61 @@
+package standalone
+
+import (
+	"context"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// A read-only disk counts as lost for the labels and the journal, but its datanode keeps running. The
+// datanode reports the disk as failed, so om gives it no new blocks and rebuilds its data elsewhere.
+// The datanode serves as one of the sources for that rebuild.
+
+// serveReads lets the datanode of a failed disk serve reads while the disk is merely read-only. It
+// returns when that is no longer so, or when ctx is done.
+func (s *diskStore) serveReads(ctx context.Context, disk *disks.Disk, d *datanode.Server) {
+	if ctx.Err() != nil || !s.set.ReadOnly(ctx, disk, false) {
+		return
+	}
+	d.StopWriting(disk.Ended())
+	s.c.opts.Log.Warn().Str("folder", disk.Path).Msg("the disk is read-only; its data are still read")
+	for ticks.Sleep(ctx, watchInterval) && s.set.ReadOnly(ctx, disk, true) {
+	}
+}
+
+// onlyReads reports whether all disks of a datanode have failed.
+func onlyReads(n client.NodeInfo) bool {
+	return len(n.Disks) > 0 && !slices.ContainsFunc(n.Disks, func(d client.DiskInfo) bool { return !d.Failed })
+}
+
+// tendReadOnly starts the datanode of each disk that was found to be read-only, if om still needs its data.
+// It stops the datanodes of lost disks once om no longer needs them, so that the disks can be unmounted.
+func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
+	needed := func(id string) bool {
+		return slices.ContainsFunc(nodes, func(n client.NodeInfo) bool {
+			return n.ID == id && n.OpState != string(ompb.Decommissioned)
+		})
+	}
+	for _, r := range s.running {
+		if r.disk.Ended() != nil && isClosed(r.started) && !slices.ContainsFunc(r.nodes, needed) {
+			r.stop()
+		}
+	}
+	var offered []*disks.Disk // each Disk is tried once; examining a folder again creates a new Disk
+	for d, node := range s.set.FoundReadOnly() {
+		_, runs := s.c.nodes.byID.Load(node)
+		switch {
+		case slices.Contains(s.offered, d):
+		case s.running[d.Path] == nil && !runs && needed(node):
+			s.startOn(d, true)
+		default:
+			continue
+		}
+		offered = append(offered, d)
+	}
+	s.offered = offered
+}

@@ -1,0 +1,173 @@
+package standalone
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// The cluster key is created only once, so objects that were encrypted before a restart can
+// still be read.
+func TestEncryptionKeySurvives(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "sse.key")
+	for i := range 2 {
+		c := start(t, Options{DataDir: dir})
+		if i == 0 {
+			do(t, http.MethodPut, c.Endpoint()+"/bucket", nil)
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, c.Endpoint()+"/bucket/k", strings.NewReader("content"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			req.Header.Set("x-amz-server-side-encryption", "AES256")
+			resp, err := http.DefaultTransport.RoundTrip(req)
+			if err != nil || resp.StatusCode != http.StatusOK {
+				t.Fatalf("%v %v", resp, err)
+			}
+			_ = resp.Body.Close()
+			http.DefaultTransport.(*http.Transport).CloseIdleConnections()
+		}
+		if got := do(t, http.MethodGet, c.Endpoint()+"/bucket/k", nil); string(got) != "content" {
+			t.Errorf("read %q", got)
+		}
+		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
+			t.Errorf("%v %v", info, err)
+		}
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// If keys are configured, they are used, and no key file is created in the data directory.
+func TestEncryptionKeysConfigured(t *testing.T) {
+	settings := conf.Default()
+	if err := settings.Set("ozone.s3g.sse.keys", "b:MTIzNDU2Nzg5MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTI=,a:MTIzNDU2Nzg5MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTM=", "test"); err != nil {
+		t.Fatal(err)
+	}
+	c := start(t, Options{DataDir: t.TempDir(), Conf: settings})
+	if _, err := os.Stat(filepath.Join(c.DataDir(), "sse.key")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a key was made: %v", err)
+	}
+	if err := settings.Set("ozone.s3g.sse.keys", "nonsense", "test"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Start(t.Context(), Options{DataDir: t.TempDir(), Conf: settings}); err == nil {
+		t.Error("started with keys that are none")
+	}
+}
+
+func TestConfiguredEncryptionKeysMustIncludeThatOfTheStore(t *testing.T) {
+	dir := t.TempDir()
+	closed := start(t, Options{DataDir: dir}).Close()
+	own, err := os.ReadFile(filepath.Join(dir, disks.SSEKey))
+	if err := errors.Join(closed, err); err != nil {
+		t.Fatal(err)
+	}
+	with := func(keys string) Options {
+		return Options{DataDir: dir, Conf: set(t, map[string]string{"ozone.s3g.sse.keys": keys})}
+	}
+	const other = "b:MTIzNDU2Nzg5MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTI="
+	if c, err := Start(t.Context(), with(other)); err == nil {
+		t.Fatal("the store starts without its key", c.Close())
+	} else if !strings.Contains(err.Error(), "the configured keys lack") {
+		t.Fatal(err)
+	}
+	start(t, with(other+","+string(own)))
+}
+
+// A key that is missing is replaced only if the operator says so, because objects may need it.
+func TestEncryptionKeyIsMissing(t *testing.T) {
+	dir := t.TempDir()
+	key, moved := filepath.Join(dir, disks.SSEKey), filepath.Join(t.TempDir(), disks.SSEKey)
+	if err := errors.Join(start(t, Options{DataDir: dir}).Close(), os.Rename(key, moved)); err != nil {
+		t.Fatal(err)
+	}
+	if c, err := Start(t.Context(), Options{DataDir: dir}); err == nil {
+		t.Fatal("the store starts without its key", c.Close())
+	} else if !strings.Contains(err.Error(), key+" is missing") || exists(key) {
+		t.Fatal(err)
+	}
+	c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"ozone.s3g.sse.key.file": moved})})
+	if err := errors.Join(c.Close(), os.Remove(filepath.Join(dir, disks.SSEKeyNeeded))); err != nil {
+		t.Fatal(err)
+	}
+	if start(t, Options{DataDir: dir}); !exists(key) {
+		t.Error("there is no new key")
+	}
+}
+
+func TestEncryptionKeyIsDamaged(t *testing.T) {
+	dir := t.TempDir()
+	if err := start(t, Options{DataDir: dir}).Close(); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, disks.SSEKey)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text[0] ^= 1
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if c, err := Start(t.Context(), Options{DataDir: dir}); err == nil {
+		t.Fatal("the store starts with a damaged key", c.Close())
+	} else if !strings.Contains(err.Error(), path+": sse: line 1 is damaged") {
+		t.Fatal(err)
+	}
+}
+
+// The command line finds the good copy of the admin key, whichever copy is damaged.
+func TestAdminKeyIsDamaged(t *testing.T) {
+	t.Parallel()
+	running := []string{t.TempDir()}
+	c := start(t, Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")},
+		OM: omCommand, Announce: running, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})})
+	good, err := os.ReadFile(c.AdminKeyFile())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range c.Folders() {
+		for _, content := range [][]byte{keyfile.New(), good} {
+			if err := os.WriteFile(c.adminKeyIn(dir), content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			stores := discovery.Find(running)
+			if len(stores) != 1 {
+				t.Fatalf("found %+v", stores)
+			}
+			if found, err := os.ReadFile(stores[0].AdminKey); err != nil || string(found) != string(good) {
+				t.Errorf("%s is not a good copy: %v", stores[0].AdminKey, err)
+			}
+		}
+	}
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// TestKeysOfAnyDisk: the disk that the start prefers loses its keys after it was examined.
+func TestKeysOfAnyDisk(t *testing.T) {
+	t.Parallel()
+	c := start(t, Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")},
+		OM: omCommand, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})})
+	for _, name := range []string{disks.AdminKey, disks.SSEKey} {
+		if err := os.Remove(filepath.Join(c.DataDir(), name)); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := c.gatewayConfig(); err != nil {
+			t.Errorf("without %s: %v", name, err)
+		}
+	}
+}
