@@ -61,7 +61,8 @@ func TestBadBlocksAreReportedUntilALeaderAnswers(t *testing.T) {
 	s, beat := withOneBlock(t, nil)
 	s.badBlock(&commonpb.BlockID{Container: 1, Local: 1}, errors.New("damage"))
 	for _, om := range []fixedAnswer{{}, {leader: true}} {
-		if beat(om); (len(s.bad.next()) == 0) != om.leader {
+		beat(om)
+		if (len(s.bad.next()) == 0) != om.leader {
 			t.Errorf("after the answer %+v, the next heartbeat has %v", om, s.bad.next())
 		}
 	}
@@ -101,7 +102,8 @@ func TestTheLatestProgressOnAnyDiskCounts(t *testing.T) {
 	}
 	for _, dirs := range [][]string{{"/a", "/b", "/c"}, {"/c", "/b", "/a"}, {"/empty", "/c", "/b"}} {
 		var l latestOM
-		if l.load(mem, dirs); l.get() != latest {
+		l.load(mem, dirs)
+		if l.get() != latest {
 			t.Errorf("from %v: %v", dirs, l.get())
 		}
 	}

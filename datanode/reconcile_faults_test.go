@@ -79,7 +79,8 @@ func newUnreliableRig(t *testing.T, unlisted ...uint64) (r *shardRig, left *atom
 	})}
 	for local := uint64(1); local <= 9; local++ {
 		r.blocks[local] = blockData(local, 1000)
-		if putBig(t, r.dn[0], local, r.blocks[local]); !slices.Contains(unlisted, local) {
+		putBig(t, r.dn[0], local, r.blocks[local])
+		if !slices.Contains(unlisted, local) {
 			r.om.know(local, r.blocks[local])
 		}
 	}
@@ -121,7 +122,8 @@ func TestExactlyTheLostBlocksAreReported(t *testing.T) {
 	r.om.know(8, blockData(88, 1000))
 	delete(r.blocks, 8)
 	eachFault(t, left, func() *dnpb.OrderFailure { return r.reconcile(1, nil, 0) }, func(f *dnpb.OrderFailure) {
-		if r.check(1, r.blocks); !slices.Equal(f.GetLost(), []uint64{8, 20}) {
+		r.check(1, r.blocks)
+		if !slices.Equal(f.GetLost(), []uint64{8, 20}) {
 			t.Errorf("the result is %v", f)
 		}
 	})

@@ -71,7 +71,8 @@ func TestANewLogHasAllBlocksWhicheverWereOrdered(t *testing.T) {
 	r.restartWithFile(".bad", "suspect: damage")
 	r.om.know(2, r.blocks[2])
 	r.succeeds(r.reconcile(0, onlyFirstBlock))
-	if r.check(0, r.blocks); r.report(0).GetQuarantined() > 0 {
+	r.check(0, r.blocks)
+	if r.report(0).GetQuarantined() > 0 {
 		t.Errorf("the report is %v", r.report(0))
 	}
 }

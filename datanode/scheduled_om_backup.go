@@ -102,7 +102,8 @@ func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan 
 		start := time.Now()
 		path, err := s.copyBase(ctx)
 		s.noteBackup(ctx, pause, err)
-		if rest = max(pause/2, (backupShare-1)*time.Since(start)); path == "" {
+		rest = max(pause/2, (backupShare-1)*time.Since(start))
+		if path == "" {
 			rest = min(rest, longestBackOff)
 		} else {
 			s.log.Debug().Str("file", path).Dur("took", time.Since(start)).Msg("copied the metadata")

@@ -125,7 +125,8 @@ func (r *shardRig) wipe(i int) {
 func TestConversionsKeepEveryBlock(t *testing.T) {
 	r := newShardRig(t)
 	for _, s := range []ompb.Scheme{{Data: 2, Parity: 2}, {Data: 3, Parity: 2}, {}, {Data: 1, Parity: 3}, {Data: 2, Parity: 2}} {
-		if r.convert(s); s.Data > 0 {
+		r.convert(s)
+		if s.Data > 0 {
 			r.mustRead(r.members()[s.Parity:]...)
 		}
 	}

@@ -325,7 +325,8 @@ func TestHiddenAndForgedPoints(t *testing.T) {
 	}
 	removeVersions := func(key string, markers bool) {
 		for o := range thief.ListObjectsIter(ctx, "vault", minio.ListObjectsOptions{Prefix: key, WithVersions: true}) {
-			if check(t, o.Err); o.Key == key && (markers || !o.IsDeleteMarker) {
+			check(t, o.Err)
+			if o.Key == key && (markers || !o.IsDeleteMarker) {
 				check(t, thief.RemoveObject(ctx, "vault", key, minio.RemoveObjectOptions{VersionID: o.VersionID}))
 			}
 		}

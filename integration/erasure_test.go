@@ -381,7 +381,8 @@ func (c *encodedCluster) loseThree(t *testing.T) {
 		named = nil
 		c.read("admin container report --json", &report)
 		for _, o := range report.MissingObjects {
-			if named = append(named, "/data/"+o.Key); "/data/"+o.Key == lockedKey {
+			named = append(named, "/data/"+o.Key)
+			if "/data/"+o.Key == lockedKey {
 				named[len(named)-1] += "?versionId=" + o.VersionID
 			}
 		}
@@ -453,7 +454,8 @@ func (c *encodedCluster) moveRack(t *testing.T) {
 		in, racks := map[string]int{}, map[*Process]string{}
 		for _, id := range c.largest().Datanodes {
 			p, r := c.datanode(id)
-			if racks[p], in[r] = r, in[r]+1; in[r] > shards {
+			racks[p], in[r] = r, in[r]+1
+			if in[r] > shards {
 				rack, shards = r, in[r]
 			}
 		}

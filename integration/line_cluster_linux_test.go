@@ -71,7 +71,8 @@ func (c *lineCluster) addMachine(disks int) *lineMachine {
 		m.disks = append(m.disks, powerDiskOfSize(c.t, m.path(fmt.Sprint("disk", i+1)), c.diskBytes))
 	}
 	c.t.Cleanup(func() {
-		if m.kill(); c.t.Failed() {
+		m.kill()
+		if c.t.Failed() {
 			c.t.Logf("the log of %s ends with:\n%s", m.name, m.log()[max(0, len(m.log())-6000):])
 		}
 	})
@@ -181,7 +182,8 @@ func (c *lineCluster) stopTogether(machines ...*lineMachine) {
 		check(c.t, m.process.Process.Signal(syscall.SIGTERM))
 	}
 	for _, m := range machines {
-		if <-m.exited; !m.process.ProcessState.Success() {
+		<-m.exited
+		if !m.process.ProcessState.Success() {
 			c.t.Fatalf("%s has stopped with %v", m.name, m.process.ProcessState)
 		}
 	}

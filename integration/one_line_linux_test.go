@@ -240,7 +240,8 @@ func growInPlace(t *testing.T, disks, step int) {
 	c.all[0].start(quickRepairs+c.line(), backup)
 	other.start(quickRepairs+c.line(), backup)
 	server.cutPowerAt(step, func() { server.start(quickRepairs+c.line(), backup) })
-	if server.start(server.folders(), backup); server.serves() {
+	server.start(server.folders(), backup)
+	if server.serves() {
 		t.Log("the old server is left")
 		server.readAll()
 		server.write()

@@ -355,7 +355,8 @@ func (r *powerRig) list(ctx context.Context) (map[string]string, error) {
 		for _, o := range page.Contents {
 			all["/"+powerBucket+"/"+o.Key] = strings.Trim(o.ETag, `"`)
 		}
-		if token = page.NextContinuationToken; !page.IsTruncated {
+		token = page.NextContinuationToken
+		if !page.IsTruncated {
 			return all, nil
 		}
 	}

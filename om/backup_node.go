@@ -89,7 +89,8 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	recount := out.Restoring && time.Since(b.counted) > backupReports
 	err := s.node.View(func(tx *table.Txn) error {
 		out.PurgedNs = table.Backup.Get(tx, nil).GetPurgedNs()
-		if out.Restore = table.Restore.Get(tx, nil); recount {
+		out.Restore = table.Restore.Get(tx, nil)
+		if recount {
 			b.reports, b.counted = containersInBackup(tx), time.Now()
 		}
 		return tx.Err()
@@ -110,14 +111,16 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		returns := time.Since(b.heard) > backupSilence
 		b.address, b.heard = req.Address, time.Now()
 		b.offer.Store(req)
-		if err = s.backupHeartbeat(ctx, t); returns {
+		err = s.backupHeartbeat(ctx, t)
+		if returns {
 			t.repair.RunSoon()
 		}
 	}
 	if req.Address != "" || req.Error != "" {
 		b.trouble = req.Error
 	}
-	if out.Trouble = b.trouble; time.Since(b.heard) > backupSilence {
+	out.Trouble = b.trouble
+	if time.Since(b.heard) > backupSilence {
 		out.Trouble = cmp.Or(b.trouble, noGateway)
 	}
 	for _, r := range b.reports {
@@ -153,10 +156,12 @@ func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry 
 // describeMissing adds what is known of missing blocks. address is that of a gateway that serves the backup, or "".
 func (t *leaderState) describeMissing(out *ompb.BackupState, address string) error {
 	checking, fetching, err := t.repair.Checking()
-	if out.Checking, out.Lacking = checking && out.Restore != nil, fetching; err != nil || !t.repair.LacksBlocks() {
+	out.Checking, out.Lacking = checking && out.Restore != nil, fetching
+	if err != nil || !t.repair.LacksBlocks() {
 		return err
 	}
-	if out.Lacking = true; address != "" {
+	out.Lacking = true
+	if address != "" {
 		return t.retryBackup(address)
 	}
 	return nil
@@ -170,7 +175,8 @@ func (t *leaderState) retryBackup(address string) error {
 	if time.Since(b.heard) > backupSilence {
 		b.pause = 0
 	}
-	if b.heard = time.Now(); time.Since(b.retried) >= b.pause {
+	b.heard = time.Now()
+	if time.Since(b.retried) >= b.pause {
 		b.retried, b.pause, b.sought = time.Now(), min(2*b.pause+15*time.Second, time.Hour), repair.Sought{}
 	}
 	backup := &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: address}

@@ -48,7 +48,8 @@ func (o *benchOM) timeWithManyBuckets(b *testing.B) {
 			for b.Loop() {
 				began := cpuTime(b)
 				step.do()
-				if least = min(least, cpuTime(b)-began); first == 0 {
+				least = min(least, cpuTime(b)-began)
+				if first == 0 {
 					first = least
 				}
 			}

@@ -73,7 +73,8 @@ func (s *Server) checkStop(ctx context.Context, t *leaderState, req *ompb.CheckS
 	var waiting sync.WaitGroup
 	waiting.Go(func() { gateways = t.gateways.Await(ctx, t.since) })
 	census, _, err := s.takeCensus(ctx, t, true)
-	if waiting.Wait(); err != nil {
+	waiting.Wait()
+	if err != nil {
 		return nil, err
 	}
 	census.AddGateways(gateways)
@@ -97,7 +98,8 @@ func (s *Server) takeCensus(ctx context.Context, t *leaderState,
 		})
 	}
 	oms, logged, err := s.probeOMs(ctx, t, write)
-	if asking.Wait(); err != nil {
+	asking.Wait()
+	if err != nil {
 		return nil, nil, err
 	}
 	if err := s.node.ReadIndex(ctx); err != nil {

@@ -102,7 +102,8 @@ func TestFullDiskOfOM(t *testing.T) {
 			t.Errorf("a release of locks with %d free bytes: %v", free, err)
 		}
 	}
-	if disk.free.Store(1<<29 - 1); undo(false) == nil {
+	disk.free.Store(1<<29 - 1)
+	if undo(false) == nil {
 		t.Error("an undo does not notice at once that it has used half of the reserve")
 	}
 	s.lookAtSpace()

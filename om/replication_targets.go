@@ -26,7 +26,8 @@ func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
 	}
 	req = proto.CloneOf(req)
 	a := req.GetChangeTargets().GetAddress()
-	if a.SealedSecret = nil; s.cfg.Secure {
+	a.SealedSecret = nil
+	if s.cfg.Secure {
 		a.Secret, a.SealedSecret = "", s.secrets.Sealer.Seal(a.SealedAs(), a.Secret)
 	}
 	return req
@@ -96,7 +97,8 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 		if t.Scan != nil && !j.Running { // only the sender moves a scan on
 			age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
 		}
-		if j.Late = age > int64(replicationLate); t.Unchecked != 0 {
+		j.Late = age > int64(replicationLate)
+		if t.Unchecked != 0 {
 			j.Late, j.Report.AgeNs = true, nil
 			j.Report.Error = strings.TrimSuffix(t.Doubt()+"; "+j.Report.Error, "; ")
 		}

@@ -55,7 +55,8 @@ func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 	}
 	pace := &check.Pace{}
 	report, err := s.runCheck(ctx, t, &ompb.CheckStore{}, func(float64) error {
-		if pace.Rest(ctx); t.checks.Next() != nil {
+		pace.Rest(ctx)
+		if t.checks.Next() != nil {
 			return tasks.ErrNotYet
 		}
 		return nil

@@ -278,7 +278,8 @@ func (s *Server) addTokens(ctx context.Context, req *ompb.Request, resp *ompb.Re
 	if err != nil {
 		return err
 	}
-	if t.tokens.SignBlocks(list, req.User); page != nil {
+	t.tokens.SignBlocks(list, req.User)
+	if page != nil {
 		whole := &commonpb.Block{Id: &commonpb.BlockID{Container: page.Container.Id}}
 		t.tokens.SignBlocks([]*commonpb.Block{whole}, req.User)
 		page.Token = whole.Token

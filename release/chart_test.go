@@ -137,7 +137,8 @@ func (c *chart) add(t *testing.T, kind metav1.TypeMeta, text []byte) {
 		c.pods = append(c.pods, pods{d.Name, *d.Spec.Replicas, "", d.Spec.Selector, d.Spec.Template, nil})
 	case "v1 ConfigMap":
 		var m corev1.ConfigMap
-		if decode(&m); strings.HasSuffix(m.Name, "-identity") {
+		decode(&m)
+		if strings.HasSuffix(m.Name, "-identity") {
 			c.identity = m
 		} else {
 			c.script = m
@@ -263,7 +264,8 @@ func TestNetworkPolicies(t *testing.T) {
 				}
 			}
 		}
-		if slices.Sort(got); strings.Join(got, "; ") != want {
+		slices.Sort(got)
+		if strings.Join(got, "; ") != want {
 			t.Errorf("%s: %q, want %s", values, got, want)
 		}
 	}

@@ -183,7 +183,8 @@ func TestChangedSecretRestartsItsReaders(t *testing.T) {
 				restarted = append(restarted, strings.TrimPrefix(p.name, "app-ozone-"))
 			}
 		}
-		if slices.Sort(restarted); strings.Join(restarted, " ") != c.want {
+		slices.Sort(restarted)
+		if strings.Join(restarted, " ") != c.want {
 			t.Errorf("a new %s restarts %v, want %s", c.key, restarted, c.want)
 		}
 	}

@@ -211,7 +211,8 @@ func TestSigV2Off(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v2.V2(req); req.Header.Get("Authorization") == "" {
+	v2.V2(req)
+	if req.Header.Get("Authorization") == "" {
 		t.Fatal("not signed")
 	}
 	if status, code, body := answer(t, req); status != 400 || code != "InvalidRequest" {

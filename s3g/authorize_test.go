@@ -327,7 +327,8 @@ func TestWritersNeedMatchingPermissions(t *testing.T) {
 			}
 			w.ok("alice", "PUT /bucket?policy", jsonPolicy("Allow", `{"AWS":"bob"}`, actions, ""))
 			for op, header := range writes() {
-				if header = append(append([]string{}, header...), tc.header...); granted {
+				header = append(append([]string{}, header...), tc.header...)
+				if granted {
 					w.ok("bob", op, "", header...)
 				} else {
 					w.denied("bob", op, "", header...)

@@ -77,7 +77,8 @@ func (s *guard) needs(ctx context.Context, resource string, actions ...string) {
 
 // changes is needs for a change in an existing bucket, which must fail if the bucket has been replaced.
 func (s *guard) changes(ctx context.Context, resource, expectedOwner string, actions ...string) {
-	if s.needs(ctx, resource, actions...); expectedOwner == "" {
+	s.needs(ctx, resource, actions...)
+	if expectedOwner == "" {
 		s.t.Errorf("%s changes %s without checking the owner of the bucket", s.requestOf(ctx).Op, resource)
 	}
 }

@@ -211,7 +211,8 @@ func TestTerraformWorksAfterAnUndo(t *testing.T) {
 	for _, versioning := range []string{"Off", "Enabled"} {
 		t.Run(versioning, func(t *testing.T) {
 			w := newTown(t)
-			if w.ok("root", "PUT /bucket", ""); versioning == "Enabled" {
+			w.ok("root", "PUT /bucket", "")
+			if versioning == "Enabled" {
 				w.ok("root", "PUT /bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 			}
 			takeLock := func(id string) { w.ok("root", "PUT "+lock, id, "If-None-Match", "*") }

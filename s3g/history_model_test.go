@@ -241,7 +241,8 @@ func (m *historyModel) foundBySuspect(b *modelBucket, key string, since int) (fo
 		if i < 0 || log[i].step <= since || (log[i].user != m.suspect && !log[i].undo) {
 			return found, removal, changed
 		}
-		if o, next = log[i].before, log[i]; next.user == m.suspect {
+		o, next = log[i].before, log[i]
+		if next.user == m.suspect {
 			found, removal, changed = o, next, true
 		}
 	}

@@ -424,7 +424,8 @@ func TestStreamsEndWithTheirPermission(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = resp.Body.Close() })
-		if streams[name] = resp.Body; resp.StatusCode != 200 {
+		streams[name] = resp.Body
+		if resp.StatusCode != 200 {
 			t.Fatal(name, resp.Status)
 		}
 	}

@@ -35,7 +35,8 @@ func (g *gateway) locate(r *request.Request) error {
 		e := &g.endpoints[i]
 		if found, err := e.Finds(r); found {
 			// Websites have no parameters.
-			if r.Target.Level, r.Endpoint = e.Level, e; err != nil || e.Level == request.Site {
+			r.Target.Level, r.Endpoint = e.Level, e
+			if err != nil || e.Level == request.Site {
 				return err
 			}
 			return r.ReadQuery()

@@ -55,10 +55,12 @@ func TestInterruptedRewrapIsResumedAndReportsItsProgress(t *testing.T) {
 	uses, err := c.CountKeyUses(t.Context())
 	s.check(err)
 	rest, _, err := c.Rewrap(t.Context(), uses, func(seen uint64) { shown = seen })
-	if s.check(err); done+rest != objects || shown != objects {
+	s.check(err)
+	if done+rest != objects || shown != objects {
 		t.Errorf("%d and %d data keys were rewrapped, and the progress ends at %d", done, rest, shown)
 	}
-	if s.restart("new:B"); s.seen(paths) != before {
+	s.restart("new:B")
+	if s.seen(paths) != before {
 		t.Error("the objects have changed without the old key")
 	}
 }

@@ -212,7 +212,8 @@ func TestAllThatAWSsSDKSends(t *testing.T) {
 
 // sdkRequest returns the smallest request for an operation. bindings is the function that sets its parameters.
 func sdkRequest(op, method, uri, bindings string) *http.Request {
-	if uri = strings.Replace(uri, "{Key+}", "key", 1); op != "ListBuckets" {
+	uri = strings.Replace(uri, "{Key+}", "key", 1)
+	if op != "ListBuckets" {
 		uri = "/bucket" + uri
 	}
 	if strings.Contains(bindings, `SetQuery("uploadId")`) {

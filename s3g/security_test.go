@@ -295,7 +295,8 @@ func TestWebsitesAreAnonymous(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Host = "alices.s3-website.localhost"; signed {
+		r.Host = "alices.s3-website.localhost"
+		if signed {
 			conformance.Signer{AccessKey: "alice", Secret: w.alice}.Header(r, "UNSIGNED-PAYLOAD")
 		}
 		status, _, body := w.send(t, r)

@@ -56,7 +56,8 @@ func TestScatteredDamageHeals(t *testing.T) {
 				flipUnits(t, path, units[i]...)
 			}
 			r := runCheck(t, c, client.CheckOptions{ReadData: true})
-			if wantFinding(t, r, check.KindDamagedCopy, "victim"); r.DeletionsStopped {
+			wantFinding(t, r, check.KindDamagedCopy, "victim")
+			if r.DeletionsStopped {
 				t.Errorf("nothing is lost, but the check finds %v", r)
 			}
 			awaitPassedCheck(t, c)

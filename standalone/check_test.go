@@ -132,7 +132,8 @@ func TestCheckFindsDamagedFiles(t *testing.T) {
 					t.Fatal(err)
 				}
 				r := runCheck(t, c, client.CheckOptions{ReadData: damage.readData})
-				if wantFinding(t, r, check.KindDamagedCopy, "victim"); r.DeletionsStopped {
+				wantFinding(t, r, check.KindDamagedCopy, "victim")
+				if r.DeletionsStopped {
 					t.Error("one damaged copy has stopped the deletions")
 				}
 				testenv.Eventually(t, "the check passes again", func() bool {

@@ -131,7 +131,8 @@ func TestDamagedTablesAreBuiltAgain(t *testing.T) {
 		}
 		return resp.StatusCode == http.StatusOK
 	})
-	if m.check(); m.tables() == damaged {
+	m.check()
+	if m.tables() == damaged {
 		t.Error("om goes on with the damaged tables")
 	}
 	testenv.Eventually(t, "the check passes", func() bool {

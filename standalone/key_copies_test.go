@@ -58,7 +58,8 @@ func TestOverwrittenMasterKeyIsNotLost(t *testing.T) {
 		content, _ := os.ReadFile(file)
 		saved = append(saved, string(content))
 	}
-	if slices.Sort(saved); !slices.Equal(saved, keys[:2]) {
+	slices.Sort(saved)
+	if !slices.Equal(saved, keys[:2]) {
 		t.Errorf("the saved keys are %q, want %q", saved, keys[:2])
 	}
 }

@@ -122,7 +122,8 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 		if err := p.tidy(ctx, disk, usable); err != nil && ctx.Err() == nil {
 			p.log.Warn().Err(err).Msg("could not delete outdated metadata")
 		}
-		if tidied = usable; target != disk && p.joinedAt(ctx, target).IsZero() {
+		tidied = usable
+		if target != disk && p.joinedAt(ctx, target).IsZero() {
 			return target, nil
 		}
 	}

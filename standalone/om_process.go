@@ -90,7 +90,8 @@ func (p *omProcess) keepRunning(ctx context.Context, started chan<- error) {
 		if time.Since(began) > longestPause && wasReady.Load() {
 			failures = 0
 		}
-		if failures++; errors.Is(err, errTablesFull) {
+		failures++
+		if errors.Is(err, errTablesFull) {
 			failures = max(failures, 2) // no second try in the same place
 		}
 		exit, _ := errors.AsType[*exec.ExitError](err)
@@ -148,7 +149,8 @@ func superviseOM(ctx context.Context, cmd *exec.Cmd, log zerolog.Logger, watch f
 	if err == nil {
 		err = cmd.Start()
 	}
-	if closeInherited(cmd); err != nil {
+	closeInherited(cmd)
+	if err != nil {
 		return err
 	}
 	alive, ended := context.WithCancelCause(context.Background())
@@ -306,7 +308,8 @@ func (o *omOutput) Write(p []byte) (int, error) {
 	o.unfinished = text[end:]
 	for line := range strings.Lines(strings.TrimSpace(text[:end])) {
 		previous := o.last
-		if o.last = strings.TrimSpace(line); o.panic != "" || strings.HasPrefix(line, "SCHED ") { // QUIET_MONITOR
+		o.last = strings.TrimSpace(line)
+		if o.panic != "" || strings.HasPrefix(line, "SCHED ") { // QUIET_MONITOR
 			o.log.Debug().Msg(o.last)
 			continue
 		}

@@ -69,7 +69,8 @@ func TestWarningsOfOMReachTheLog(t *testing.T) {
 	if _, err := c.om.Submit(t.Context(), ompb.New(&ompb.ReportBadReplica{})); err != nil {
 		t.Fatal(err)
 	}
-	if <-waiting.Done(); errors.Is(waiting.Err(), context.DeadlineExceeded) {
+	<-waiting.Done()
+	if errors.Is(waiting.Err(), context.DeadlineExceeded) {
 		t.Error("the log says nothing about the damaged replica")
 	}
 }

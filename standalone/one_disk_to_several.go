@@ -35,7 +35,8 @@ func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 			return err
 		}
 		for _, b := range buckets {
-			if o.After = b.NameIn(volume); b.Replication != client.One || b.Scheme == client.SchemeNone {
+			o.After = b.NameIn(volume)
+			if b.Replication != client.One || b.Scheme == client.SchemeNone {
 				continue
 			}
 			// om converts existing data with one replica only if their bucket has a scheme of its own.

@@ -64,7 +64,8 @@ func (c *Cluster) lockFolder() error {
 		return err
 	}
 	lock.Watch(dirlock.End)
-	if c.parts = append(c.parts, lock.Release); c.opts.Ephemeral {
+	c.parts = append(c.parts, lock.Release)
+	if c.opts.Ephemeral {
 		c.parts = append(c.parts, func() error { return os.RemoveAll(c.opts.DataDir) })
 	}
 	return nil

@@ -161,7 +161,8 @@ func (s *diskStore) watch(ctx context.Context) {
 				s.c.opts.Log.Error().Msg(`not using ` + trouble + ` ("ozone admin status" says what to do)`)
 			}
 		}
-		if logged = now; s.membersMu.LockContext(ctx) != nil {
+		logged = now
+		if s.membersMu.LockContext(ctx) != nil {
 			return
 		}
 		s.startDatanodes()

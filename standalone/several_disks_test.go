@@ -424,7 +424,8 @@ func (m *machine) probes(want map[string]int) {
 	for name, code := range want {
 		resp, err := http.Get(m.Endpoint() + "/minio/health/" + name)
 		m.must(err)
-		if m.must(resp.Body.Close()); resp.StatusCode != code {
+		m.must(resp.Body.Close())
+		if resp.StatusCode != code {
 			m.t.Errorf("%s: %s, want %d", name, resp.Status, code)
 		}
 	}

@@ -100,7 +100,8 @@ func TestEncryptionKeyIsMissing(t *testing.T) {
 	if err := errors.Join(c.Close(), os.Remove(filepath.Join(dir, disks.SSEKeyNeeded))); err != nil {
 		t.Fatal(err)
 	}
-	if start(t, Options{DataDir: dir}); !exists(key) {
+	start(t, Options{DataDir: dir})
+	if !exists(key) {
 		t.Error("there is no new key")
 	}
 }

@@ -38,7 +38,8 @@ func TestServerEndsWithItsParent(t *testing.T) {
 		t.Fatalf("the server has not started: %v", err)
 	}
 	late := time.AfterFunc(20*time.Second, func() { _ = cmd.Process.Kill() })
-	if _ = cmd.Wait(); !late.Stop() {
+	_ = cmd.Wait()
+	if !late.Stop() {
 		t.Error("the server has outlived its parent")
 	}
 }
@@ -48,7 +49,8 @@ func onThreadThatEnds(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if runtime.LockOSThread(); syscall.Gettid() != os.Getpid() {
+		runtime.LockOSThread()
+		if syscall.Gettid() != os.Getpid() {
 			f()
 			return
 		}

@@ -114,7 +114,8 @@ func TestPacedReads(t *testing.T) {
 			time.Sleep(900 * time.Millisecond)
 			began := time.Now()
 			resp, _, err := read(ctx, s, &dnpb.ReadRequest{Block: block(1, 1), Length: 100, Paced: true})
-			if must(t, err); resp.DiskHasClients != want || time.Since(began) > 0 {
+			must(t, err)
+			if resp.DiskHasClients != want || time.Since(began) > 0 {
 				t.Errorf("the response is %v after %v", resp, time.Since(began))
 			}
 		}

@@ -128,7 +128,8 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 			last = err
 			continue
 		}
-		if healthy++; d.ReadOnly {
+		healthy++
+		if d.ReadOnly {
 			d.isolate(syscall.EROFS, false)
 		}
 	}

@@ -120,7 +120,8 @@ func (d *disk) readUsage(l *usageQuery) {
 	u, err := d.FS.Usage(d.Dir)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l.err = err; err == nil {
+	l.err = err
+	if err == nil {
 		u.Free -= min(u.Free, l.reserved+uint64(d.inRuns.Load()))
 		d.usage, d.usageAt = u, time.Now()
 	} else {

@@ -76,7 +76,8 @@ func (d *hardDisk) access(op vfstest.Op) time.Duration {
 		}
 		d.name, d.at = op.Name, op.Off+n
 	}
-	if d.idle = time.Now().Add(wait); op.Kind == vfstest.OpPrefetch {
+	d.idle = time.Now().Add(wait)
+	if op.Kind == vfstest.OpPrefetch {
 		d.cached[d.idle] = op
 	}
 	return wait

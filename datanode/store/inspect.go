@@ -62,7 +62,8 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 	durable, end := c.durable, c.end
 	c.mu.RUnlock()
 	err := cmp.Or(c.checkName(), c.checkLength())
-	if c.unlockAppend(); err != nil {
+	c.unlockAppend()
+	if err != nil {
 		return err
 	}
 	if records {

@@ -86,7 +86,8 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte,
 	}
 	m, err := c.readBlock(cached{c.file}, r, from, buf.bytes[:n])
 	if err == vfs.ErrNotCached {
-		if buf.release(); !mayWait {
+		buf.release()
+		if !mayWait {
 			return Response{}, errMustWait
 		}
 		buf, m, err = c.readFromDisk(ctx, req, r, from, n)

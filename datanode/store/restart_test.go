@@ -290,7 +290,8 @@ func TestOnlyTheLatestQuarantineExpires(t *testing.T) {
 	for _, unknown := range [][]uint64{{1}, {2}, {2, 3}, {3}, nil, all, nil} {
 		r := begin(t, d.Set, 1)
 		for _, local := range all {
-			if r.EndQuarantine(local); slices.Contains(unknown, local) {
+			r.EndQuarantine(local)
+			if slices.Contains(unknown, local) {
 				r.Quarantine(local)
 			}
 		}
@@ -426,7 +427,8 @@ func TestAResumedScrubVerifiesAllOfTheNextLog(t *testing.T) {
 		t.Fatal("the pass was not interrupted")
 	}
 	resumed := d.Scrubber("/d", unbounded)
-	if must(t, resumed.Pass(ctx)); resumed.State().Bad != 1 {
+	must(t, resumed.Pass(ctx))
+	if resumed.State().Bad != 1 {
 		t.Errorf("the pass ends with %+v", resumed.State())
 	}
 }

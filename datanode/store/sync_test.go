@@ -93,7 +93,8 @@ func TestCommitDuringASyncWaitsForTheNext(t *testing.T) {
 		return nil
 	})
 	write(2)
-	if late.Wait(); syncs.Load() < 2 {
+	late.Wait()
+	if syncs.Load() < 2 {
 		t.Error("a block was acknowledged after a sync that had begun before the block was written")
 	}
 }

@@ -374,7 +374,8 @@ func TestLogIsMovedBack(t *testing.T) {
 	keep(t, s, block(1, 2), bytesFor(2, 3000))
 	must(t, os.Rename(log, dir+"/away"))
 	refusesWrite(t, s, block(1, 3))
-	if must(t, s.Maintain(ctx, time.Now())); !isUnhealthy(s) {
+	must(t, s.Maintain(ctx, time.Now()))
+	if !isUnhealthy(s) {
 		t.Fatal("the datanode has not noticed it")
 	}
 	must(t, os.Rename(dir+"/away", log))

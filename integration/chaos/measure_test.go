@@ -66,7 +66,8 @@ func (l *stalls) note(write bool, took time.Duration, a *answer) {
 	defer l.mu.Unlock()
 	switch {
 	case !a.ok():
-		if l.bad++; l.firstBad == "" {
+		l.bad++
+		if l.firstBad == "" {
 			l.firstBad = a.String()
 		}
 	case write:

@@ -85,7 +85,8 @@ func (f *faults) drive(ctx context.Context, l *lane) error {
 	died := false
 	for _, s := range l.servers {
 		how, ended := s.Ended()
-		if died = died || ended; ended && !killed(how) {
+		died = died || ended
+		if ended && !killed(how) {
 			f.run.violate("%s ended by itself (%v), not at %s: %s", s.Name, cmp.Or(how, errExitZero), place, s.Tail(500))
 		}
 	}

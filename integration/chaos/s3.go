@@ -176,7 +176,8 @@ func list(prefix string, get func(query string) *answer) ([]listed, *answer) {
 		for _, c := range p.Contents {
 			all = append(all, listed{c.Key, c.Size})
 		}
-		if token = p.NextContinuationToken; !p.IsTruncated {
+		token = p.NextContinuationToken
+		if !p.IsTruncated {
 			return all, a
 		}
 	}

@@ -29,7 +29,10 @@ func (s *storage) lookAtShards(ctx context.Context, out *copies, c *ompb.Contain
 		for local := range referenced {
 			if has[local] == nil {
 				out.missing = append(out.missing, fmt.Sprintf("piece %d of block %d/%d on %s", number, c.Id, local, id))
-			} else if out.replicas++; read {
+				continue
+			}
+			out.replicas++
+			if read {
 				if err := s.read(ctx, out, nodes[id], c.Id, scheme.Shard(number), has[local]); err != nil {
 					return err
 				}

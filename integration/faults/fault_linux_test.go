@@ -139,7 +139,8 @@ func (in *injector) judge(call intercept.Call) unix.Errno {
 		return unix.EIO
 	}
 	if in.note(site{in.step, file, call.Kind}, disk, call.Effect) {
-		if in.struck = call.Path; in.fault.forGood {
+		in.struck = call.Path
+		if in.fault.forGood {
 			in.broken = disk
 		}
 		return in.fault.errno

@@ -122,7 +122,8 @@ func runTrials(t *testing.T, l layout, p *plan) {
 						t.Log("the fault did not strike")
 					}
 				})
-				if p.finish(f, struck); struck && passed {
+				p.finish(f, struck)
+				if struck && passed {
 					addToRecord(t, l, f)
 				}
 			}

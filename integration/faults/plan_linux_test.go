@@ -106,7 +106,8 @@ func (p *plan) String() string {
 	defer p.mu.Unlock()
 	struck, left, without := 0, 0, []string{}
 	for _, k := range p.kinds {
-		if struck, left = struck+k.struck(), left+len(k.left); k.struck() == 0 {
+		struck, left = struck+k.struck(), left+len(k.left)
+		if k.struck() == 0 {
 			without = append(without, k.name)
 		}
 	}
@@ -127,7 +128,8 @@ func TestEveryKindComesFirst(t *testing.T) {
 		files = append(files, f.file)
 		p.finish(f, f.file != "missed" || f.n > 1)
 	}
-	if slices.Sort(files); !slices.Equal(files, []string{"missed", "missed", "other"}) {
+	slices.Sort(files)
+	if !slices.Equal(files, []string{"missed", "missed", "other"}) {
 		t.Errorf("the first round has the files %v", files)
 	}
 }

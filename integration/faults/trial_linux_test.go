@@ -45,7 +45,8 @@ type trial struct {
 func newTrial(t *testing.T, l layout, f fault) *trial {
 	conf := settings()
 	if *brief && f != (fault{}) {
-		if l = l.brief(f); !strings.Contains(f.file, "backup") {
+		l = l.brief(f)
+		if !strings.Contains(f.file, "backup") {
 			delete(conf, "mini.datanode.om.backup.interval")
 		}
 	}

@@ -104,7 +104,8 @@ func (b *bucketNames) now() string {
 func (b *bucketNames) used(outcome Outcome) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.ops++; outcome == Unknown {
+	b.ops++
+	if outcome == Unknown {
 		b.unknown++
 	}
 	if b.ops >= opsPerKey || b.unknown >= unknownPerKey {

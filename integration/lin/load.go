@@ -443,7 +443,8 @@ func (l *Load) list(ctx context.Context, c *client) bool {
 		if !p.IsTruncated {
 			break
 		}
-		if after, token = last, p.NextContinuationToken; last == "" || token == "" {
+		after, token = last, p.NextContinuationToken
+		if last == "" || token == "" {
 			l.problem("client %d: a page that is truncated has %d keys and the token %q", c.id, len(p.Contents), token)
 			return true
 		}

@@ -59,12 +59,14 @@ func TestAnswersHold(t *testing.T) {
 			b.note("destroyed: %v", victims)
 			b.wipe(victims...)
 			destroyed += len(victims)
-			if b.ledger.audit(); t.Failed() {
+			b.ledger.audit()
+			if t.Failed() {
 				return
 			}
 			b.start(servers...)
 		}
-		if b.awaitFullSafety(); destroyed == 0 {
+		b.awaitFullSafety()
+		if destroyed == 0 {
 			t.Error("the test proves nothing, because no answer has allowed anything")
 		}
 	})

@@ -235,7 +235,8 @@ func TestJunkAmongThePoints(t *testing.T) {
 		for range 17 { // until after the next check
 			time.Sleep(time.Minute)
 			status, err := c.admin.Status(c.ctx())
-			if c.must(err); status.Jobs[0].Failed > 0 || strings.Contains(fmt.Sprint(status.Jobs), "1991-01-01") {
+			c.must(err)
+			if status.Jobs[0].Failed > 0 || strings.Contains(fmt.Sprint(status.Jobs), "1991-01-01") {
 				t.Fatalf("%+v", status.Jobs)
 			}
 		}

@@ -15,7 +15,8 @@ func excludeCache(cfg *backup.Config) { cfg.Exclude = []string{"cache"} }
 func (c *cluster) wantBackupStatus(pattern string) {
 	c.t.Helper()
 	status, err := c.admin.Status(c.ctx())
-	if c.must(err); !regexp.MustCompile(pattern).MatchString(status.Jobs[0].Text) {
+	c.must(err)
+	if !regexp.MustCompile(pattern).MatchString(status.Jobs[0].Text) {
 		c.t.Errorf("the status is %q, want %q", status.Jobs[0].Text, pattern)
 	}
 }
@@ -29,7 +30,8 @@ func TestExcludedBucketIsLeftOut(t *testing.T) {
 			c.putFilled(cache, key)
 			time.Sleep(2 * time.Second)
 		}
-		if c.awaitBackup(2 * time.Minute); v.sent() > 100<<10 {
+		c.awaitBackup(2 * time.Minute)
+		if v.sent() > 100<<10 {
 			t.Errorf("%d bytes were sent", v.sent())
 		}
 		c.wantBackupStatus(`B stored; leaves out cache`)

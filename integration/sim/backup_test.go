@@ -42,7 +42,8 @@ func withBackup(t *testing.T, locks bool, change func(*backup.Config), test func
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		v, c := newVault(t, locks), newSite(t, 1, 1<<30)
-		if c.backup = v.config(); change != nil {
+		c.backup = v.config()
+		if change != nil {
 			change(&c.backup)
 		}
 		c.startSite()
@@ -67,7 +68,8 @@ type churn struct {
 func (h *churn) run(ctx context.Context, c *cluster, rng *rand.Rand, pause time.Duration) {
 	for h.states = []objects{{}}; ticks.Sleep(ctx, pause); h.until = append(h.until, time.Now()) {
 		next, key := maps.Clone(h.states[len(h.states)-1]), fmt.Sprint("key", rng.IntN(12))
-		if delete(next, key); rng.IntN(4) == 0 {
+		delete(next, key)
+		if rng.IntN(4) == 0 {
 			c.remove(key)
 		} else {
 			next[key] = c.store(key, []int{1, 4 << 10, 100 << 10, 700 << 10}[rng.IntN(4)])
@@ -216,7 +218,8 @@ func TestFirstBackupIsKilled(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		v.takeRequests()
 		time.Sleep(10 * time.Minute)
-		if c.awaitBackup(2 * time.Minute); len(v.files("progress/")) > 0 {
+		c.awaitBackup(2 * time.Minute)
+		if len(v.files("progress/")) > 0 {
 			t.Errorf("an idle store has left %v", v.files("progress/"))
 		}
 		if sent := v.takeRequests(); len(sent) != 1 || sent[http.MethodGet] > 2*12 {
@@ -265,7 +268,8 @@ func TestPruning(t *testing.T) {
 					at, all := v.points()
 					newest, _, err := backup.Newest(v.ctx(), at, all)
 					v.must(at.LockKey(v.ctx(), time.Now().Add(time.Hour)))
-					if v.must(err); newest.Name() != points[len(points)-1].Name() {
+					v.must(err)
+					if newest.Name() != points[len(points)-1].Name() {
 						t.Errorf("after the attack, the newest point is %s", newest.Name())
 					}
 					oldest = slices.IndexFunc(points, func(p backup.Point) bool { return time.Since(p.Time) < keep })
@@ -384,7 +388,8 @@ func (v *vault) attack() {
 		if dir, name := path.Split(o.Key); strings.Contains(dir, "/points/") {
 			v.overwrite(dir+"000000"+name[6:len(name)-7]+"999999Z", 20)
 		}
-		if v.overwrite(o.Key, o.Size+int64(i%3)); i%2 == 0 {
+		v.overwrite(o.Key, o.Size+int64(i%3))
+		if i%2 == 0 {
 			v.must(v.thief.RemoveObject(v.ctx(), "vault", o.Key, minio.RemoveObjectOptions{}))
 		}
 	}
@@ -464,7 +469,8 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 		want["new"] = c.store("new", 100)
 		_ = c.admin.RunWithLease(c.ctx(), "any replication", func() client.JobReport { return client.JobReport{} },
 			func(context.Context) error { t.Error("a paused store gives out a job"); return nil })
-		if time.Sleep(4 * time.Minute); events.Load() > 0 {
+		time.Sleep(4 * time.Minute)
+		if events.Load() > 0 {
 			t.Error("a paused store sends events")
 		}
 		c.wantContents(c.contents(), want)
@@ -483,10 +489,12 @@ func TestRestoredStoreIsPaused(t *testing.T) {
 		c.awaitRestore(5 * time.Minute)
 		time.Sleep(time.Minute)
 		c.awaitBackup(2 * time.Minute)
-		if delete(want, "old"); events.Load() == 0 {
+		delete(want, "old")
+		if events.Load() == 0 {
 			t.Error("the event was not sent afterwards")
 		}
-		if c.wantContents(c.contents(), want); v.sent()-uploaded > 1<<20 {
+		c.wantContents(c.contents(), want)
+		if v.sent()-uploaded > 1<<20 {
 			t.Errorf("the restored store has sent %d bytes, although the backup has its blocks", v.sent()-uploaded)
 		}
 
@@ -650,11 +658,13 @@ func TestGoodCopyOfAPackIsRead(t *testing.T) {
 					c.readLost(want)
 					time.Sleep(10 * time.Second)
 				}
-				if v.must(at.Write(v.ctx(), pack.Name, good, time.Time{})); x.restart {
+				v.must(at.Write(v.ctx(), pack.Name, good, time.Time{}))
+				if x.restart {
 					c.stop("s3g1", "om1", "dn1")
 					c.startSite()
 				}
-				if time.Sleep(5 * time.Minute); x.get { // the failed repairs have made the pauses longer
+				time.Sleep(5 * time.Minute)
+				if x.get { // the failed repairs have made the pauses longer
 					time.Sleep(10 * time.Minute)
 				}
 				v.set(func() { v.down = true })

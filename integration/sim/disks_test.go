@@ -71,7 +71,8 @@ func (m *machine) start() (err error) {
 func (m *machine) stop() {
 	m.cancel()
 	m.running.Wait()
-	if synctest.Wait(); m.set != nil {
+	synctest.Wait()
+	if m.set != nil {
 		m.must(m.set.Close())
 		m.set = nil
 	}
@@ -124,7 +125,8 @@ func (m *machine) write() bool {
 	m.written++
 	m.acked = has // om would apply a record that was not acknowledged, too
 	_, err = j.Append(uint64(len(has)+1), fmt.Append(nil, m.written))
-	if m.note("write", m.written, err); err == nil {
+	m.note("write", m.written, err)
+	if err == nil {
 		m.acked = append(m.acked, fmt.Sprint(m.written))
 	}
 	return err == nil
@@ -175,7 +177,8 @@ func TestWhoMayWrite(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newMachine(t, seed, []int{4, 2, 6, 4, 3, 5}[seed%6])
 				for range 60 {
-					if m.strike(); m.set != nil && m.rng.IntN(4) > 0 {
+					m.strike()
+					if m.set != nil && m.rng.IntN(4) > 0 {
 						m.write()
 					}
 				}
@@ -183,7 +186,8 @@ func TestWhoMayWrite(t *testing.T) {
 				for _, path := range m.paths {
 					m.mount(path, true)
 				}
-				if m.must(m.start()); !m.write() {
+				m.must(m.start())
+				if !m.write() {
 					m.must(fmt.Errorf("no write with all disks: %+v", m.set.Status()))
 				}
 				t.Logf("%d writes", len(m.acked))

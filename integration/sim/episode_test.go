@@ -98,7 +98,8 @@ func runEpisode(t *testing.T, seed uint64) *lin.History {
 	}
 	stop()
 	clients.Wait()
-	if e.aimAt(fullDisks); !t.Failed() {
+	e.aimAt(fullDisks)
+	if !t.Failed() {
 		e.rest()
 	}
 	e.note("%d random faults; inside critical steps: %v; %s", struck, e.hits, e.audit())

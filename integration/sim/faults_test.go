@@ -170,7 +170,8 @@ func handOverOnSlowLinks(e *episode) {
 		ctx := e.ctx()
 		transfer.Go(func() { _ = e.admin.TransferLeadership(ctx, followers[0]) }) // it may fail like any request
 		for range 200 {
-			if time.Sleep(5 * time.Millisecond); e.group(followers[0]).GetLeader() == followers[0] {
+			time.Sleep(5 * time.Millisecond)
+			if e.group(followers[0]).GetLeader() == followers[0] {
 				break
 			}
 		}

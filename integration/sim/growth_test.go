@@ -104,7 +104,8 @@ func TestOutageOfAMachineConvertsNothing(t *testing.T) {
 		c.kill(growingMachines[3]...)
 		time.Sleep(10 * time.Minute)
 		status, err := c.admin.Status(c.ctx())
-		if c.must(err); status.Encoding.Encoded.Containers == 0 {
+		c.must(err)
+		if status.Encoding.Encoded.Containers == 0 {
 			c.t.Errorf("the encoded object has become copies: %+v", status.Encoding)
 		}
 	})

@@ -28,7 +28,8 @@ func (c *cluster) await(what string, limit time.Duration, check func() error) {
 		if *showLogs {
 			c.note("waiting until %s: %v", what, err)
 		}
-		if c.checkAlive(); time.Since(began) > limit {
+		c.checkAlive()
+		if time.Since(began) > limit {
 			c.t.Fatalf("%v was not enough until %s: %v", limit, what, err)
 		}
 	}

@@ -126,7 +126,8 @@ func TestRestartedDatanodesGetBlocksAtOnce(t *testing.T) {
 		c, body := newClusterOfThreeMachines(t), noise(1<<20)
 		key := client.KeyRef{BucketRef: client.S3Bucket(stripedBucket), Key: "key"}
 		for i, names := range threeMachines {
-			if c.stopTogether(names...); i > 0 {
+			c.stopTogether(names...)
+			if i > 0 {
 				c.wantContent(key, body)
 			}
 			_, err := c.admin.PutObject(c.ctx(), key, bytes.NewReader(body), client.PutOptions{})
@@ -162,7 +163,8 @@ func TestMachinesAreReplacedNoFasterThanRebuilt(t *testing.T) {
 			c.wipe(names...)
 			c.start(names...)
 			if slow {
-				if time.Sleep(3 * time.Minute); c.running["dn1"].datanode.Rebuilt() == nil {
+				time.Sleep(3 * time.Minute)
+				if c.running["dn1"].datanode.Rebuilt() == nil {
 					t.Error("a datanode is ready although nothing was rebuilt")
 				}
 				c.must(c.admin.RunReplication(c.ctx(), true))

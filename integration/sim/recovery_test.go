@@ -416,7 +416,8 @@ func TestRestoreWithoutData(t *testing.T) {
 		c.start("dn1")
 		time.Sleep(time.Minute)
 		nodes, err := c.admin.ListNodes(c.ctx())
-		if c.must(err); len(nodes) != 1 || nodes[0].Health != "HEALTHY" {
+		c.must(err)
+		if len(nodes) != 1 || nodes[0].Health != "HEALTHY" {
 			c.t.Errorf("the datanodes are %+v", nodes)
 		}
 		c.wantSoundStore()

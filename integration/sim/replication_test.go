@@ -83,7 +83,8 @@ func TestTargetIsGoneForLong(t *testing.T) {
 
 func (e *episode) replicate(bucket string, versions bool) {
 	for _, name := range []string{bucket, bucket + "-copy"} {
-		if e.createBucket(name, "", time.Hour); versions {
+		e.createBucket(name, "", time.Hour)
+		if versions {
 			_, err := e.admin.SetBucket(e.ctx(), client.S3Bucket(name), client.BucketChange{Versioning: "Enabled"}, "")
 			e.must(err)
 		}
@@ -139,7 +140,8 @@ func (e *episode) describe(bucket string) (lines []string) {
 		for _, v := range page.Versions {
 			lines = append(lines, fmt.Sprint(v.Key, " ", strings.ReplaceAll(v.VersionID, "-", ""), " ", v.ETag, v.DeleteMarker, v.Latest))
 		}
-		if o.AfterKey, o.AfterVersion = page.NextKey, page.NextVersion; !page.Truncated {
+		o.AfterKey, o.AfterVersion = page.NextKey, page.NextVersion
+		if !page.Truncated {
 			return lines
 		}
 	}

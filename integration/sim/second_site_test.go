@@ -295,7 +295,8 @@ func (c *cluster) insist(change func(context.Context) error) {
 	for range 100 {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 		err = change(ctx)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return
 		}
 		time.Sleep(time.Second)

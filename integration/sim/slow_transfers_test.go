@@ -41,7 +41,8 @@ func (s *storyteller) uploadSlowly(bucket string, halfway func()) {
 	middle := (3 + s.rng.IntN((len(body)-1)>>20-2)) << 20
 	pause := 200*time.Millisecond + time.Duration(s.rng.Int64N(int64(2*time.Second)))
 	r := s.send("PUT", path, &slowReader{from: bytes.NewReader(body), pause: func(done int) {
-		if time.Sleep(pause); done == middle {
+		time.Sleep(pause)
+		if done == middle {
 			halfway()
 		}
 	}}, len(body))

@@ -84,7 +84,8 @@ func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
 		s.follow(advice.Quotes{"store-full": "mc rm --incomplete", "low-space": "mc rm --incomplete"}, func() {
 			s.ok(s.root, "DELETE /data/big?uploadId="+id, "")
 		})
-		if time.Sleep(time.Minute - time.Since(aborted)); s.usedOnDisk() > smallDisk/10 {
+		time.Sleep(time.Minute - time.Since(aborted))
+		if s.usedOnDisk() > smallDisk/10 {
 			t.Errorf("%d bytes are still used: %+v", s.usedOnDisk(), s.status().Use)
 		}
 	})

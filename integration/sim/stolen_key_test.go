@@ -272,7 +272,8 @@ func TestSlowAttackIsReported(t *testing.T) {
 		if got := warnings(); !strings.Contains(got, "data: root deleted 120 objects") || strings.Contains(got, "cache:") {
 			s.t.Errorf("after the attack: %s", got)
 		}
-		if s.pass(time.Hour); strings.Contains(warnings(), "root deleted") {
+		s.pass(time.Hour)
+		if strings.Contains(warnings(), "root deleted") {
 			s.t.Error("the warning does not end")
 		}
 	})
@@ -346,12 +347,14 @@ func TestLargePutDisplacesYoungHistory(t *testing.T) {
 					s.ok(s.root, fmt.Sprint("DELETE /data/", i), "")
 				}
 				large := strings.Repeat(content(0), 25*scale)
-				if s.ok(s.root, "PUT /"+bucket+"/large", large); s.ok(s.root, "GET /"+bucket+"/large", "") != large {
+				s.ok(s.root, "PUT /"+bucket+"/large", large)
+				if s.ok(s.root, "GET /"+bucket+"/large", "") != large {
 					s.t.Error("the object has other bytes")
 				}
 				time.Sleep(time.Minute)
 				status, err := s.admin.Status(s.ctx())
-				if s.must(err); status.PastBytes < 15*scale*objectSize {
+				s.must(err)
+				if status.PastBytes < 15*scale*objectSize {
 					s.t.Errorf("only %d past objects are left, and there is room for 21", status.PastBytes/scale/objectSize)
 				}
 			})
@@ -372,14 +375,16 @@ func TestPurgeFreesSpaceAtOnce(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		s.fill(s.root, "data")
 		status, err := s.admin.Status(s.ctx())
-		if s.must(err); !strings.Contains(fmt.Sprint(status.Problems), `"ozone sh bucket purge-history /s3v/data"`) || status.PastBytes < smallDisk/2 {
+		s.must(err)
+		if !strings.Contains(fmt.Sprint(status.Problems), `"ozone sh bucket purge-history /s3v/data"`) || status.PastBytes < smallDisk/2 {
 			s.t.Errorf("the status: %+v", status)
 		}
 		_, err = s.admin.PurgeHistory(s.ctx(), client.S3Bucket("data"), client.PurgeOptions{})
 		s.must(err)
 		purged := time.Now()
 		time.Sleep(2 * time.Second) // from then on, writes wait
-		if s.ok(s.root, "PUT /data/k", content(1)); time.Since(purged) > 10*time.Second {
+		s.ok(s.root, "PUT /data/k", content(1))
+		if time.Since(purged) > 10*time.Second {
 			s.t.Errorf("the first write took until %v after the purge", time.Since(purged))
 		}
 	})
@@ -400,7 +405,8 @@ func TestPurgeErases(t *testing.T) {
 		}
 		_, err := s.admin.PurgeHistory(s.ctx(), client.S3Bucket("data"), client.PurgeOptions{})
 		s.must(err)
-		if time.Sleep(7 * time.Minute); s.onDisk("dn1", record) || s.ok(s.root, "GET /data/z", "") != "z" {
+		time.Sleep(7 * time.Minute)
+		if s.onDisk("dn1", record) || s.ok(s.root, "GET /data/z", "") != "z" {
 			s.t.Error("the record is still there, or its neighbour is not")
 		}
 	})
@@ -429,7 +435,8 @@ func TestPurgeErasesShards(t *testing.T) {
 		_, err := c.admin.PutObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: "record"}, record, client.PutOptions{})
 		c.must(err)
 		time.Sleep(2 * time.Second)
-		if c.remove("record"); len(holders()) < 2 || len(grown(shard)) != 4 {
+		c.remove("record")
+		if len(holders()) < 2 || len(grown(shard)) != 4 {
 			t.Fatalf("before the purge, only %v have the record, and %v a shard of it", holders(), grown(shard))
 		}
 		_, err = c.admin.PurgeHistory(c.ctx(), bucket, client.PurgeOptions{})

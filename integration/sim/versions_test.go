@@ -37,7 +37,8 @@ func (s *storyteller) changeVersions() {
 		if !known {
 			return
 		}
-		if current = absent; len(versions) > 0 {
+		current = absent
+		if len(versions) > 0 {
 			current = versions[len(versions)-1].content
 		}
 		s.check(fact{path, current})

@@ -36,7 +36,8 @@ func TestEveryByteOfAnAnswerIsVerified(t *testing.T) {
 			}
 			for at := start; at < p.to; at++ {
 				wrong := slices.Clone(data)
-				if wrong[at] ^= 1; accepts(wrong, data) || accepts(wrong, wrong) {
+				wrong[at] ^= 1
+				if accepts(wrong, data) || accepts(wrong, wrong) {
 					t.Errorf("byte %d of an answer from %d on is not verified", at, start)
 				}
 			}
@@ -138,7 +139,8 @@ func TestBlocksStayWhileTheirCommitIsUncertain(t *testing.T) {
 			}
 			_, ofKey := c.PutObject(t.Context(), key, strings.NewReader("data"), PutOptions{})
 			_, ofPart := c.PutPart(t.Context(), UploadRef{KeyRef: key, ID: "id"}, 1, strings.NewReader("data"), PutOptions{})
-			if synctest.Wait(); ofKey == nil || ofPart == nil || len(w.released) > 0 {
+			synctest.Wait()
+			if ofKey == nil || ofPart == nil || len(w.released) > 0 {
 				t.Errorf("after %s, %v are given back: %v, %v", code, w.released, ofKey, ofPart)
 			}
 		}
@@ -161,7 +163,8 @@ func TestReadersRemindOMOfAllTheirBlocks(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*kept)
 		defer cancel()
 		c.KeepBlocks(ctx, []*commonpb.Block{{Id: &commonpb.BlockID{Local: 1}}, {Id: &commonpb.BlockID{Local: 2}}}, kept)
-		if <-ctx.Done(); time.Since(last) > kept/3 {
+		<-ctx.Done()
+		if time.Since(last) > kept/3 {
 			t.Errorf("the last reminder in time was %v ago", time.Since(last))
 		}
 	})

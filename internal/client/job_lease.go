@@ -121,7 +121,8 @@ func (l *jobLease) renew(ctx context.Context, step time.Duration) {
 		limited, cancel := context.WithTimeout(ctx, min(left, step))
 		period, err := l.ask(limited, &ompb.LeaseJob{Held: true})
 		cancel()
-		if wait = step; err != nil {
+		wait = step
+		if err != nil {
 			wait = step / 10
 		} else if period == 0 {
 			l.cancel(ErrJobLeaseLost)

@@ -96,7 +96,8 @@ func TestASlowUploadIsOneBlock(t *testing.T) {
 		if _, err := c.PutObject(t.Context(), key, body, PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if mustHave(t, c, key.Key, data); len(w.keys[key.Key].Blocks) != 1 {
+		mustHave(t, c, key.Key, data)
+		if len(w.keys[key.Key].Blocks) != 1 {
 			t.Errorf("want one block, got %d", len(w.keys[key.Key].Blocks))
 		}
 	})
@@ -154,7 +155,8 @@ func TestSlowSendersGiveWayToOtherUploadsOfTheirUser(t *testing.T) {
 		}
 		time.Sleep(70 * time.Second)
 		began := time.Now()
-		if mustPut(t, c, "quick", data); time.Since(began) > 2*time.Second {
+		mustPut(t, c, "quick", data)
+		if time.Since(began) > 2*time.Second {
 			t.Errorf("a quick upload took %v", time.Since(began))
 		}
 		slow.Wait()
@@ -204,7 +206,8 @@ func TestPausedDownloadsGiveTheirMemoryBack(t *testing.T) {
 			}
 			synctest.Wait()
 			began := time.Now()
-			if mustHave(t, c, key.Key, data); time.Since(began) > 5*time.Second {
+			mustHave(t, c, key.Key, data)
+			if time.Since(began) > 5*time.Second {
 				t.Errorf("a quick download took %v", time.Since(began))
 			}
 			paused.Wait()
@@ -227,7 +230,8 @@ func TestASilentDatanodeDelaysAllUploadsOnce(t *testing.T) {
 				}
 			})
 		}
-		if all.Wait(); time.Since(began) > c.cfg.Silence+time.Second {
+		all.Wait()
+		if time.Since(began) > c.cfg.Silence+time.Second {
 			t.Errorf("the uploads took %v, want about %v", time.Since(began), c.cfg.Silence)
 		}
 	})

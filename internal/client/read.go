@@ -164,7 +164,8 @@ func (r *objectReader) WriteTo(w io.Writer) (written int64, err error) {
 		}
 		n, err := w.Write(data)
 		release()
-		if written += int64(n); err != nil {
+		written += int64(n)
+		if err != nil {
 			return written, err
 		}
 	}

@@ -70,7 +70,8 @@ func (r *objectReader) fetchFirst() (err error) {
 		r.start(first)
 	}
 	r.readAhead()
-	if <-first.done; r.ctx.Err() != nil { // every fetch ends soon after r.ctx
+	<-first.done
+	if r.ctx.Err() != nil { // every fetch ends soon after r.ctx
 		return ozerr.Ended(r.ctx, "reading")
 	}
 	return first.failed

@@ -71,7 +71,8 @@ func TestHedgedReadsDoNotOverloadCongestedLinks(t *testing.T) {
 			never := DefaultConfig()
 			never.HedgeAfter = time.Hour
 			with, without := measure(DefaultConfig()), measure(never)
-			if t.Logf("%d datanodes: %v with hedging, %v without", nodes, with, without); with > without*5/4 {
+			t.Logf("%d datanodes: %v with hedging, %v without", nodes, with, without)
+			if with > without*5/4 {
 				t.Error("hedging has added more than a quarter to the time")
 			}
 		})
@@ -85,7 +86,8 @@ func TestManyReadsLeaveHangingDatanodesQuickly(t *testing.T) {
 			mustPut(t, c, "k", data)
 			w.fail(map[int]fault{0: hang, 1: hang})
 			began := time.Now()
-			if readConcurrently(t, c, 100, data); time.Since(began) > 5*c.cfg.HedgeAfter {
+			readConcurrently(t, c, 100, data)
+			if time.Since(began) > 5*c.cfg.HedgeAfter {
 				t.Errorf("with %d datanodes, the reads took %v", nodes, time.Since(began))
 			}
 		})

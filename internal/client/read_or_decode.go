@@ -169,7 +169,8 @@ func (s *shardRead) enough(expected bool) bool {
 
 func (s *shardRead) askNext(ctx context.Context) {
 	index, h := s.asked, s.Holders[s.asked]
-	if s.asked++; s.got[h.Number] != nil {
+	s.asked++
+	if s.got[h.Number] != nil {
 		return
 	}
 	s.running[index], s.calls[index] = false, s.c.newCall(h.Node, reading, s.Room)

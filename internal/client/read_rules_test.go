@@ -26,7 +26,8 @@ func TestACanceledReadNeverLooksComplete(t *testing.T) {
 			cancel()
 			synctest.Wait()
 			got, err := io.ReadAll(r)
-			if _ = r.Close(); ready != nil || err == nil {
+			_ = r.Close()
+			if ready != nil || err == nil {
 				t.Fatalf("%d bytes were read: %v, %v", len(got), ready, err)
 			}
 		}

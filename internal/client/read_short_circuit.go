@@ -123,7 +123,8 @@ func (b *localBlock) read(readCached func(*os.File, []byte, int64) bool, buf []b
 		if !readCached(b.file, piece, int64(p.GetOffset()+from)) {
 			return false
 		}
-		if buf, from = buf[len(piece):], 0; len(buf) == 0 {
+		buf, from = buf[len(piece):], 0
+		if len(buf) == 0 {
 			return true
 		}
 	}

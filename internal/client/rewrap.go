@@ -51,7 +51,8 @@ func (c *Client) Rewrap(ctx context.Context, uses *ompb.KeyUses,
 				cmp.Or(last.Skipped, "clients keep moving them, so try again"))
 		}
 		last, err = c.rewrapPass(ctx, progress)
-		if rewrapped += last.Rewrapped; err != nil {
+		rewrapped += last.Rewrapped
+		if err != nil {
 			return rewrapped, nil, err
 		}
 		if uses, err = c.CountKeyUses(ctx); err != nil {

@@ -127,7 +127,8 @@ func (n stripeNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte)
 		return nil, nil, err
 	}
 	n.in.read.Add(int64(len(payload)))
-	if payload = append(buf[:0], payload...); f == flipPayload || f == flipStored {
+	payload = append(buf[:0], payload...)
+	if f == flipPayload || f == flipStored {
 		for i := 0; i < len(payload); i += 1000 {
 			payload[i] ^= 1
 		}
@@ -174,7 +175,8 @@ func TestAnyTwoShardsMayBeLost(t *testing.T) {
 		if factor := float64(w.written.Load()) / float64(len(data)); factor > 1.501 {
 			t.Errorf("%.3f bytes were written for each byte", factor)
 		}
-		if mustHave(t, c, "k", data); w.read.Load() > int64(len(data))*11/10 {
+		mustHave(t, c, "k", data)
+		if w.read.Load() > int64(len(data))*11/10 {
 			t.Errorf("%d bytes were read", w.read.Load())
 		}
 		faults := []fault{failBefore, hang, hangForever, missing, flipPayload, slower}
@@ -182,7 +184,8 @@ func TestAnyTwoShardsMayBeLost(t *testing.T) {
 			for b := range a {
 				w.fail(map[int]fault{a: faults[b], b: faults[(a+b)%6]})
 				began := time.Now()
-				if mustHave(t, c, "k", data); time.Since(began) > 3*c.cfg.HedgeAfter {
+				mustHave(t, c, "k", data)
+				if time.Since(began) > 3*c.cfg.HedgeAfter {
 					t.Errorf("without nodes %d and %d, the read took %v", a, b, time.Since(began))
 				}
 			}
@@ -201,11 +204,13 @@ func TestLongTransfersNeedFewRoundTrips(t *testing.T) {
 		c.cfg.HedgeAfter = 9 * time.Second
 		w.fail(map[int]fault{0: slow, 1: slow, 2: slow, 3: slow})
 		began := time.Now()
-		if mustPut(t, c, "k", data); time.Since(began) > 12*time.Second {
+		mustPut(t, c, "k", data)
+		if time.Since(began) > 12*time.Second {
 			t.Errorf("12 stripes were written in %v", time.Since(began))
 		}
 		began = time.Now()
-		if mustHave(t, c, "k", data); time.Since(began) > 13*time.Second {
+		mustHave(t, c, "k", data)
+		if time.Since(began) > 13*time.Second {
 			t.Errorf("24 cells were read in %v", time.Since(began))
 		}
 		w.fail(map[int]fault{0: failBefore, 1: flipStored})

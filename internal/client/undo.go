@@ -288,7 +288,8 @@ func (c *Client) ListDeletedBuckets(ctx context.Context, ref BucketRef, owner st
 			return nil, err
 		}
 		for _, b := range resp.GetBuckets().GetBuckets() {
-			if after = b.GetId(); b.GetS3() || ref.Volume != "" {
+			after = b.GetId()
+			if b.GetS3() || ref.Volume != "" {
 				all = append(all, bucketFrom(b))
 			}
 		}

@@ -261,7 +261,8 @@ func (w *writer) request(b *openBlock, off uint64, crc *uint32, data []byte, com
 		Block: b.id, Offset: off, Crc32C: crc32c.Sum(data), Token: b.token,
 		ProgressMs: w.c.progressMs(),
 	}
-	if *crc = crc32c.Combine(*crc, req.Crc32C, int64(len(data))); commit {
+	*crc = crc32c.Combine(*crc, req.Crc32C, int64(len(data)))
+	if commit {
 		req.Commit, req.BlockLength, req.BlockCrc32C = true, off+uint64(len(data)), *crc
 	}
 	return req

@@ -69,7 +69,8 @@ func (s *bodySource) readSmall() (*chunk, error) {
 	}
 	ch := s.c.chunks.get(min(int(cmp.Or(max(s.expected, 0), SmallBody))+sizeSlack, s.c.cfg.ChunkSize))
 	n, err := s.fill(ch, 0)
-	if ch.data, ch.last = ch.mem[:n], s.ended; ch.last || err != nil {
+	ch.data, ch.last = ch.mem[:n], s.ended
+	if ch.last || err != nil {
 		return ch, err
 	}
 	s.carry, s.expected = ch.data, 0

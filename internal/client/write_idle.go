@@ -62,7 +62,8 @@ func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
 	for ready, overdue := source.order(size), w.whenSlow(size); ; {
 		select {
 		case r := <-ready:
-			if source.delivered += int64(len(r.chunk.data)); !w.memory.slow {
+			source.delivered += int64(len(r.chunk.data))
+			if !w.memory.slow {
 				source.readAhead(r)
 			}
 			return r.chunk, r.err

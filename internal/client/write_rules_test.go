@@ -122,7 +122,8 @@ func TestASharedReaderHoldsChunksOfEverySize(t *testing.T) {
 		if _, err := c.newBodySource(body, 0).fill(ch, 0); err != nil {
 			t.Fatal(err)
 		}
-		if ch.release(); ch.refs.Load() != 1 {
+		ch.release()
+		if ch.refs.Load() != 1 {
 			t.Errorf("a chunk of %d bytes has %d holders", size, ch.refs.Load())
 		}
 	}
@@ -134,7 +135,8 @@ func TestAnOpenRequestIsNeverAcknowledged(t *testing.T) {
 	open, _ := s.begin()
 	for range 100_000 {
 		later, acked := s.begin()
-		if s.end(later); acked > open {
+		s.end(later)
+		if acked > open {
 			t.Fatalf("request %d acknowledges all below %d", later, acked)
 		}
 	}

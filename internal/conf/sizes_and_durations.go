@@ -55,7 +55,8 @@ func ParseDuration(text string) (time.Duration, error) {
 		if part >= float64(math.MaxInt64-total) {
 			return 0, errors.New("the duration is too long")
 		}
-		if total += time.Duration(part); text == "" {
+		total += time.Duration(part)
+		if text == "" {
 			return total, nil
 		}
 	}

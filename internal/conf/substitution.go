@@ -43,7 +43,8 @@ func (c *Config) expand(text string) (string, error) {
 			return "", fmt.Errorf("more than %d substitutions: do the values refer to each other?", maxExpansions)
 		}
 		text = text[:start] + value + text[end:]
-		if from = 0; len(text) > maxExpanded {
+		from = 0
+		if len(text) > maxExpanded {
 			return "", errors.New("the expanded value is too long")
 		}
 	}

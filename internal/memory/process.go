@@ -44,7 +44,8 @@ func (p *Process) Limit(ctx context.Context, report func(line string)) {
 		if os.Getenv("GOMEMLIMIT") == "" {
 			debug.SetMemoryLimit(max(int64(p.Share), demand))
 		}
-		if p.observe(time.Now(), demand); p.needed.Load() > reported {
+		p.observe(time.Now(), demand)
+		if p.needed.Load() > reported {
 			reported = p.needed.Load()
 			report(p.Shortage())
 		}

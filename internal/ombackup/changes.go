@@ -60,7 +60,8 @@ func Newest(dir string) (c Chain, err error) {
 	}
 	c.Base = all[len(all)-1]
 	files, err := chainOf(c.Base.Path)
-	if c.Last.Path = files[len(files)-1]; err == nil {
+	c.Last.Path = files[len(files)-1]
+	if err == nil {
 		c.Last.Header, err = readHeaderOf(c.Last.Path)
 	}
 	if errors.Is(err, ErrDamaged) {

@@ -611,7 +611,8 @@ func TestLocalAndIdle(t *testing.T) {
 		t.Errorf("during a call on loopback: local %v, idle %v", c.Local(), c.Idle())
 	}
 	cancel()
-	if calling.Wait(); !c.Idle() {
+	calling.Wait()
+	if !c.Idle() {
 		t.Error("the client is busy after its only call")
 	}
 	if sameHost(&net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)}, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 2)}) {

@@ -129,7 +129,8 @@ func TestNewMembersDeleteWhatOldOnesHaveConfirmed(t *testing.T) {
 	if n := step("dn2"); n != len(blocks) {
 		t.Errorf("the new member deletes %d of %d blocks", n, len(blocks))
 	}
-	if step("dn2"); g.backlog != 0 {
+	step("dn2")
+	if g.backlog != 0 {
 		t.Errorf("%d rows are left", g.backlog)
 	}
 }

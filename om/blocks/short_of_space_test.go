@@ -50,7 +50,8 @@ func TestTinyDeletionsDoNotHideAFullStore(t *testing.T) {
 	m := &Manager{gc: &collector{short: true}}
 	m.gc.noteFreeing()
 	for full, want := range map[time.Duration]bool{time.Second: true, time.Minute: false} {
-		if m.fullSince.Store(new(time.Now().Add(-full))); m.Freeing() != want {
+		m.fullSince.Store(new(time.Now().Add(-full)))
+		if m.Freeing() != want {
 			t.Errorf("full for %v: want %v", full, want)
 		}
 	}

@@ -109,7 +109,8 @@ func gatherBlockFacts(id blockID, accounts []*account) blockFacts {
 				f.lostHolders = append(f.lostHolders, []byte(a.detail))
 				continue
 			}
-			if f.names = append(f.names, a.holder); a.stated == 0 || len(f.mend.References) == 0 {
+			f.names = append(f.names, a.holder)
+			if a.stated == 0 || len(f.mend.References) == 0 {
 				f.mend.References = append(f.mend.References, []byte(a.detail))
 			}
 		case blockTable:

@@ -82,7 +82,8 @@ func (p *pass) bucket(row, value []byte) error {
 		p.expectRow(rowKey(s3NameTable, []byte(b.S3Name())), b.S3Target(), name, row)
 	}
 	volume := rowKey(volumeTable, []byte(b.Volume))
-	if p.tally(volume, amount{objects: 1}); p.rows.StoredRow(volume) == nil {
+	p.tally(volume, amount{objects: 1})
+	if p.rows.StoredRow(volume) == nil {
 		p.name(p.add(ompb.Finding_ERROR, KindMissingRow, "the volume of a bucket does not exist"), name())
 	}
 	// A source that had no keys may have been deleted, with its history.
@@ -190,7 +191,8 @@ func (p *pass) compareCounters() {
 		what, mend := p.describeCounter(key)
 		finding := p.add(ompb.Finding_ERROR, KindCounter, "%s is recorded as %d with %d bytes, but is %d with %d bytes",
 			what, got.objects, got.bytes, want.objects, want.bytes)
-		if mend.Objects, mend.Bytes = want.objects-got.objects, want.bytes-got.bytes; complete {
+		mend.Objects, mend.Bytes = want.objects-got.objects, want.bytes-got.bytes
+		if complete {
 			p.mend.Counters, p.mendable[finding] = append(p.mend.Counters, mend), true
 		}
 	}

@@ -96,13 +96,15 @@ func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b b
 		case !matches(stored, b, p.info.Encoding):
 			flaws = append(flaws, m.flaw(KindRedundancy, "has blocks with another length or checksum"))
 		default:
-			if good = append(good, m); m.damage != "" {
+			good = append(good, m)
+			if m.damage != "" {
 				flaws = append(flaws, m.flaw(KindDamagedCopy, fileIsDamaged+m.damage))
 			}
 		}
 	}
 	intact := len(good)
-	if d.done++; read {
+	d.done++
+	if read {
 		bad, unusable, err := d.readBlock(ctx, b, p.info.Encoding, good)
 		if err != nil {
 			return nil, err
@@ -135,7 +137,8 @@ func matches(stored *dnpb.StoredBlock, b block, e *commonpb.Encoding) bool {
 // list asks a member for its blocks of a page. The first request for a container also has its log inspected.
 func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 	req := &dnpb.ListBlocksRequest{Container: p.id, Shard: m.shard, AfterLocal: p.after, Limit: pageSize}
-	if req.Inspect = dnpb.ListBlocksRequest_FILE; read && p.after == 0 {
+	req.Inspect = dnpb.ListBlocksRequest_FILE
+	if read && p.after == 0 {
 		req.Inspect = dnpb.ListBlocksRequest_RECORDS
 	}
 	for more := true; more; req.Inspect = dnpb.ListBlocksRequest_NONE {
@@ -144,7 +147,8 @@ func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 		if err != nil {
 			return
 		}
-		if more = resp.Truncated && len(resp.Blocks) > 0; resp.Damage != "" {
+		more = resp.Truncated && len(resp.Blocks) > 0
+		if resp.Damage != "" {
 			m.damage = resp.Damage
 		}
 		if resp.Mended != "" {

@@ -147,7 +147,8 @@ func sameMembers(a, b *ompb.ContainerInfo) bool {
 func (d *data) advance(blocks, bytes uint64) error {
 	const bytesPerBlock = 64 << 10 // that take as long to read as a block of no length
 	all := float64(d.blocks + 1)
-	if d.done += float64(blocks); d.options.ReadData {
+	d.done += float64(blocks)
+	if d.options.ReadData {
 		d.done, all = d.done+float64(bytes)/bytesPerBlock, all+float64(d.bytes)/bytesPerBlock
 	}
 	return d.options.Step(min(d.done/all, 1))

@@ -148,7 +148,8 @@ func decodeVersion(value []byte) (v *ompb.KeyInfo, bodies [][]byte, err error) {
 	if n <= 0 || count > maxBodyRows || (count > 0 && len(rest) < n+positionSize) {
 		return nil, nil, errMalformed
 	}
-	if rest = rest[n:]; count > 0 {
+	rest = rest[n:]
+	if count > 0 {
 		for i := range uint32(count) {
 			bodies = append(bodies, binary.BigEndian.AppendUint32(rowKey(bodyTable, rest[:positionSize]), i))
 		}

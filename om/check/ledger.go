@@ -69,7 +69,8 @@ func (l *ledger) enter(table byte, subject, detail []byte, n int64) *account {
 func (l *ledger) expect(table byte, subject, detail []byte, holder func() string, source []byte) {
 	if a := l.enter(table, subject, detail, 1); a != nil {
 		a.expected++
-		if a.holder = holder(); source != nil {
+		a.holder = holder()
+		if source != nil {
 			a.sources = append(a.sources, slices.Clone(source))
 		}
 	}
@@ -90,7 +91,8 @@ func (l *ledger) endFirstPass() (chosen, unbalanced int) {
 	entries := 0
 	for i := range l.bins {
 		if b := &l.bins[i]; b.sum != 0 {
-			if unbalanced++; entries < maxCollected {
+			unbalanced++
+			if entries < maxCollected {
 				b.collect, chosen, entries = true, chosen+1, entries+int(b.entries)
 			}
 		}

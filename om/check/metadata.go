@@ -126,7 +126,8 @@ func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error)
 
 // anyRow checks a row, and enters its facts into the ledger. It returns an error if the row cannot be decoded.
 func (p *pass) anyRow(key, value []byte) error {
-	if p.sum.add(key, value[min(1, len(value)):]); len(value) == 0 || value[0] != rowFormat {
+	p.sum.add(key, value[min(1, len(value)):])
+	if len(value) == 0 || value[0] != rowFormat {
 		return fmt.Errorf("its format is not %d", rowFormat)
 	}
 	table, name, value := key[0], key[1:], value[1:]

@@ -25,7 +25,8 @@ func TestDamageOfAnOMIsNotForgottenWhileItIsSilent(t *testing.T) {
 		o := Options{ReadData: true}
 		for i, silent := range []bool{false, true, false} {
 			var f findings
-			if f.checkOMs(t.Context(), damagedOM{silent: silent}, o); len(f.list) == 0 {
+			f.checkOMs(t.Context(), damagedOM{silent: silent}, o)
+			if len(f.list) == 0 {
 				t.Fatalf("check %d has no finding", i+1)
 			}
 			o = Options{Last: &ompb.CheckReport{Findings: f.list}}

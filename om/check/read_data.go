@@ -56,7 +56,8 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 	unusable int, err error) {
 	readings := make([]*reading, len(members))
 	for i, m := range members {
-		if readings[i] = (&reading{member: m}); i == len(d.buffers) {
+		readings[i] = (&reading{member: m})
+		if i == len(d.buffers) {
 			d.buffers = append(d.buffers, make([]byte, cellSize))
 		}
 	}
@@ -182,7 +183,8 @@ func (s *stripes) add(offset uint64) {
 	cells := make([][]byte, len(s.pieces))
 	for i, r := range s.pieces {
 		s.trailers[i] = append(s.trailers[i], r.chunk[size:]...)
-		if cells[i] = r.chunk[:size]; i < data {
+		cells[i] = r.chunk[:size]
+		if i < data {
 			s.addData(cells[i][:min(size, s.rest)])
 		}
 	}

@@ -168,7 +168,8 @@ func (p *Pace) Rest(ctx context.Context) {
 	rest := time.Duration(scheduledRest)
 	if p.Requests != nil {
 		before := p.requests
-		if rest, p.requests = requestedRest, p.Requests(); p.requests == before {
+		rest, p.requests = requestedRest, p.Requests()
+		if p.requests == before {
 			rest = 0
 		}
 	}

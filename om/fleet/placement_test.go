@@ -249,7 +249,8 @@ func TestLateHeartbeatsChangeNothing(t *testing.T) {
 	}
 	beat(6, 2)
 	now = now.Add(DefaultConfig().DeadAfter)
-	if beat(6, 1); v.Health("dn1") != Dead {
+	beat(6, 1)
+	if v.Health("dn1") != Dead {
 		t.Error("a late heartbeat is a sign of life")
 	}
 }

@@ -35,7 +35,8 @@ func TestRacks(t *testing.T) {
 	check := func(host, address, own, want string) {
 		t.Helper()
 		n := &commonpb.Node{Host: host, Address: address, Rack: own}
-		if racks.Locate(n); n.Rack != want {
+		racks.Locate(n)
+		if n.Rack != want {
 			t.Errorf("%s %s is in %q, want %q", host, address, n.Rack, want)
 		}
 	}

@@ -49,7 +49,8 @@ func (v *View) Shards(container uint64) []Shard {
 
 // Report is like Replica, for a replica or a shard.
 func (v *View) Report(nodeID string, container uint64, id dnpb.Shard) (r *dnpb.ContainerReport, known bool) {
-	if r, known = v.Replica(nodeID, container); id == 0 {
+	r, known = v.Replica(nodeID, container)
+	if id == 0 {
 		return r, known
 	}
 	for _, sh := range v.Shards(container) {
@@ -87,7 +88,8 @@ func (v *View) setShard(nodeID string, at heldShard, sh *Shard) {
 	}
 	v.touch(at.container, last, next)
 	n.shardBytes += spaceOf(next) - spaceOf(last)
-	if v.shards[at.container] = list; len(list) == 0 {
+	v.shards[at.container] = list
+	if len(list) == 0 {
 		delete(v.shards, at.container)
 	}
 }

@@ -171,7 +171,8 @@ func (v *View) setReplica(nodeID string, id uint64, r *dnpb.ContainerReport) {
 	n.used += spaceOf(r) - spaceOf(n.containers[id])
 	if r == nil {
 		delete(n.containers, id)
-		if delete(v.holders[id], nodeID); len(v.holders[id]) == 0 {
+		delete(v.holders[id], nodeID)
+		if len(v.holders[id]) == 0 {
 			delete(v.holders, id)
 		}
 		return
@@ -190,7 +191,8 @@ func (v *View) touch(id uint64, last, r *dnpb.ContainerReport) {
 	if v.touched == nil || proto.Equal(last, r) {
 		return
 	}
-	if v.touched[id] = true; len(v.touched) > maxTouched {
+	v.touched[id] = true
+	if len(v.touched) > maxTouched {
 		v.touched = nil
 	}
 }

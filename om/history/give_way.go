@@ -100,7 +100,8 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 	if err != nil {
 		return false, err
 	}
-	if resume[p] = dropped.Next; len(dropped.Next) == 0 {
+	resume[p] = dropped.Next
+	if len(dropped.Next) == 0 {
 		resume[p] = table.RemovalKey(b.id, a.applied+1, 0)
 	}
 	return stop, nil
@@ -109,7 +110,8 @@ func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *deman
 // drop sets the bucket and the limit in op, executes op, and subtracts the evicted amount from the demand.
 func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 	d *demand) (dropped *ompb.Dropped, stop bool, err error) {
-	if op.BucketId = b.id; d.rows {
+	op.BucketId = b.id
+	if d.rows {
 		op.MaxObjects = d.left
 	} else {
 		op.MaxBytes = d.left

@@ -123,7 +123,8 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 				continue
 			}
 			if !known.excuse(a) {
-				if alarming = append(alarming, a); a.LastNs >= since {
+				alarming = append(alarming, a)
+				if a.LastNs >= since {
 					found, shown[a.User] = append(found, b.path+": "+a.Describe()+advice), true
 				}
 			}
@@ -157,7 +158,8 @@ func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.Accident) bool {
 		if v == nil || a.Objects() < v.objects { // the sum of a day falls again
 			v = &verdict{}
 		}
-		if w.verdicts[id] = v; !v.mass && a.Objects() > v.objects+v.objects/10 {
+		w.verdicts[id] = v
+		if !v.mass && a.Objects() > v.objects+v.objects/10 {
 			v.mass, v.objects = isMassChange(tx, b, a), a.Objects()
 		}
 		return v.mass

@@ -32,7 +32,8 @@ func TestMassChanges(t *testing.T) {
 	}
 	want := func(when string, want ...string) {
 		t.Helper()
-		if r.work(); !slices.Equal(r.MassChanges(), want) {
+		r.work()
+		if !slices.Equal(r.MassChanges(), want) {
 			t.Errorf("%s: %q, want %q", when, r.MassChanges(), want)
 		}
 		var metric dto.Metric
@@ -58,7 +59,8 @@ func TestMassChanges(t *testing.T) {
 		keys = r.putMany("two", "dir/", 100)
 	}
 	remove("two", "bob", keys)
-	if r.work(); !slices.Contains(r.MassChanges(), "/s3v/two: bob deleted 100 objects (0 B) in dir/") {
+	r.work()
+	if !slices.Contains(r.MassChanges(), "/s3v/two: bob deleted 100 objects (0 B) in dir/") {
 		t.Errorf("with many versions of each key: %q", r.MassChanges())
 	}
 }
@@ -84,7 +86,8 @@ func TestForkExpires(t *testing.T) {
 	if !exists() {
 		t.Error("it is deleted because of a wrong clock")
 	}
-	if r.wrong = false; exists() {
+	r.wrong = false
+	if exists() {
 		t.Error("it is not deleted")
 	}
 	deleted := r.read(ompb.New(&ompb.ListDeletedBuckets{})).GetBuckets().GetBuckets()
@@ -132,16 +135,19 @@ func TestMonthlyRotationIsRoutine(t *testing.T) {
 		r.watched = nil
 		backups = append(backups, r.putMany("one", fmt.Sprint(i, "/"), 110))
 		r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: backups[i]}))
-		if r.work(); (len(r.MassChanges()) > 0) != (i == 0) {
+		r.work()
+		if (len(r.MassChanges()) > 0) != (i == 0) {
 			t.Errorf("rotation %d: %q, want a warning only for the first", i, r.MassChanges())
 		}
 	}
 	r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: slices.Concat(backups[months:]...)}))
-	if r.work(); len(r.MassChanges()) == 0 {
+	r.work()
+	if len(r.MassChanges()) == 0 {
 		t.Error("no warning after the same user has deleted everything")
 	}
 	r.cfg.Unwatched = []string{"one"}
-	if r.work(); len(r.MassChanges()) > 0 {
+	r.work()
+	if len(r.MassChanges()) > 0 {
 		t.Errorf("the warning is turned off: %q", r.MassChanges())
 	}
 }
@@ -155,7 +161,8 @@ func TestUndoneChangeIsNoRoutine(t *testing.T) {
 	r.change(ompb.New(&ompb.RestoreKeys{Ref: ref("one"), Keys: []*ompb.KeyToRestore{step}}))
 	r.catchUp()
 	r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: r.putMany("one", "a/", 110)}))
-	if r.work(); len(r.MassChanges()) != 1 {
+	r.work()
+	if len(r.MassChanges()) != 1 {
 		t.Errorf("got %q, want a warning about the second attack", r.MassChanges())
 	}
 }

@@ -27,7 +27,8 @@ func (s *series) add(r *ompb.Removal, index uint64) {
 		return
 	}
 	a.LastIndex = index
-	if countRemoval(a, r); a.Objects() == leastMassChange/2 {
+	countRemoval(a, r)
+	if a.Objects() == leastMassChange/2 {
 		s.large = append(s.large, a)
 	}
 }

@@ -111,7 +111,8 @@ func (j *job) note(now time.Time, r *ompb.JobReport) {
 	if r == nil {
 		return
 	}
-	if j.report = r; r.AgeNs != nil {
+	j.report = r
+	if r.AgeNs != nil {
 		j.since, j.complete = now.Add(-time.Duration(r.GetAgeNs())), true
 	}
 }

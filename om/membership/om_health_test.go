@@ -23,7 +23,8 @@ func TestOnlyTheLeaderKnowsWhoIsRemoved(t *testing.T) {
 			{Role: raftnode.Role{ID: "om2"}, Joined: true},
 			{Role: raftnode.Role{ID: "om3"}, Joined: true},
 		}
-		if markRemoved(all, c.peer); all[0].Removed || all[1].Removed || all[2].Removed != c.removed {
+		markRemoved(all, c.peer)
+		if all[0].Removed || all[1].Removed || all[2].Removed != c.removed {
 			t.Errorf("after the answer %v: %+v", c.peer, all)
 		}
 	}

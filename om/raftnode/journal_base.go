@@ -74,7 +74,8 @@ func (r *baseReader) Read(p []byte) (n int, err error) {
 		if r.rest, err = r.journal.BasePart(r.previous, r.parts); err != nil {
 			return 0, err
 		}
-		if r.parts++; len(r.rest) == 0 {
+		r.parts++
+		if len(r.rest) == 0 {
 			return 0, io.EOF
 		}
 	}

@@ -35,7 +35,8 @@ func TestInterruptedRotation(t *testing.T) {
 		}
 		for i := uint64(1); i <= last; i++ {
 			var l raft.Log
-			if must(s.GetLog(i, &l)); !bytes.Equal(l.Data, data(i)) {
+			must(s.GetLog(i, &l))
+			if !bytes.Equal(l.Data, data(i)) {
 				t.Errorf("entry %d has other data", i)
 			}
 		}

@@ -76,7 +76,8 @@ func TestReadAheadChangesNothing(t *testing.T) {
 		want, _ := decodeEntry(entry) // eachRequest has the same error
 		err := eachRequest(a, ompb.Release{}, entry, func(req *ompb.Request) {
 			got, want1 := state.Apply(a, index, req), state.Apply(p, index, want[0])
-			if want = want[1:]; !proto.Equal(got, want1) {
+			want = want[1:]
+			if !proto.Equal(got, want1) {
 				t.Fatalf("entry %d: %v, want %v", index, got, want1)
 			}
 			if got.GetKey() != nil {

@@ -91,7 +91,8 @@ func TestDamageOfALargeTable(t *testing.T) {
 	if _, err := n.openStores(); err != nil {
 		t.Fatalf("Open has read all of the table: %v", err)
 	}
-	if n.scrubLoop(); !errors.Is(fatal, table.ErrCorrupt) {
+	n.scrubLoop()
+	if !errors.Is(fatal, table.ErrCorrupt) {
 		t.Errorf("the damage went unnoticed: %v", fatal)
 	}
 	err = n.View(func(*table.Txn) error { return ozerr.New(ozerr.KeyNotFound, "as after a failed read") })

@@ -146,7 +146,8 @@ func (o *offers) add(s *survey, c evaluation.Container, v evaluation.Verdict) {
 	bytes := uint64(0)
 	for _, x := range c.Replicas {
 		size := max(x.Report.GetUsedBytes(), x.Report.GetDiskBytes())
-		if bytes = max(bytes, size); !x.Member {
+		bytes = max(bytes, size)
+		if !x.Member {
 			o.leaving[x.Node.ID] += size
 		}
 	}

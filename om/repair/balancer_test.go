@@ -45,7 +45,8 @@ func (s *simulation) settle() {
 	s.calm = true
 	defer func() { s.calm = false }()
 	for i := range 2000 {
-		if s.tick(); i >= 10 && s.converged() == "" && s.repl.idle() {
+		s.tick()
+		if i >= 10 && s.converged() == "" && s.repl.idle() {
 			return
 		}
 	}
@@ -147,7 +148,8 @@ func TestStoppedBalancerStaysStopped(t *testing.T) {
 	if err := c.repl.Control(&ompb.ControlReplication{Action: ompb.ControlReplication_STOP_BALANCER}); err != nil {
 		t.Fatal(err)
 	}
-	if c.pass(time.Hour); runs() {
+	c.pass(time.Hour)
+	if runs() {
 		t.Fatal("the balancer has started again")
 	}
 	c.addDisk("e")

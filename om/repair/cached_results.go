@@ -81,7 +81,8 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 // changes returns the containers that were dirty or whose inputs have changed, or nil if they are unknown. The result
 // covers the log up to the returned index. l.last.busy includes the orders that the previous round gave.
 func (s *survey) changes(l *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
-	if ids = touched; l == nil {
+	ids = touched
+	if l == nil {
 		ids, l = nil, &resultCache{}
 	}
 	rows, index, err := s.catalog.changedContainers(l.index)

@@ -143,7 +143,8 @@ func TestARoundReadsOnlyWhatHasChanged(t *testing.T) {
 	expect := func(when string, want int) {
 		t.Helper()
 		read = 0
-		if f.runRound(t, 0); read != want {
+		f.runRound(t, 0)
+		if read != want {
 			t.Errorf("%s: read %d containers, want %d", when, read, want)
 		}
 	}

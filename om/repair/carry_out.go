@@ -19,7 +19,8 @@ func (m *Manager) carryOut(ctx context.Context, p *plan) error {
 	var errs []error
 	failed := map[uint64]bool{}
 	for at, member := range p.useless {
-		if m.damage.forget(at); member {
+		m.damage.forget(at)
+		if member {
 			m.log.Error().Uint64("container", at.container).Str("node", at.node).
 				Msg("could not repair bad blocks: there is no other replica")
 		}

@@ -281,7 +281,8 @@ func (c *cluster) pass(d time.Duration) {
 func (c *cluster) until(what string, f func() bool) {
 	c.Helper()
 	for range 3 * time.Hour / simTick {
-		if c.tick(); f() {
+		c.tick()
+		if f() {
 			return
 		}
 	}

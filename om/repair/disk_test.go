@@ -64,7 +64,8 @@ func decodable(shards []*shard) (blocks blockSet) {
 		numbers := map[int]bool{}
 		for _, p := range shards {
 			if p.good()&(1<<local) != 0 {
-				if numbers[p.number] = true; len(numbers) >= int(p.encoding.Data) {
+				numbers[p.number] = true
+				if len(numbers) >= int(p.encoding.Data) {
 					blocks |= 1 << local
 				}
 			}
@@ -117,7 +118,8 @@ func (d *disk) heartbeat() {
 	for key, p := range d.shards {
 		r := &dnpb.ContainerReport{Id: key.container, Shard: uint32(key.id), State: dnpb.ContainerState_CLOSED,
 			UsedBytes: p.bytes(), Blocks: p.blocks.count(), Content: uint64(p.blocks)}
-		if hb.Shards = append(hb.Shards, r); p.damaged {
+		hb.Shards = append(hb.Shards, r)
+		if p.damaged {
 			r.State = dnpb.ContainerState_UNHEALTHY
 		}
 	}
@@ -174,7 +176,8 @@ func (d *disk) remove(order uint64, key shardKey) ozerr.Code {
 	if (i >= 0 && fleet.IDOf(info.Encoding, i) == key.id) || order < d.written[key] {
 		return ozerr.InvalidRequest
 	}
-	if delete(d.shards, key); key.id == 0 {
+	delete(d.shards, key)
+	if key.id == 0 {
 		delete(d.replicas, key.container)
 	}
 	if !slices.Contains(d.c.retired, key.container) && d.c.margin(key.container) < 0 {
@@ -211,13 +214,15 @@ func (d *disk) reconcile(o *dnpb.ReconcileContainer) ozerr.Code {
 	info, listed := d.c.log[o.Container], d.c.listed[o.Container]
 	r, unlucky := d.replicas[o.Container], d.unlucky()
 	got, all := d.read(o)
-	if got &= listed; unlucky {
+	got &= listed
+	if unlucky {
 		got &= 0xff // it stops in the middle
 	}
 	if r == nil {
 		r = &replica{}
 	}
-	if r.blocks |= got; info.Fenced {
+	r.blocks |= got
+	if info.Fenced {
 		r.blocks &= listed
 	}
 	if r.blocks != 0 {
@@ -237,7 +242,8 @@ func (d *disk) reconcileShard(o *dnpb.ReconcileContainer) ozerr.Code {
 	info, listed, key := d.c.log[o.Container], d.c.listed[o.Container], keyOf(o.Container, o.Shard)
 	own := d.shards[key].good()
 	got, all := d.read(o)
-	if got |= own; info.Fenced {
+	got |= own
+	if info.Fenced {
 		got &= listed
 	}
 	if d.unlucky() || (!all && (!info.Fenced || listed&^got != 0)) {

@@ -38,7 +38,8 @@ func TestNodesLeaveDuringAConversion(t *testing.T) {
 				c.setState(d, state)
 			}
 		}
-		if c.pass(time.Hour); c.log[1].Encoding != nil || c.margin(1) != 2 {
+		c.pass(time.Hour)
+		if c.log[1].Encoding != nil || c.margin(1) != 2 {
 			t.Errorf("the container depends on datanodes that are %s: %s", state, c.describe())
 		}
 		for _, d := range c.disks {
@@ -63,7 +64,8 @@ func TestRestoredObjectsThatShardsLack(t *testing.T) {
 	c.until("adopted", func() bool { return c.log[1].Encoding != nil })
 	c.listed[1] = twelveBlocks
 	c.repl.ReportIncomplete(1) // as its datanodes do
-	if c.pass(time.Hour); c.deletions() > 0 || c.report().Encoding.WaitingFor["repair"] != 1 {
+	c.pass(time.Hour)
+	if c.deletions() > 0 || c.report().Encoding.WaitingFor["repair"] != 1 {
 		t.Errorf("orders: %v\n%s", c.given, c.describe())
 	}
 	if missing, _ := c.repl.findMissing(); !missing[1].has(5) || missing[1].has(4) {
@@ -81,7 +83,8 @@ func TestAContainerWithALostBlockIsNotEncoded(t *testing.T) {
 	}
 	c.log[1].Fenced = true
 	c.setScheme(rs22)
-	if c.pass(10 * time.Minute); c.given["write_shard"] > 0 || c.report().Encoding.WaitingFor["repair"] != 1 {
+	c.pass(10 * time.Minute)
+	if c.given["write_shard"] > 0 || c.report().Encoding.WaitingFor["repair"] != 1 {
 		t.Errorf("orders %v\n%s", c.given, c.describe())
 	}
 }
@@ -103,7 +106,8 @@ func TestABadSectorAfterTheLossOfAllSpareShards(t *testing.T) {
 			missing, _ := c.repl.findMissing()
 			return missing[1].has(8) && !missing[1].has(7)
 		}
-		if c.until("the block is named", named); returns {
+		c.until("the block is named", named)
+		if returns {
 			away.power(true)
 		} else {
 			c.free(1, 1<<8)
@@ -141,7 +145,8 @@ func TestShardsWithoutAListedBlockAreNotConvertedForEver(t *testing.T) {
 	c.setScheme(rs32)
 	c.cfg.CheckInterval = 10 * time.Minute
 	c.elect()
-	if c.pass(30 * time.Minute); slices.ContainsFunc(c.disks, func(d *disk) bool { return d.used() > 0 }) {
+	c.pass(30 * time.Minute)
+	if slices.ContainsFunc(c.disks, func(d *disk) bool { return d.used() > 0 }) {
 		t.Errorf("the unlisted blocks stay, after the orders %v: %s", c.given, c.describe())
 	}
 }
@@ -156,12 +161,14 @@ func TestOrdersWithoutAResultAreNotRepeated(t *testing.T) {
 			for i := range 4 {
 				c.shard(1, i).blocks = 2 << i
 			}
-			if c.setScheme(scheme); scheme == rs22 {
+			c.setScheme(scheme)
+			if scheme == rs22 {
 				c.member(1, 3).wipe()
 			}
 			c.pass(30 * time.Minute)
 			clear(c.given)
-			if c.pass(time.Hour); len(c.given) > 0 || c.report().Encoding.Degraded.GetContainers() > 0 {
+			c.pass(time.Hour)
+			if len(c.given) > 0 || c.report().Encoding.Degraded.GetContainers() > 0 {
 				t.Fatalf("the orders %v are repeated: %s", c.given, c.describe())
 			}
 			c.listed[1] = twelveBlocks

@@ -51,7 +51,8 @@ func TestConversionThereAndBack(t *testing.T) {
 		t.Errorf("at first: %v", r)
 	}
 	c.until("the first switch", func() bool { return c.log[1].Encoding != nil })
-	if c.pass(c.cfg.DeleteGrace - simTick); c.deletions() > 0 {
+	c.pass(c.cfg.DeleteGrace - simTick)
+	if c.deletions() > 0 {
 		t.Error("replicas are deleted while clients may read them")
 	}
 	c.settle(rs42)
@@ -129,7 +130,8 @@ func TestContainersThatStayReplicated(t *testing.T) {
 		c.write("THREE")
 		c.setScheme(rs22)
 		cause(c)
-		if c.pass(20 * time.Minute); c.report().Encoding.Replicated.Containers != 1 || c.given["write_shard"] > 0 {
+		c.pass(20 * time.Minute)
+		if c.report().Encoding.Replicated.Containers != 1 || c.given["write_shard"] > 0 {
 			t.Errorf("%s: %s", name, c.describe())
 		}
 	}
@@ -141,7 +143,8 @@ func TestASmallContainerGetsMoreParity(t *testing.T) {
 	c.write("THREE")
 	c.free(1, twelveBlocks&^2)
 	c.setScheme("auto")
-	if c.pass(20 * time.Minute); c.margin(1) != 3 {
+	c.pass(20 * time.Minute)
+	if c.margin(1) != 3 {
 		t.Error(c.describe())
 	}
 }
@@ -169,7 +172,8 @@ func TestContainersOfSeveralBuckets(t *testing.T) {
 			c := newCluster(t, "abcdef", 1)
 			c.cfg.Scheme, c.choices = test.fallback, map[uint64]choice{1: test.a, 2: test.b, 3: {"THREE", "rs-2-4-1024k"}}
 			c.inside[c.write(test.container)] = []uint64{1, 2}
-			if c.pass(10 * time.Minute); test.want == "ONE" {
+			c.pass(10 * time.Minute)
+			if test.want == "ONE" {
 				if c.margin(1) != 0 {
 					t.Fatal(c.describe())
 				}
@@ -246,7 +250,8 @@ func TestADiskMovesToANewNode(t *testing.T) {
 	c.disks[0].power(false)
 	c.addDisk("e").shards, c.disks[0].shards = c.disks[0].shards, nil
 	c.cfg.DeleteGrace = 0
-	if c.settle(rs22); c.given["write_shard"] > 0 {
+	c.settle(rs22)
+	if c.given["write_shard"] > 0 {
 		t.Errorf("its shards are not used as they are: %v", c.given)
 	}
 }
@@ -259,7 +264,8 @@ func TestTooManyShardsAreLost(t *testing.T) {
 	}
 	c.pass(5 * time.Minute)
 	clear(c.given)
-	if c.pass(time.Hour); len(c.given) > 0 || c.report().ByHealth["MISSING"] != 1 {
+	c.pass(time.Hour)
+	if len(c.given) > 0 || c.report().ByHealth["MISSING"] != 1 {
 		t.Fatalf("orders %v\n%s", c.given, c.describe())
 	}
 	missing, _ := c.repl.findMissing()
@@ -295,7 +301,8 @@ func TestAContainerIsEmptiedDuringItsConversion(t *testing.T) {
 	c.until("the first orders", func() bool { return !c.repl.idle() })
 	c.log[1].Fenced = true
 	c.free(1, twelveBlocks)
-	if c.pass(2 * time.Minute); c.log[2].Encoding.Data != 4 {
+	c.pass(2 * time.Minute)
+	if c.log[2].Encoding.Data != 4 {
 		t.Error(c.describe())
 	}
 }
@@ -304,7 +311,8 @@ func TestAHealthyContainerCausesNoOrder(t *testing.T) {
 	c := encoded(t, "abcdef", rs42, 2)
 	c.free(1, 0b110)
 	c.elect()
-	if c.pass(time.Hour); len(c.given) > 0 {
+	c.pass(time.Hour)
+	if len(c.given) > 0 {
 		t.Errorf("orders %v", c.given)
 	}
 }
@@ -328,7 +336,8 @@ func TestASlowWriterCommitsLate(t *testing.T) {
 	}
 	c.member(1, 0).power(false)
 	c.settle(rs42)
-	if c.listed[1] |= 2; c.margin(1) != 2 {
+	c.listed[1] |= 2
+	if c.margin(1) != 2 {
 		t.Error(c.describe())
 	}
 }
@@ -339,7 +348,8 @@ func TestNarrowStripesAreWidenedOnce(t *testing.T) {
 	c.setScheme("auto")
 	flapping := c.addDisk("a")
 	flapping.capacity = smallReserve + twelveBlocks.bytes()/2
-	if c.pass(time.Hour); len(c.given) > 0 || c.report().Encoding.Encoded.Containers != 3 {
+	c.pass(time.Hour)
+	if len(c.given) > 0 || c.report().Encoding.Encoded.Containers != 3 {
 		t.Fatalf("orders %v\n%s", c.given, c.describe())
 	}
 	flapping.capacity = 10 << 30
@@ -347,7 +357,8 @@ func TestNarrowStripesAreWidenedOnce(t *testing.T) {
 		flapping.power(i%2 == 1)
 		c.pass(time.Duration(i) * time.Minute)
 	}
-	if c.settle(rs42); c.given["write_shard"] != 3*6 {
+	c.settle(rs42)
+	if c.given["write_shard"] != 3*6 {
 		t.Errorf("orders %v", c.given)
 	}
 }
@@ -462,7 +473,8 @@ func TestRestoredMetadata(t *testing.T) {
 			c.until("adopted", func() bool { return c.margin(1) >= 0 })
 			if test.preserved {
 				c.listed[1] = 0 // they were all written after the backup
-				if c.pass(time.Hour); c.deletions() > 0 || c.log[1].Encoding == nil {
+				c.pass(time.Hour)
+				if c.deletions() > 0 || c.log[1].Encoding == nil {
 					t.Errorf("orders for a preserved container: %v", c.given)
 				}
 				return
@@ -476,7 +488,8 @@ func TestShardsOfAnUnknownContainerAreKept(t *testing.T) {
 	c := encoded(t, "abcd", rs22, 1)
 	delete(c.log, 1)
 	c.elect()
-	if c.pass(time.Hour); len(c.given) > 0 || c.repl.UnknownContainers() != 1 {
+	c.pass(time.Hour)
+	if len(c.given) > 0 || c.repl.UnknownContainers() != 1 {
 		t.Errorf("orders %v, %d unknown containers", c.given, c.repl.UnknownContainers())
 	}
 }
@@ -485,7 +498,8 @@ func TestDecommissioningMovesShards(t *testing.T) {
 	c := encoded(t, "abcdef", rs42, 3)
 	leaver := c.disks[0]
 	c.setState(leaver, ompb.Decommissioning)
-	if c.pass(10 * time.Minute); c.reg.State("dn00") != ompb.Decommissioning || c.report().Encoding.WithoutSpare != 3 {
+	c.pass(10 * time.Minute)
+	if c.reg.State("dn00") != ompb.Decommissioning || c.report().Encoding.WithoutSpare != 3 {
 		t.Fatalf("without a spare datanode: %s", c.describe())
 	}
 	c.addDisk("g").heartbeat()
@@ -493,7 +507,8 @@ func TestDecommissioningMovesShards(t *testing.T) {
 	if err != nil || len(plan.Steps) != 3 || plan.Steps[0].What != "rebuild" || plan.Steps[0].Replaces != "dn00" || !c.repl.idle() {
 		t.Errorf("plan %v, %v", plan.GetSteps(), err)
 	}
-	if c.settle(rs42); c.reg.State("dn00") != ompb.Decommissioned || len(leaver.shards) != 3 {
+	c.settle(rs42)
+	if c.reg.State("dn00") != ompb.Decommissioned || len(leaver.shards) != 3 {
 		t.Error(c.describe())
 	}
 }
@@ -519,7 +534,8 @@ func TestAnEmptyContainerHoldsNoDecommissioningUp(t *testing.T) {
 	c.member(1, 1).power(false)
 	c.free(1, twelveBlocks)
 	c.setState(leaver, ompb.Decommissioning)
-	if c.pass(10 * time.Minute); c.reg.State(leaver.node.Id) != ompb.Decommissioned || c.log[1].Fenced {
+	c.pass(10 * time.Minute)
+	if c.reg.State(leaver.node.Id) != ompb.Decommissioned || c.log[1].Fenced {
 		t.Error(c.describe())
 	}
 }
@@ -533,7 +549,8 @@ func TestAutoFollowsTheCluster(t *testing.T) {
 		c.settle(scheme)
 	}
 	c.disks[0].power(false)
-	if c.pass(time.Hour); c.report().Encoding.AutoScheme != rs42 {
+	c.pass(time.Hour)
+	if c.report().Encoding.AutoScheme != rs42 {
 		t.Error("an outage changes the scheme")
 	}
 	for i, scheme := range []string{rs32, rs22, "none"} {
@@ -548,13 +565,15 @@ func TestMaintenanceLeavesAShardToSpare(t *testing.T) {
 	c.until("in maintenance", func() bool { return c.reg.State("dn00") == ompb.InMaintenance })
 	c.disks[0].power(false)
 	c.setState(c.disks[1], ompb.EnteringMaintenance)
-	if c.pass(time.Hour); c.reg.State("dn01") != ompb.EnteringMaintenance {
+	c.pass(time.Hour)
+	if c.reg.State("dn01") != ompb.EnteringMaintenance {
 		t.Error("a second datanode can be turned off")
 	}
 	c.addDisk("g")
 	c.addDisk("h")
 	c.until("in maintenance", func() bool { return c.reg.State("dn01") == ompb.InMaintenance })
-	if c.pass(time.Hour); c.given["write_shard"] != 1 {
+	c.pass(time.Hour)
+	if c.given["write_shard"] != 1 {
 		t.Errorf("orders %v", c.given)
 	}
 }
@@ -567,7 +586,8 @@ func TestShardsSpreadWhenMachinesAreAdded(t *testing.T) {
 	c.addDisk("c")
 	c.addDisk("c")
 	c.until("two shards on each machine", func() bool { return c.report().Encoding.Exposed == 0 })
-	if c.settle(rs42); c.given["write_shard"] != 8 || c.report().ByHealth["HEALTHY"] != 4 {
+	c.settle(rs42)
+	if c.given["write_shard"] != 8 || c.report().ByHealth["HEALTHY"] != 4 {
 		t.Errorf("orders %v\n%s", c.given, c.describe())
 	}
 }

@@ -61,7 +61,8 @@ func (s *survey) surveySchemes() {
 func (s *survey) machinesDown() map[fleet.FailureDomain]bool {
 	all, dead := map[fleet.FailureDomain]int{}, map[fleet.FailureDomain]int{}
 	for _, n := range s.datanodes {
-		if all[n.Domain]++; n.Health == fleet.Dead {
+		all[n.Domain]++
+		if n.Health == fleet.Dead {
 			dead[n.Domain]++
 		}
 	}

@@ -23,12 +23,14 @@ func TestAnEmptyContainerIsForgotten(t *testing.T) {
 			delete(d.replicas, id)
 		}
 	}
-	if c.pass(time.Hour); !c.log[id].GetFenced() || slices.Contains(c.log[id].Nodes, away.node.Id) {
+	c.pass(time.Hour)
+	if !c.log[id].GetFenced() || slices.Contains(c.log[id].Nodes, away.node.Id) {
 		t.Fatalf("while a datanode is away:\n%s", c.describe())
 	}
 	away.power(true)
 	c.until("it is forgotten", func() bool { return c.log[id] == nil })
-	if c.pass(time.Minute); away.replicas[id] != nil || c.repl.UnknownContainers() != 0 || c.log[kept] == nil ||
+	c.pass(time.Minute)
+	if away.replicas[id] != nil || c.repl.UnknownContainers() != 0 || c.log[kept] == nil ||
 		c.repl.damage.check(id) != nil || c.repl.resultCache.dirty[id] {
 		t.Error(c.describe())
 	}
@@ -39,7 +41,8 @@ func TestShardsOfARetiredContainerAreErased(t *testing.T) {
 	delete(c.log, 1)
 	c.listed[1], c.retired = 0, []uint64{1}
 	c.elect()
-	if c.pass(time.Minute); c.view.IsHeld(1) || c.repl.UnknownContainers() != 0 {
+	c.pass(time.Minute)
+	if c.view.IsHeld(1) || c.repl.UnknownContainers() != 0 {
 		t.Errorf("orders %v, %d unknown containers", c.given, c.repl.UnknownContainers())
 	}
 }
@@ -60,7 +63,8 @@ func TestAnEmptyContainerKeepsNoDeadDatanode(t *testing.T) {
 	id, kept := c.writeEmpty(), c.write("THREE")
 	dead := c.member(id, 0)
 	dead.power(false)
-	if c.pass(time.Hour); slices.Contains(c.log[id].GetNodes(), dead.node.Id) || c.log[kept].Fenced {
+	c.pass(time.Hour)
+	if slices.Contains(c.log[id].GetNodes(), dead.node.Id) || c.log[kept].Fenced {
 		t.Error(c.describe())
 	}
 }
@@ -74,7 +78,8 @@ func TestAnEmptyContainerWaitsOnlyForDatanodesThatMayReturn(t *testing.T) {
 	second.power(false)
 	c.setState(first, ompb.Decommissioning)
 	c.until("both datanodes are dead", func() bool { return c.view.Health(second.node.Id) == fleet.Dead })
-	if c.pass(time.Minute); c.log[id].GetFenced() {
+	c.pass(time.Minute)
+	if c.log[id].GetFenced() {
 		t.Fatalf("the container was fenced while a member may be rebooting:\n%s", c.describe())
 	}
 	c.setState(second, ompb.Decommissioning)

@@ -157,7 +157,8 @@ func (n *copyCount) completeContents(c *evaluation.Container, members []evaluati
 			complete = append(complete, contentOf(r.Report))
 		}
 		if r.Report != nil && (n.fresh[r.Node.ID] || r.Report.State == dnpb.ContainerState_CLOSED) {
-			if all[contentOf(r.Report)]++; n.hasLostNothing(c, r) {
+			all[contentOf(r.Report)]++
+			if n.hasLostNothing(c, r) {
 				witnesses[contentOf(r.Report)]++
 			}
 		}

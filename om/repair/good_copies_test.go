@@ -97,7 +97,8 @@ func TestReplicaWithABadBlockDoesNotCount(t *testing.T) {
 func TestDeletionsRaiseNoDoubt(t *testing.T) {
 	c := cleanReplicas(t)
 	c.listed[1] &^= 2
-	if c.member(1, 0).replicas[1].blocks &^= 2; c.goodCopies() != 3 {
+	c.member(1, 0).replicas[1].blocks &^= 2
+	if c.goodCopies() != 3 {
 		t.Error(c.copies())
 	}
 }
@@ -129,7 +130,8 @@ func TestRebuildWaitsForBadBlocks(t *testing.T) {
 	c.repl.ReportCompared(node, true)
 	rebuilt := func() bool { return c.repl.RebuildWaitsFor(node) == "" }
 	c.until("nothing has to be rebuilt", rebuilt)
-	if c.repl.ReportBadBlock(c.member(1, 1).node.Id, &commonpb.BlockID{Container: 1, Local: 1}); rebuilt() {
+	c.repl.ReportBadBlock(c.member(1, 1).node.Id, &commonpb.BlockID{Container: 1, Local: 1})
+	if rebuilt() {
 		t.Error("the next datanode may go although a replica is damaged")
 	}
 	c.until("the block is repaired", rebuilt)
@@ -141,11 +143,13 @@ func TestCopiesCountAgainSoonAfterALostBlockIsPurged(t *testing.T) {
 		c.member(1, i).replicas[1].blocks &^= 2
 	}
 	c.repl.ReportIncomplete(1)
-	if c.pass(time.Minute); c.goodCopies() != 0 {
+	c.pass(time.Minute)
+	if c.goodCopies() != 0 {
 		t.Errorf("a block is lost, but the count is %v", c.copies())
 	}
 	c.free(1, 2)
-	if c.pass(5 * time.Minute); c.goodCopies() != 3 {
+	c.pass(5 * time.Minute)
+	if c.goodCopies() != 3 {
 		t.Errorf("nothing needs the block, but the count is %v", c.copies())
 	}
 }

@@ -77,7 +77,8 @@ func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 	x.count += len(next) - len(old)
 	x.changes++
 	x.unsaved[container] = true
-	if x.blocks[container] = next; len(next) == 0 {
+	x.blocks[container] = next
+	if len(next) == 0 {
 		delete(x.blocks, container)
 	}
 }
@@ -349,7 +350,8 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	found, logged := make(map[string]bool, len(list.Objects)), 0
 	for _, o := range list.Objects {
 		name := strings.Join([]string{o.Volume, o.Bucket, o.Key, o.VersionId}, "\x00")
-		if found[name] = true; last.objects[name] {
+		found[name] = true
+		if last.objects[name] {
 			continue
 		}
 		if logged++; logged <= maxMissingLogged {

@@ -46,7 +46,8 @@ func (t tables) bucketsOf(container uint64) (buckets []uint64, rows int, err err
 func (t tables) changedContainers(after uint64) (ids map[uint64]bool, index uint64, err error) {
 	err = t.node.View(func(tx *table.Txn) error {
 		keys, known := table.Containers.ChangedSince(tx, after)
-		if index = tx.Index(); known {
+		index = tx.Index()
+		if known {
 			ids = map[uint64]bool{}
 			for _, key := range keys {
 				ids[binary.BigEndian.Uint64([]byte(key))] = true

@@ -63,7 +63,8 @@ func (t *tally) count(sh *share, n int) {
 		t.ByHealth[string(sh.health)] += uint64(n)
 	}
 	for _, id := range sh.nodes {
-		if t.members[id] += n; sh.needed {
+		t.members[id] += n
+		if sh.needed {
 			t.needed[id] += n
 		}
 	}
@@ -99,7 +100,8 @@ func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *s
 			sh.unhealthy++
 		}
 	}
-	if t.count(sh, 1); v.Health != "" && v.Health != evaluation.Healthy {
+	t.count(sh, 1)
+	if v.Health != "" && v.Health != evaluation.Healthy {
 		t.addSample(c, v, s.view)
 	}
 	return sh

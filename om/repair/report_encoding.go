@@ -38,7 +38,8 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 	if v.Waits != "" && !v.Degraded {
 		r.WaitingFor[string(v.Waits)]++
 	}
-	if st.exposed = s.exposed(c); c.Info.Encoding == nil {
+	st.exposed = s.exposed(c)
+	if c.Info.Encoding == nil {
 		return st
 	}
 	st.scheme = c.Scheme()
@@ -77,7 +78,8 @@ func (t *tally) countStored(st *stored, n uint64) {
 	if r.ByScheme[name] == nil {
 		r.ByScheme[name] = &ompb.Stored{}
 	}
-	if add(r.ByScheme[name]); r.ByScheme[name].Containers == 0 {
+	add(r.ByScheme[name])
+	if r.ByScheme[name].Containers == 0 {
 		delete(r.ByScheme, name)
 	}
 	r.SavedBytes += n * st.saved

@@ -80,7 +80,8 @@ func (r *running) load() *load {
 		l.add(&t.step)
 	}
 	for p, f := range r.failures {
-		if l.busy[p.container] = true; r.now().Before(f.until) {
+		l.busy[p.container] = true
+		if r.now().Before(f.until) {
 			l.taken[p] = true
 		}
 	}

@@ -35,13 +35,15 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 	for range 10 {
 		wait()
 		r.ReportProgress("dn1")
-		if r.running.expire(now); len(r.running.tasks) == 0 {
+		r.running.expire(now)
+		if len(r.running.tasks) == 0 {
 			t.Fatal("a copy that makes progress is given up")
 		}
 	}
 	wait()
 	wait()
-	if r.running.expire(now); len(r.running.tasks) > 0 {
+	r.running.expire(now)
+	if len(r.running.tasks) > 0 {
 		t.Error("a copy without progress is still waited for")
 	}
 }
@@ -87,10 +89,12 @@ func TestAnIntactShardDoesNotAcquitLostBlocks(t *testing.T) {
 	}
 	at, order := fetch("damaged")
 	m.running.failed(at, order, &dnpb.OrderFailure{Code: string(ozerr.BlockNotFound), Lost: []uint64{7}})
-	if m.running.carriedOut(fetch("intact")); !m.missing.has(1) {
+	m.running.carriedOut(fetch("intact"))
+	if !m.missing.has(1) {
 		t.Error("the lost block is forgotten")
 	}
-	if m.running.carriedOut(fetch("damaged")); m.missing.has(1) {
+	m.running.carriedOut(fetch("damaged"))
+	if m.missing.has(1) {
 		t.Error("the fetched block still counts as lost")
 	}
 }

@@ -17,7 +17,8 @@ func TestLongestShortage(t *testing.T) {
 	loadAll, loadOne := f.loadContainers, f.loadContainer
 	f.loadContainers = func(each visit) error { return loadAll(withBlocks(each)) }
 	f.loadContainer = func(id uint64, each visit) error { return loadOne(id, withBlocks(each)) }
-	if f.runRound(t, 0); f.LongestShortage() != 0 {
+	f.runRound(t, 0)
+	if f.LongestShortage() != 0 {
 		t.Errorf("with all datanodes: %v", f.LongestShortage())
 	}
 	all := f.beats
@@ -30,7 +31,8 @@ func TestLongestShortage(t *testing.T) {
 	}
 	f.beats = all
 	f.reportAll(t, ompb.Scheme{})
-	if f.runRound(t, time.Second); f.LongestShortage() != 0 {
+	f.runRound(t, time.Second)
+	if f.LongestShortage() != 0 {
 		t.Errorf("after its return: %v", f.LongestShortage())
 	}
 }

@@ -349,7 +349,8 @@ func (s *simulation) reconcile(n *simNode, o *dnpb.ReconcileContainer) string {
 	if info.Fenced {
 		maps.DeleteFunc(blocks, func(b uint64, _ bool) bool { return !s.blocks[o.Container][b] })
 	}
-	if n.replicas[o.Container] = (&simReplica{state: dnpb.ContainerState_CLOSED, blocks: blocks}); len(blocks) == 0 && len(mine.blocks) == 0 {
+	n.replicas[o.Container] = (&simReplica{state: dnpb.ContainerState_CLOSED, blocks: blocks})
+	if len(blocks) == 0 && len(mine.blocks) == 0 {
 		delete(n.replicas, o.Container) // nothing in it, not even in quarantine
 	}
 	return ""
@@ -491,7 +492,8 @@ func TestNobodyWaitsForBlocksOfNobody(t *testing.T) {
 				case 2:
 					r = nil
 				}
-				if delete(s.node(m).replicas, id); r != nil {
+				delete(s.node(m).replicas, id)
+				if r != nil {
 					s.node(m).replicas[id] = r
 				}
 			}
@@ -502,7 +504,8 @@ func TestNobodyWaitsForBlocksOfNobody(t *testing.T) {
 		leaver := s.nodes[0].id
 		s.reg.SetState(leaver, ompb.Decommissioning, 0)
 		for range 5000 {
-			if s.tick(); s.reg.State(leaver) == ompb.Decommissioned {
+			s.tick()
+			if s.reg.State(leaver) == ompb.Decommissioned {
 				return
 			}
 		}
@@ -545,7 +548,8 @@ func TestBlocksThatMayBeCommitted(t *testing.T) {
 		}
 		s.nodes[0].replicas[1] = &simReplica{state: dnpb.ContainerState_UNHEALTHY, blocks: map[uint64]bool{100: true}, rotten: true}
 		for range 50 * time.Minute / simTick {
-			if s.tick(); s.nodes[0].replicas[1] == nil || !s.nodes[0].replicas[1].blocks[100] {
+			s.tick()
+			if s.nodes[0].replicas[1] == nil || !s.nodes[0].replicas[1].blocks[100] {
 				rt.Fatalf("block 100 is gone, and the container not fenced\n%s", s.describe())
 			}
 		}

@@ -48,7 +48,8 @@ func (m *Manager) SaveBadBlocks(ctx context.Context) error {
 			stored[at] = nil // the row may have either content, so the next call writes it again
 			return err
 		}
-		if stored[at] = locals; len(locals) == 0 {
+		stored[at] = locals
+		if len(locals) == 0 {
 			delete(stored, at)
 		}
 	}

@@ -171,14 +171,16 @@ func (p *plan) act(c evaluation.Container, a evaluation.Action) {
 		p.repair(c, a.Node, nil)
 		return
 	case evaluation.Adopt:
-		if s.Node, s.Replaces = p.target(c, a, 0), a.Node; s.Node == "" {
+		s.Node, s.Replaces = p.target(c, a, 0), a.Node
+		if s.Node == "" {
 			return
 		}
 	case evaluation.Rebuild:
 		p.rebuild(&c, a)
 		return
 	case evaluation.Switch:
-		if s.Nodes, s.before = p.filled(a.Nodes), c.Info.Nodes; s.Nodes == nil {
+		s.Nodes, s.before = p.filled(a.Nodes), c.Info.Nodes
+		if s.Nodes == nil {
 			return
 		}
 	case evaluation.Delete, evaluation.Discard:
@@ -390,7 +392,8 @@ func (p *plan) check(c evaluation.Container, running *check) {
 			now.more = true
 			continue
 		}
-		if s.check = running; running.backup != nil {
+		s.check = running
+		if running.backup != nil {
 			s.sources = append(s.sources, source{Node: running.backup})
 		}
 		now.steps = append(now.steps, s)

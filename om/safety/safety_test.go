@@ -20,7 +20,8 @@ func threeMachines() *Census {
 	for i := range 9 {
 		s := Server{Condition: Good, BootID: fmt.Sprint("boot", i%3), Disks: []Disk{{fmt.Sprintf("/disk%d/data", i/3), uint64(1 + i/3)}}}
 		group := &c.Metadata
-		if s.ID, s.Kind = fmt.Sprint("om", i%3), OM; i < 6 {
+		s.ID, s.Kind = fmt.Sprint("om", i%3), OM
+		if i < 6 {
 			s.ID, s.Kind, s.Machine, group = fmt.Sprint("dn", i), Datanode, fmt.Sprint("host", i%3), &c.Data[0]
 		}
 		s.Title, s.Names = s.ID, []string{s.ID}
@@ -50,7 +51,8 @@ func TestSummaries(t *testing.T) {
 		},
 	} {
 		c := threeMachines()
-		if change(c); c.MayFail().Summary != want {
+		change(c)
+		if c.MayFail().Summary != want {
 			t.Errorf("%q, want %q", c.MayFail().Summary, want)
 		}
 	}
@@ -64,7 +66,8 @@ func TestToleranceIsExact(t *testing.T) {
 		for i := range 1 + rng.IntN(10) {
 			machine, condition := rng.IntN(len(good)), min(Good, Condition(rng.IntN(12)))
 			c.Servers = append(c.Servers, Server{ID: fmt.Sprint(i), Machine: fmt.Sprint(machine), Condition: condition})
-			if c.Metadata.Copies = append(c.Metadata.Copies, Copy{fmt.Sprint(i), Good}); condition == Good {
+			c.Metadata.Copies = append(c.Metadata.Copies, Copy{fmt.Sprint(i), Good})
+			if condition == Good {
 				good[machine]++
 			}
 		}
@@ -148,7 +151,8 @@ func TestVirtualMachineFailsWithItsHost(t *testing.T) {
 	c := threeMachines()
 	c.Servers[6].BootID, c.Servers[6].Names = "host", []string{"big"}
 	c.Servers[7].BootID, c.Servers[7].Machine = "guest", "big"
-	if c.Data = nil; c.MayFail().Summary != "Survives the loss of any 1 disk." {
+	c.Data = nil
+	if c.MayFail().Summary != "Survives the loss of any 1 disk." {
 		t.Error(c.MayFail().Summary)
 	}
 }

@@ -127,7 +127,8 @@ func TestTagsDoNotHideAnAccident(t *testing.T) {
 		m.group = func() int { return perEntry }
 		for i, key := range keys {
 			m.must(tag(key))
-			if m.now -= 1e9; i%2 == 0 {
+			m.now -= 1e9
+			if i%2 == 0 {
 				m.put("bkt", key, uint64(i+10))
 			} else {
 				m.must(remove("bkt", key))
@@ -161,7 +162,8 @@ func TestAccidentWithUncoveredVersions(t *testing.T) {
 		m.must(removeVersion("bkt", "k", v.VersionId))
 	}
 	m.undo(undoOf(m.wantAccidents("", "alice deleted 3 objects (6 B)")[0]))
-	if m.wantKeys("bkt", nil, "k 3"); len(m.versionsOf()) != 3 {
+	m.wantKeys("bkt", nil, "k 3")
+	if len(m.versionsOf()) != 3 {
 		t.Error(m.versionsOf())
 	}
 }

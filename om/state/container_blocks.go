@@ -31,7 +31,8 @@ func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerB
 	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
 		for u := range joinUses(tx, table.Blocks.WrittenSince(tx, index), table.References.WrittenSince(tx, index)) {
 			if !u.hasRow {
-				if u.readRow(tx); u.Count() > 0 { // an old block, of which only a reference has changed
+				u.readRow(tx)
+				if u.Count() > 0 { // an old block, of which only a reference has changed
 					continue
 				}
 			}

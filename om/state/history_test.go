@@ -140,7 +140,8 @@ func (h *history) commitKey() {
 	if v.mode, v.until, v.hold = h.protection(); v.mode != "" {
 		op.Retention = &ompb.Retention{Mode: v.mode, UntilNs: v.until}
 	}
-	if op.LegalHold = v.hold; want != ozerr.InvalidRequest && want != ozerr.BucketNotFound && !bucket.lock && (v.hold || v.mode != "") {
+	op.LegalHold = v.hold
+	if want != ozerr.InvalidRequest && want != ozerr.BucketNotFound && !bucket.lock && (v.hold || v.mode != "") {
 		want = ozerr.NoObjectLock // arguments are checked before conditions
 	}
 	now := h.next()

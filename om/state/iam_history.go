@@ -64,7 +64,8 @@ func (c *call) listIAMChanges(r *ompb.ListIAMChanges) (*ompb.Response, error) {
 			page.Next = bytes.Clone(row)
 			break
 		}
-		if size += proto.Size(change); change.By.DateNs >= r.SinceNs {
+		size += proto.Size(change)
+		if change.By.DateNs >= r.SinceNs {
 			page.Changes = append(page.Changes, change)
 		}
 	}

@@ -132,7 +132,8 @@ func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 			page.Offset += size
 			page.StoredOffset += storedSize(r.Encryption, size)
 		}
-		if offset += size; page.Truncated || number >= r.Layout.LastPart {
+		offset += size
+		if page.Truncated || number >= r.Layout.LastPart {
 			break
 		}
 	}

@@ -46,7 +46,8 @@ func (m *machine) withPages(outline *ompb.KeyInfo) *ompb.KeyInfo {
 		v.Parts, more = append(v.Parts, page.Parts...), page.Truncated
 		op.After = v.Parts[len(v.Parts)-1].Number
 	}
-	if v.Layout = nil; len(v.Parts) != int(l.Parts) {
+	v.Layout = nil
+	if len(v.Parts) != int(l.Parts) {
 		m.t.Fatalf("the layout announces %d parts, and has %d", l.Parts, len(v.Parts))
 	}
 	return v

@@ -18,8 +18,10 @@ import (
 
 func (c *call) recordCheck(r *ompb.RecordCheck) (*ompb.Response, error) {
 	record := cmp.Or(table.Check.Get(c.tx, nil), &ompb.CheckRecord{})
-	if record.Last = r.Report; r.Report.GetPassed() {
-		if record.PassedNs = r.Report.FinishedNs; r.Report.ReadData {
+	record.Last = r.Report
+	if r.Report.GetPassed() {
+		record.PassedNs = r.Report.FinishedNs
+		if r.Report.ReadData {
 			record.DataPassedNs = r.Report.FinishedNs
 		}
 	}

@@ -222,7 +222,8 @@ func TestLateMendAddsNoReference(t *testing.T) {
 	_, mend := m.findings(nil)
 	m.damage(deleteFirst(table.Parts.Raw, nil))
 	before := m.hash()
-	if m.must(ompb.New(mend)); len(mend.Blocks) != 1 || m.hash() != before {
+	m.must(ompb.New(mend))
+	if len(mend.Blocks) != 1 || m.hash() != before {
 		t.Errorf("%v has changed rows", mend)
 	}
 }

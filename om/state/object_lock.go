@@ -56,7 +56,8 @@ func (c *call) checkProtection(b *ompb.BucketInfo, acl *ompb.ACL, retention *omp
 // changeLock changes a lock of v on behalf of by, or of the caller if by is nil. The change always gets the current
 // time, so that completing an old upload cannot create a lock that is immediately final.
 func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockChange) {
-	if change.By = c.newAuthor(); by != nil {
+	change.By = c.newAuthor()
+	if by != nil {
 		change.By.User, change.By.AccessKey = by.User, by.AccessKey
 	}
 	v.AddLockChange(change, c.earliest()-int64(Guarded))
@@ -67,7 +68,8 @@ func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockCha
 func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Author) {
 	retention, held := v.Retention, v.LegalHold
 	first := b.ObjectLock != nil && !v.DeleteMarker && len(v.LockChanges) == 0
-	if v.SetLocks(v.LockChanges); held != v.LegalHold {
+	v.SetLocks(v.LockChanges)
+	if held != v.LegalHold {
 		c.changeLock(v, by, &ompb.LockChange{LegalHold: new(held)})
 	}
 	if first || (retention != v.Retention && !proto.Equal(retention, v.Retention)) {

@@ -56,7 +56,8 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 		written, life := v.GetWrittenIndex(), rm.TimeNs-v.GetWrittenNs()
 		spared := written < r.WrittenFrom || (r.MaxLifeNs > 0 && life >= r.MaxLifeNs) || (r.KeepUndone && rm.Unlisted)
 		if !enough && (rm.pinned(h) || spared) {
-			if out.Kept++; written < r.WrittenFrom && r.MaxLifeNs == 0 && !rm.pinned(h) && !rm.Unlisted {
+			out.Kept++
+			if written < r.WrittenFrom && r.MaxLifeNs == 0 && !rm.pinned(h) && !rm.Unlisted {
 				c.dropAppends(h, rm, r.WrittenFrom, out)
 			}
 		} else if enough || !c.drop(h, rm.pastVersion, out) {
@@ -84,7 +85,8 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	}
 	whole := table.Past.Get(c.tx, rm.row())
 	v := withoutAppends(proto.CloneOf(whole), from-1)
-	if c.moved = 0; v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
+	c.moved = 0
+	if v.Size == whole.Size || c.reserveMoves(len(whole.Blocks)) != nil {
 		return
 	}
 	c.removeReference(rm.reference(), whole.Blocks, v.Blocks)
@@ -159,7 +161,9 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 		} else if i == dropPage || !c.drop(h, p, out) {
 			out.Next = p.row()
 			break
-		} else if c.markIncomplete(b, showing); r.Prefix == "" {
+		}
+		c.markIncomplete(b, showing)
+		if r.Prefix == "" {
 			loseStates(h, p.removed.index, rm.GetTimeNs())
 		} else {
 			h.PurgedIndex = max(h.PurgedIndex, p.removed.index)

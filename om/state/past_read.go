@@ -194,7 +194,8 @@ func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo)
 		return nil
 	}
 	if v.Generation > w.at {
-		if v = withoutAppends(rows.Decode(it), w.at); w.detail != withBlocks {
+		v = withoutAppends(rows.Decode(it), w.at)
+		if w.detail != withBlocks {
 			v.Blocks, v.Parts = nil, nil
 		}
 	}

@@ -71,7 +71,8 @@ func TestEvictionOfAppends(t *testing.T) {
 			m.must(createSnapshot("bkt", "s"))
 		}
 		m.must(remove("bkt", "k"))
-		if m.thin("bkt", appended); snapshot {
+		m.thin("bkt", appended)
+		if snapshot {
 			m.wantKeys("bkt", atSnapshot("s"), "k 21")
 		} else {
 			m.wants(getAt("bkt", "k", atIndex(appended)), ozerr.HistoryExpired)

@@ -417,7 +417,8 @@ func TestUndelete(t *testing.T) {
 		references = append(references, fmt.Sprint(o.Bucket.Name, "/", o.Key.Key, o.Past))
 		return true
 	})
-	if tx.Discard(); !slices.Equal(references, []string{"bkt/atrue"}) {
+	tx.Discard()
+	if !slices.Equal(references, []string{"bkt/atrue"}) {
 		t.Errorf("references %q", references)
 	}
 

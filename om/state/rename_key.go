@@ -77,7 +77,8 @@ func (c *call) tokenRow(b *ompb.BucketInfo, token string) []byte {
 func renameDigest(r *ompb.RenameKey) []byte {
 	r = proto.CloneOf(r)
 	if r.SourceCondition != nil {
-		if r.SourceCondition.IfGeneration = 0; proto.Size(r.SourceCondition) == 0 {
+		r.SourceCondition.IfGeneration = 0
+		if proto.Size(r.SourceCondition) == 0 {
 			r.SourceCondition = nil
 		}
 	}

@@ -55,7 +55,8 @@ func (s *site) receive(m *machine, failed bool, limit uint32, fails func() bool)
 	finish := &ompb.FinishUnsent{BucketId: t.BucketId, Target: t.Id}
 	for _, row := range list.Rows {
 		result := &ompb.FinishUnsent_Result{Position: row.Position}
-		if finish.Results = append(finish.Results, result); fails() {
+		finish.Results = append(finish.Results, result)
+		if fails() {
 			result.Error = "refused"
 			continue
 		}
@@ -95,7 +96,8 @@ func (s *site) compare(m *machine) {
 		}
 		name, result := [2]string{head.Key, versionid.Dashed(sentAs(s.target, head))}, m.must(getVersion(bucket, head.Key, versionName(head))).GetKey()
 		want, got := copyOfVersion(result.Key), left[name]
-		if delete(left, name); got.content != want.content || got.attributes != want.attributes {
+		delete(left, name)
+		if got.content != want.content || got.attributes != want.attributes {
 			m.t.Fatalf("%s %q: the target has %v, and not %v", bucket, name, got, want)
 		}
 		if head.Latest {
@@ -232,7 +234,8 @@ func TestStatusAndLifecycleFollowTheRows(t *testing.T) {
 	want("PENDING", "FAILED", ozerr.PreconditionFailed)
 	s.catchUp(m)
 	want("COMPLETED", "COMPLETED", "")
-	if s.catchUp(m); len(s.copies) != 2 {
+	s.catchUp(m)
+	if len(s.copies) != 2 {
 		t.Errorf("the deletions of a lifecycle rule were sent: %v", s.copies)
 	}
 }

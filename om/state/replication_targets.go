@@ -158,7 +158,8 @@ func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.Replication
 		r.Since, r.Scanning = old.Since, old.Scanning
 		return proto.Equal(old, r)
 	})
-	if t.Rules = rules; same {
+	t.Rules = rules
+	if same {
 		return
 	}
 	t.Scan = nil
@@ -170,7 +171,8 @@ func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.Replication
 
 // beginRule applies a rule to all future changes, and to existing versions too if the rule asks for that.
 func (c *call) beginRule(t *ompb.ReplicationTarget, r *ompb.ReplicationRule) {
-	if r.Since, r.Scanning = c.index, false; r.Existing && !r.Disabled {
+	r.Since, r.Scanning = c.index, false
+	if r.Existing && !r.Disabled {
 		c.scanFor(t, r)
 	} else if c.req.UndoesSetting && !r.Disabled { // no scan sends what was written while the rule was gone
 		t.Unchecked = c.index

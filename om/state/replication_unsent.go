@@ -44,7 +44,8 @@ func (c *call) unsentCount(t *ompb.ReplicationTarget, key, id string) (rows, fai
 // countUnsent adds n, which is 1 or -1, to the row counts of the row's version and of the target.
 func (c *call) countUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent, n int) {
 	rows, failed := c.unsentCount(t, row.Key, row.VersionId)
-	if rows, t.Waiting = rows+uint32(n), t.Waiting+uint64(n); row.Error != "" {
+	rows, t.Waiting = rows+uint32(n), t.Waiting+uint64(n)
+	if row.Error != "" {
 		failed, t.Failed = failed+uint32(n), t.Failed+uint64(n)
 	}
 	if name := unsentCountRow(t, row.Key, row.VersionId); rows == 0 {
@@ -102,7 +103,8 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 
 func (c *call) listUnsent(r *ompb.ListUnsent) (*ompb.Response, error) {
 	t, list := targetWithID(c.targets(r.BucketId), r.Target), &ompb.UnsentList{}
-	if list.Target = proto.CloneOf(t); t != nil {
+	list.Target = proto.CloneOf(t)
+	if t != nil {
 		list.Rows = c.firstUnsent(t, r.Failed, r.After[:min(len(r.After), positionSize)], page(r.Limit))
 	}
 	return &ompb.Response{Result: &ompb.Response_Unsent{Unsent: list}}, nil
@@ -123,7 +125,8 @@ func (c *call) withBacklog(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
 	// The id of a target is the raft index at which it was added.
 	t.LostDeletions = t.Id < table.Histories.Get(c.tx, table.U64(t.BucketId)).GetThinnedUnsent()
 	for _, row := range slices.Concat(c.firstUnsent(t, false, nil, 1), c.firstUnsent(t, true, nil, 1)) {
-		if t.OldestNs = min(cmp.Or(t.OldestNs, row.TimeNs), row.TimeNs); row.Error != "" {
+		t.OldestNs = min(cmp.Or(t.OldestNs, row.TimeNs), row.TimeNs)
+		if row.Error != "" {
 			t.Failure = fmt.Sprintf("%.200q: %s", row.Key, row.Error)
 		}
 	}

@@ -58,7 +58,8 @@ func TestUncoveredObjectReachesATargetThatGetsNoDeletionsOfVersions(t *testing.T
 	s := m.replicateWithoutVersionDeletions(false)
 	wantCopies := func(n int) {
 		t.Helper()
-		if s.receive(m, false, 0, func() bool { return false }); len(s.copies) != n {
+		s.receive(m, false, 0, func() bool { return false })
+		if len(s.copies) != n {
 			t.Fatalf("the target has %v, want %d objects", s.copies, n)
 		}
 	}

@@ -88,7 +88,8 @@ func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	if s.ExpiresNs != 0 {
 		h.ExpiringSnapshots--
 	}
-	if s.ExpiresNs = ns; ns != 0 {
+	s.ExpiresNs = ns
+	if ns != 0 {
 		h.ExpiringSnapshots++
 	} else {
 		s.DeletedBy = nil

@@ -147,7 +147,8 @@ func TestUndoReachesATargetThatGetsNoDeletionsOfVersions(t *testing.T) {
 			m.putAs("app", 10)
 			at := m.thisState()
 			id := attack(m)
-			if s.receive(m, false, 0, func() bool { return false }); hidesTraces {
+			s.receive(m, false, 0, func() bool { return false })
+			if hidesTraces {
 				m.removed(removeVersion("bkt", "k", id))
 			}
 			m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: at, Exact: true})
@@ -172,7 +173,8 @@ func TestUndoSaysThatEvictionHasTakenWhatItNeeds(t *testing.T) {
 		young := m.index + 1
 		victim := m.putAs("app", 1)
 		m.putAs("app", 2)
-		if m.must(createSnapshot("bkt", "s")); unsent {
+		m.must(createSnapshot("bkt", "s"))
+		if unsent {
 			victim = m.putAs("mallory", 3)
 		}
 		req := removeVersion("bkt", "k", victim)

@@ -94,7 +94,8 @@ func TestOnlyLockFilesStayAway(t *testing.T) {
 	}
 	m.undo(r)
 	m.wantKeys("bkt", nil, "data/pack 1", "just uploaded 5", "temporary 4", "uploaded this morning 3", "web/yarn.lock 5000")
-	if r.LockFiles = true; m.undo(r) != 1 {
+	r.LockFiles = true
+	if m.undo(r) != 1 {
 		t.Error("they do not come back on request")
 	}
 }
@@ -127,7 +128,8 @@ func TestUndoToAMomentThatHasExpired(t *testing.T) {
 	m.wants(getAt("bkt", "twice", at), ozerr.HistoryExpired)
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at, AcceptIncomplete: true, Exact: true}
 	m.wants(ompb.New(r), ozerr.HistoryExpired) // nobody can tell any more which keys are new
-	if r.Exact = false; !m.plan(r).Incomplete {
+	r.Exact = false
+	if !m.plan(r).Incomplete {
 		t.Error("the plan does not say that it is incomplete")
 	}
 	m.undo(r)
@@ -288,7 +290,8 @@ func TestUndoIntoANewBucket(t *testing.T) {
 		m.wants(getAt("bkt", "lost", at), ozerr.HistoryExpired)
 		deleted := m.must(listDeleted()).GetBuckets().Buckets[0]
 		r := &ompb.PlanUndo{Ref: ref("bkt"), At: atIndex(deleted.History.EmptiedIndex), DeletedId: deleted.Id, LastVersions: true}
-		if m.wants(ompb.New(r), want); want == "" {
+		m.wants(ompb.New(r), want)
+		if want == "" {
 			m.undo(r)
 			m.must(expireHistory(deleted.Id, m.index))
 			m.wantKeys("bkt", nil, "lost 1", "written again 3")
@@ -504,7 +507,8 @@ func TestExactUndoLeavesWhatIsWrittenAfterThePlan(t *testing.T) {
 	for i, key := range []string{"deleted", "new", "overwritten"} {
 		m.put("bkt", key, uint64(5+i))
 	}
-	if m.must(restoreKeys(r.Ref, plan.Steps)); len(plan.Steps) != 3 {
+	m.must(restoreKeys(r.Ref, plan.Steps))
+	if len(plan.Steps) != 3 {
 		t.Errorf("the plan has %d steps", len(plan.Steps))
 	}
 	m.wantKeys("bkt", nil, "deleted 5", "new 6", "overwritten 7")

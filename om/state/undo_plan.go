@@ -96,7 +96,8 @@ func (u *undoPage) resolve() (err error) {
 	u.Incomplete = u.Incomplete || (r.Exact && purged) || evicted
 	u.plan.LostVersions = h.ThinnedFrom <= u.At && u.At < h.ThinnedErased // snapshots keep no noncurrent versions
 	u.plan.LostDeletions = r.Exact && u.At < h.ThinnedUnsent
-	if u.Existed = u.At; hasExpired(h, u.At) {
+	u.Existed = u.At
+	if hasExpired(h, u.At) {
 		u.Existed = max(u.At, h.OldestIndex)
 	}
 	return err

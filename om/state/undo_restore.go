@@ -151,7 +151,8 @@ func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []ed
 // gets the bucket's default, unless the default has changed since v was written: an attacker may have changed it.
 func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *ompb.KeyInfo {
 	imported, replicated := v.Imported, v.Replicated
-	if v = asNewVersion(v); renewed {
+	v = asNewVersion(v)
+	if renewed {
 		v.ModifiedNs = c.now()
 	} else {
 		v.Imported, v.Replicated = imported, replicated

@@ -81,7 +81,8 @@ func TestUndoLeavesWhatIsWrittenMeanwhile(t *testing.T) {
 		if got := m.must(restoreKeys(r.Ref, plan.Steps)).GetRestores().Errors[0]; got.Code != string(want) {
 			t.Errorf("page %d: %v, want %q", i, got, want)
 		}
-		if r.After = plan.Next; i == 0 {
+		r.After = plan.Next
+		if i == 0 {
 			m.put("bkt", "c", 4)
 		}
 	}

@@ -118,12 +118,14 @@ func TestUndoOfAUserAfterAnEviction(t *testing.T) {
 	r := &ompb.PlanUndo{Ref: ref("bkt"), At: at, By: "mallory", AcceptIncomplete: true, Exact: true}
 	m.putAs("mallory", 1)
 	m.must(by("mallory", remove("bkt", "k")))
-	if m.thin("bkt", young); m.plan(r).Incomplete {
+	m.thin("bkt", young)
+	if m.plan(r).Incomplete {
 		t.Error("the plan is incomplete, although only an upload of the user was evicted")
 	}
 	m.putAs("bob", 2)
 	m.must(by("mallory", rename("bkt", "k", "renamed")))
-	if m.thin("bkt", young); !m.plan(r).Incomplete {
+	m.thin("bkt", young)
+	if !m.plan(r).Incomplete {
 		t.Error("the plan does not say that it is incomplete")
 	}
 	m.undo(r)

@@ -156,7 +156,8 @@ func (c *call) moveEmail(u *ompb.UserInfo, email string) {
 	if u.Email != "" {
 		table.UserNames.Delete(c.tx, emailRow(u.Email))
 	}
-	if u.Email = email; email != "" {
+	u.Email = email
+	if email != "" {
 		table.UserNames.Put(c.tx, emailRow(email), []byte(u.Name))
 	}
 }

@@ -73,7 +73,8 @@ func (c *call) placeCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
 	if err := checkForeignID(b, id); err != nil || b.Versioning != enabled {
 		return e, err
 	}
-	if e.byDate = date != 0; id == "" {
+	e.byDate = date != 0
+	if id == "" {
 		return e, nil
 	}
 	e.old, e.getsID = c.find(b, e.key(), id), false

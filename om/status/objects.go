@@ -126,7 +126,8 @@ func writable(f *Facts) *ompb.Problem {
 		return problem("writes-wait-for-space", ompb.Problem_WARNING, "Writes wait for space",
 			"The disks are full, and the space of deleted objects is being freed.", "Wait some seconds.", nil)
 	case usable+full >= f.Replicas:
-		if action = f.makeRoom(); f.Balancing {
+		action = f.makeRoom()
+		if f.Balancing {
 			action = "The balancer is moving data to emptier disks, which may make room within minutes. " +
 				"If the store stays full: " + action
 		}
@@ -135,7 +136,8 @@ func writable(f *Facts) *ompb.Problem {
 				"Uploads fail once the space that was already assigned to them is used. Objects can still be read.",
 			action, withoutRoom)
 	}
-	if accept = "only " + accept; usable == 0 {
+	accept = "only " + accept
+	if usable == 0 {
 		accept = "no " + f.holder()
 	}
 	return problem("safe-mode", ompb.Problem_ERROR, "New objects cannot be stored",

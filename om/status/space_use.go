@@ -74,7 +74,8 @@ func (s Space) remedies(deletionsStopped, named bool) []remedy {
 	if named && len(s.Buckets) > 0 {
 		withUploads = ", most of all in " + s.largest((*ompb.BucketSpace).GetUploads)[0].Path
 		b := s.largest((*ompb.BucketSpace).GetHistory)[0]
-		if withHistory = b.Path; b.Deleted {
+		withHistory = b.Path
+		if b.Deleted {
 			withHistory += " --deleted"
 		}
 	}

@@ -130,7 +130,8 @@ func (db *DB) checkCheckpoint() error {
 	t := db.View()
 	defer t.Discard()
 	var got position
-	if got, db.sum = t.appliedRow(); t.err != nil {
+	got, db.sum = t.appliedRow()
+	if t.err != nil {
 		return t.err
 	}
 	if got != db.applied {

@@ -142,7 +142,8 @@ func buildTables(w *badger.StreamWriter, in *summed, index uint64) error {
 			return err
 		}
 		last = key
-		if badger.KVToBuffer(&pb.KV{Key: key, Value: value, Version: index}, batch); batch.LenNoPadding() > batchBytes {
+		badger.KVToBuffer(&pb.KV{Key: key, Value: value, Version: index}, batch)
+		if batch.LenNoPadding() > batchBytes {
 			if err := w.Write(batch); err != nil {
 				return err
 			}

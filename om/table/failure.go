@@ -59,7 +59,8 @@ func (db *DB) fail(err error) error {
 	if !db.ro { // before any transaction can see the failure, and end the process
 		err = errors.Join(err, atomicfile.ReplaceFile(filepath.Join(db.dir, suspectName), nil, atomicfile.Sync))
 	}
-	if f.first.Store(&err); f.report != nil {
+	f.first.Store(&err)
+	if f.report != nil {
 		f.report(err)
 	}
 	return err

@@ -78,7 +78,8 @@ func (g *gaps) record(from, to string, index uint64) {
 func (g *gaps) commit(writes map[string][]byte, index uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.index = index; len(g.list) == 0 {
+	g.index = index
+	if len(g.list) == 0 {
 		return
 	}
 	for key, value := range writes {
@@ -103,7 +104,8 @@ func (i *Iter) passVersions() {
 	i.passed = append(append(i.passed[:0], i.it.Item().Key()...), 0)
 	key := i.passed[:len(i.passed)-1]
 	for range i.t.db.walk.seek {
-		if i.it.Next(); !i.it.Valid() || !bytes.Equal(i.it.Item().Key(), key) {
+		i.it.Next()
+		if !i.it.Valid() || !bytes.Equal(i.it.Item().Key(), key) {
 			return
 		}
 	}

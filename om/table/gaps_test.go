@@ -42,7 +42,8 @@ func gapsHideNoRow(t *testing.T, walk walkLimits) {
 	}
 	for index := uint64(1); index <= 3000; index++ {
 		tx, key := db.Update(), name()
-		if delete(rows, key); random.IntN(5) == 0 {
+		delete(rows, key)
+		if random.IntN(5) == 0 {
 			rows[key] = fmt.Sprint(index)
 			Inherited.Put(tx, []byte(key), []byte(rows[key]))
 		} else {
@@ -116,7 +117,8 @@ func TestGapBehindARow(t *testing.T) {
 	defer tx.Discard()
 	for range Inherited.WrittenSince(tx, 0) {
 	}
-	if countRows(tx.Scratch()); len(db.gaps.list) != 0 {
+	countRows(tx.Scratch())
+	if len(db.gaps.list) != 0 {
 		t.Fatal("WrittenSince or a transaction that writes has recorded a gap")
 	}
 	for range 3 {

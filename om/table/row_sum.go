@@ -60,9 +60,11 @@ func (t *Txn) sumAfterWrites() Sum {
 		if !known {
 			before.get(key, func(v []byte) error { old = sumOf(key, v); return nil })
 		}
-		if sum = sum.minus(old); value != nil {
+		sum = sum.minus(old)
+		if value != nil {
 			written := sumOf(key, value[1:])
-			if sum = sum.plus(written); isResult {
+			sum = sum.plus(written)
+			if isResult {
 				results[name] = written
 			}
 		}

@@ -19,7 +19,8 @@ func (t *Txn) StoredRows(prefix, from []byte) iter.Seq2[[]byte, []byte] {
 		var err error
 		for it.Seek(from); t.intact() && it.Valid(); it.Next() {
 			value, err = it.Item().ValueCopy(value)
-			if t.Fail(err); err != nil || !yield(it.Item().Key(), value) {
+			t.Fail(err)
+			if err != nil || !yield(it.Item().Key(), value) {
 				return
 			}
 		}

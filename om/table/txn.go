@@ -145,7 +145,8 @@ func (t *Txn) Commit(index, term uint64) error {
 	}
 	t.writeDecoded()
 	sum := t.sumAfterWrites()
-	if t.Fail(t.behind.wait()); t.err != nil {
+	t.Fail(t.behind.wait())
+	if t.err != nil {
 		clear(t.db.results) // it has rows of this commit
 		return t.err
 	}

@@ -44,7 +44,8 @@ func TestReadsDuringAWrite(t *testing.T) {
 		index++
 		tx := db.Update()
 		for key, put := range changes {
-			if delete(model, key); put {
+			delete(model, key)
+			if put {
 				model[key] = fmt.Sprint(index)
 				Extra.Put(tx, []byte(key), []byte(model[key]))
 			} else {
@@ -95,10 +96,12 @@ func TestWhatWaitsForAWrite(t *testing.T) {
 				set(t, db, 1, "b", "new")
 				result := make(chan bool, 1)
 				go func() { result <- succeeds(db) }()
-				if synctest.Wait(); len(result) > 0 {
+				synctest.Wait()
+				if len(result) > 0 {
 					t.Error("it did not wait")
 				}
-				if close(proceed); !<-result {
+				close(proceed)
+				if !<-result {
 					t.Error("it failed")
 				}
 			})

@@ -116,7 +116,8 @@ func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
 	var first *ompb.SettingChange
 	for _, change := range changesOf(tx, b.Id, bucketsetting.ObjectLock, 0) {
-		if first = cmp.Or(first, change); change.ByUndo || !r.selects(change.By) {
+		first = cmp.Or(first, change)
+		if change.ByUndo || !r.selects(change.By) {
 			first = nil
 		}
 		hadDefault := change.Before.GetProperty().GetObjectLock().GetMode() != ""

@@ -57,7 +57,8 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 		return nil, err
 	}
 	for _, step := range p.steps {
-		if p.Steps = append(p.Steps, step.SettingsUndo_Step); step.Stays != "" {
+		p.Steps = append(p.Steps, step.SettingsUndo_Step)
+		if step.Stays != "" {
 			continue
 		}
 		err := checkPolicyName(p.bucket, step.to)
@@ -193,7 +194,8 @@ func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) er
 	if step.suspendsVersioning() {
 		property.Change = &ompb.SetBucket_Versioning{Versioning: "Suspended"}
 	}
-	if property.Ref = ref; property.GetNoObjectLock() {
+	property.Ref = ref
+	if property.GetNoObjectLock() {
 		if err := cmp.Or(s.change(ctx, req, withoutDefault(ref)), s.checkMayRelease()); err != nil {
 			return err
 		}

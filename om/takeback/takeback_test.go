@@ -28,7 +28,8 @@ func TestOnlyTheLastDayIsReleased(t *testing.T) {
 		t.Errorf("%d changes from the future are left", len(left))
 	}
 	r.now = now
-	if v.SetLocks(r.leftOf(v)); v.Retention.GetUntilNs() != 74 {
+	v.SetLocks(r.leftOf(v))
+	if v.Retention.GetUntilNs() != 74 {
 		t.Errorf("the release leaves %v", v)
 	}
 }

@@ -37,7 +37,8 @@ func (v *KeyInfo) AddLockChange(change *LockChange, finalNs int64) {
 		if old.By.GetTimeNs() < finalNs {
 			kept = slices.DeleteFunc(kept, old.isOfSameLock)
 		}
-		if kept = append(kept, old); old.isOfSameLock(change) {
+		kept = append(kept, old)
+		if old.isOfSameLock(change) {
 			repeats = old.By.GetUser() == change.By.User && old.By.GetAccessKey() == change.By.AccessKey &&
 				old.GetLegalHold() == change.GetLegalHold() && proto.Equal(old.Retention, change.Retention)
 		}

@@ -71,7 +71,8 @@ func (s Scheme) Room(free []uint64) (room uint64) {
 		// Each of the i largest disks takes one shard of every object. The rest share the other shards.
 		shard, rest := ^uint64(0), uint64(0)
 		for i, bytes := range free {
-			if rest += bytes; len(free)-1-i < data+s.Parity {
+			rest += bytes
+			if len(free)-1-i < data+s.Parity {
 				shard = min(shard, rest/uint64(data+s.Parity-(len(free)-1-i)))
 			}
 		}

@@ -58,7 +58,8 @@ func (a *Control) displayName(r *request.Request, id string, names map[string]st
 	}
 	if a.Secure {
 		name, err := a.IAM.Directory().Grantee(r.Context(), id)
-		if names[id] = name; name != "" || err != nil {
+		names[id] = name
+		if name != "" || err != nil {
 			return name, err
 		}
 	}

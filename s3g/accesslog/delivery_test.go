@@ -178,7 +178,8 @@ func TestStopStoresNoLineTwice(t *testing.T) {
 		l := New(find, time.Minute, maxMemory, func(float64) {}, zerolog.Nop())
 		l.Add(testRecord("b"))
 		l.Run(running)
-		if l.Flush(t.Context()); stored != 1 {
+		l.Flush(t.Context())
+		if stored != 1 {
 			t.Errorf("the line was stored %d times", stored)
 		}
 	})

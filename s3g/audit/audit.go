@@ -133,7 +133,8 @@ func (s *Sink) post(ctx context.Context, batch []byte) error {
 	if err != nil {
 		return err
 	}
-	if _ = response.Body.Close(); response.StatusCode/100 != 2 {
+	_ = response.Body.Close()
+	if response.StatusCode/100 != 2 {
 		return fmt.Errorf("the webhook answered %s", response.Status)
 	}
 	return nil

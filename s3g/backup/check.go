@@ -84,7 +84,8 @@ func (w *Writer) endCheck(c *check) (Checked, error) {
 		w.doWithout(c.damaged)
 	}
 	if c.passed {
-		if w.verified = time.Now(); !w.failed {
+		w.verified = time.Now()
+		if !w.failed {
 			w.checkPause = 0
 		}
 	}
@@ -92,7 +93,8 @@ func (w *Writer) endCheck(c *check) (Checked, error) {
 }
 
 func (c *check) run(ctx context.Context) {
-	if c.err = c.verifyAndPrune(ctx); c.passed {
+	c.err = c.verifyAndPrune(ctx)
+	if c.passed {
 		c.err = c.renewal.run(ctx, c.at)
 		c.passed = c.err == nil
 	}
@@ -132,7 +134,8 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 	}
 	if newest == nil || newest.Name() != c.last.Name() { // the point is damaged, or there is a newer one by now
 		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
-		if newest, err = nil, fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), place.ErrDamaged); own >= 0 {
+		newest, err = nil, fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), place.ErrDamaged)
+		if own >= 0 {
 			newest, err = load(ctx, c.at, points, points[own])
 		}
 	}

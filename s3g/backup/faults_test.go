@@ -21,7 +21,8 @@ func TestPointsAreIncompleteUntilALostBlockReturns(t *testing.T) {
 	wantError(t, f.round(6), ErrIncomplete)
 	f.wantBlocks(1, 2, 4, 5, 6)
 	restarted, err := NewWriter(t.Context(), f.store, f.at, f.cfg)
-	if must(t, err); !restarted.complete.IsZero() || len(f.intact()) != 1 {
+	must(t, err)
+	if !restarted.complete.IsZero() || len(f.intact()) != 1 {
 		t.Errorf("the backup is complete up to %v, with the intact points %v", restarted.complete, f.intact())
 	}
 	f.lost = 0
@@ -62,7 +63,8 @@ func TestNextPointHasWhatAFailedRoundHasStored(t *testing.T) {
 	ofPoint := f.round(7)
 	f.failure = nil
 	must(t, f.round(8))
-	if f.wantBlocks(1, 6, 7, 8); ofPack == nil || ofPoint == nil {
+	f.wantBlocks(1, 6, 7, 8)
+	if ofPack == nil || ofPoint == nil {
 		t.Errorf("the failed rounds have returned %v and %v", ofPack, ofPoint)
 	}
 }
@@ -103,12 +105,14 @@ func TestNoPointReliesOnAPackThatARestoreFoundDamaged(t *testing.T) {
 	s.writer.Store(f.w)
 	f.damage(f.newest().Packs()[0].Name)
 	f.lost, f.lacking = 1, true
-	if f.failOn(http.MethodGet, packsFolder, http.StatusConflict); f.round() == nil {
+	f.failOn(http.MethodGet, packsFolder, http.StatusConflict)
+	if f.round() == nil {
 		t.Error("a point was made although the pack could not be verified")
 	}
 	f.failure = nil
 	wantError(t, f.w.Round(t.Context(), false), ErrUnreadable)
-	if wantError(t, s.step(t.Context(), t.Context()), ErrUnreadable); !s.report().Complete.IsZero() {
+	wantError(t, s.step(t.Context(), t.Context()), ErrUnreadable)
+	if !s.report().Complete.IsZero() {
 		t.Error("the status says that the damaged backup is complete")
 	}
 	wantError(t, f.round(), ErrIncomplete)
@@ -123,7 +127,8 @@ func TestDamagedMetadataIsFoundAndReplaced(t *testing.T) {
 	if c, err := f.w.Check(t.Context()); len(c.Damage) != 1 || len(f.intact()) != 0 {
 		t.Errorf("the check finds %v, and %v are intact: %v", c.Damage, f.intact(), err)
 	}
-	if must(t, f.round()); len(f.intact()) != 1 {
+	must(t, f.round())
+	if len(f.intact()) != 1 {
 		t.Errorf("after the next round, %v are intact", f.intact())
 	}
 }

@@ -70,7 +70,8 @@ func (b *memoryBucket) RoundTrip(r *http.Request) (*http.Response, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	w, name := httptest.NewRecorder(), strings.TrimPrefix(r.URL.Path, "/bucket/")
-	if w.Header().Set("Server", "MinIO"); name == "" {
+	w.Header().Set("Server", "MinIO")
+	if name == "" {
 		b.serveBucket(w, r.URL.Query())
 	} else {
 		b.serveFile(w, r, name, body)
@@ -202,7 +203,8 @@ func (f *fixture) Read(_ context.Context, req *dnpb.ReadRequest, buf []byte) (*d
 }
 
 func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Response, err error) {
-	switch resp = new(ompb.Response); {
+	resp = new(ompb.Response)
+	switch {
 	case req.GetGetBackupState().GetDataKeysFrom() != nil && f.searchError != nil:
 		return nil, f.searchError
 	case req.GetGetBackupState() != nil:

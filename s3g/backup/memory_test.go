@@ -33,7 +33,8 @@ func BenchmarkTenMillionBlocks(b *testing.B) {
 	c := client.New(om, om, client.DefaultConfig())
 	defer c.Close()
 	must := func(err error) {
-		if b.Helper(); err != nil {
+		b.Helper()
+		if err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -75,7 +75,8 @@ func (c *check) prune(ctx context.Context, points []Point, files place.Files) ([
 	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
 	remaining := map[stamp]bool{}
 	for _, b := range bases {
-		if limit = min(limit, b.chain.start); !remaining[b.chain.parent] {
+		limit = min(limit, b.chain.start)
+		if !remaining[b.chain.parent] {
 			file, err := readPoint(ctx, c.at, b.Name(), b.size)
 			if errors.Is(err, place.ErrRefused) && c.hasRelative(ctx, b, points) { // the refusal may end
 				return nil, fmt.Errorf("no packs are pruned: %w", err)

@@ -102,7 +102,8 @@ func TestPruningLeavesWhatMayBeNeeded(t *testing.T) {
 func TestPointsOfARestoredStoreFollowAllOfItsOriginal(t *testing.T) {
 	original, restored := daysAgo(time.Now(), 0, 9, 5, 1), daysAgo(time.Now(), 1, 7, 8)
 	points := slices.Concat(restored, original)
-	if slices.SortFunc(points, comparePoints); !slices.Equal(points, slices.Concat(original, restored)) {
+	slices.SortFunc(points, comparePoints)
+	if !slices.Equal(points, slices.Concat(original, restored)) {
 		t.Errorf("the order is %v", points)
 	}
 }
@@ -139,7 +140,8 @@ func TestRefusedBaseThatNothingContinuesKeepsItsPacks(t *testing.T) {
 	all := f.points()
 	f.failOn(http.MethodGet, single.Name(), http.StatusForbidden)
 	_, err := f.w.Check(t.Context())
-	if f.failure = nil; !slices.Equal(f.intact(), all) {
+	f.failure = nil
+	if !slices.Equal(f.intact(), all) {
 		t.Errorf("%d of %d points are intact: %v", len(f.intact()), len(all), err)
 	}
 }

@@ -59,7 +59,8 @@ func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 		} else if err != nil {
 			return err
 		}
-		if r.known[p.chain] = p; comparePoints(p, r.newest) > 0 {
+		r.known[p.chain] = p
+		if comparePoints(p, r.newest) > 0 {
 			r.newest = p
 		}
 		if file.IntervalNs > 0 {

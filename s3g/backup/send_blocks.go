@@ -122,7 +122,8 @@ func (w *Writer) sendBlocks(ctx context.Context, r round, p Point, pages []ombac
 	stopped := running.Err()
 	err = cmp.Or(g.Wait(), stopped)
 	w.catalog.add(s.packs...)
-	if w.unsaved += len(s.packs); err != nil || s.unreadable == 0 {
+	w.unsaved += len(s.packs)
+	if err != nil || s.unreadable == 0 {
 		return nil, err
 	}
 	if r.acceptLost && s.unreadable <= maxLost && w.allInUse(ctx, s.lost) {
@@ -142,7 +143,8 @@ func (w *Writer) keepBlocks(ctx context.Context, lacking iter.Seq[wanted], kept 
 	w.sent.Store(0)
 	w.needed.Store(0)
 	for p := range lacking {
-		if w.needed.Add(p.length()); len(blocks) <= maxKept {
+		w.needed.Add(p.length())
+		if len(blocks) <= maxKept {
 			blocks = append(blocks, &commonpb.Block{Id: &commonpb.BlockID{Container: p.container, Local: p.local}})
 		}
 	}
@@ -193,7 +195,8 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 		if err := s.at.Write(ctx, pack.Name, buffer[:pack.Size], lock); err != nil {
 			return err
 		}
-		if s.sent.Add(pack.Size); s.locks {
+		s.sent.Add(pack.Size)
+		if s.locks {
 			pack.LockedUntilNs = lock.UnixNano()
 		}
 		if err := s.stored(ctx, pack); err != nil {
@@ -250,13 +253,15 @@ func (s *sending) read(ctx context.Context, plan []wanted, places [][]byte, take
 		if err == nil {
 			continue
 		}
-		if places[i] = nil; errors.Is(err, ozerr.Unavailable) {
+		places[i] = nil
+		if errors.Is(err, ozerr.Unavailable) {
 			if unavailable++; unavailable >= maxUnavailable {
 				broken = err
 			}
 		}
 		s.mu.Lock()
-		if s.unreadable++; len(s.lost) < maxLost {
+		s.unreadable++
+		if len(s.lost) < maxLost {
 			s.lost = append(s.lost, p)
 		}
 		s.readError = cmp.Or(s.readError, fmt.Errorf("block %d/%d (%s)", p.container, p.local, ozerr.CodeOf(err)))
@@ -275,7 +280,8 @@ func readPiece(ctx context.Context, from *client.ContainerReader, p wanted, to [
 // stored records an uploaded pack, and periodically writes a progress file that lists the newly uploaded packs.
 func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
 	s.mu.Lock()
-	if s.packs = append(s.packs, pack); time.Since(s.savedAt) < saveProgress {
+	s.packs = append(s.packs, pack)
+	if time.Since(s.savedAt) < saveProgress {
 		s.mu.Unlock()
 		return nil
 	}
@@ -298,7 +304,8 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 	}
 	var packs []*backuppb.Pack
 	for name, sizes := range files {
-		if w.progress = append(w.progress, name); stampIn(name) < w.last.chain.start {
+		w.progress = append(w.progress, name)
+		if stampIn(name) < w.last.chain.start {
 			continue
 		}
 		file, err := readPoint(ctx, w.at, name, slices.Min(sizes))

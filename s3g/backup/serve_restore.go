@@ -80,13 +80,15 @@ func (s *Service) serveRestore(ctx context.Context) {
 	}
 	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
 		state, err := s.store.Client.BackupState(ctx, request)
-		if pause = offerEvery; err != nil {
+		pause = offerEvery
+		if err != nil {
 			continue
 		}
 		if !state.Restoring {
 			tried()
 			s.noteOffered()
-			if pause = watchEvery; state.Lacking {
+			pause = watchEvery
+			if state.Lacking {
 				s.serveMissing(ctx, state)
 			}
 			continue
@@ -94,11 +96,13 @@ func (s *Service) serveRestore(ctx context.Context) {
 		if request.Error != "" && !ticks.Sleep(ctx, max(pause, reopenAfter)) { // om has been told by now
 			return
 		}
-		if pause, err = 0, s.servePoint(ctx, state.Restore, tried); err == nil || ctx.Err() != nil {
+		pause, err = 0, s.servePoint(ctx, state.Restore, tried)
+		if err == nil || ctx.Err() != nil {
 			request.Error = ""
 			continue
 		}
-		if tried(); request.Error != err.Error() {
+		tried()
+		if request.Error != err.Error() {
 			s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
 		}
 		request.Error = err.Error()
@@ -183,7 +187,8 @@ func (s *Service) offer(ctx context.Context, address string, trouble func() erro
 		if err != nil {
 			continue
 		}
-		if s.noteOffered(); !state.Restoring {
+		s.noteOffered()
+		if !state.Restoring {
 			return
 		}
 	}

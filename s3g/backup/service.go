@@ -208,7 +208,8 @@ func (s *Service) step(ctx, regular context.Context) error {
 		return err
 	}
 	s.advanceCheck(regular, w)
-	if w.interval, w.stopped = s.cfg.Interval, regular.Err() != nil; w.stopped {
+	w.interval, w.stopped = s.cfg.Interval, regular.Err() != nil
+	if w.stopped {
 		s.checked = nil
 	}
 	began, err := time.Now(), s.checked
@@ -317,8 +318,10 @@ func (s *Service) report() client.JobReport {
 	}
 	var text []string
 	if w := s.writer.Load(); w != nil {
-		if text = append(text, "in "+w.at.String()); w.locked.Load() {
-			if text[0] += ", locked"; w.at.AtMinIO() {
+		text = append(text, "in "+w.at.String())
+		if w.locked.Load() {
+			text[0] += ", locked"
+			if w.at.AtMinIO() {
 				text[0] += " (but MinIO's locks do not hold against a stolen key)"
 			}
 		}
@@ -341,7 +344,8 @@ func (s *Service) report() client.JobReport {
 	if s.damage != "" {
 		text = append(text, s.damage)
 	}
-	if r.Text = strings.Join(text, "; "); s.failure != nil {
+	r.Text = strings.Join(text, "; ")
+	if s.failure != nil {
 		r.Error, r.Failed = s.failure.Error(), 1
 	}
 	return r

@@ -75,7 +75,8 @@ func verifyFiles(ctx context.Context, at *place.Place, files []*backuppb.Pack,
 			_, err := at.ReadAll(ctx, f.Name, int64(f.Size))
 			mu.Lock()
 			defer mu.Unlock()
-			if progress(int(f.Size)); errors.Is(err, place.ErrDamaged) {
+			progress(int(f.Size))
+			if errors.Is(err, place.ErrDamaged) {
 				damaged[f.Name], err = err, nil
 			}
 			return err
@@ -134,7 +135,8 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 		}
 		files := slices.DeleteFunc(append(l.Packs(), l.Metadata()...), func(f *backuppb.Pack) bool {
 			known := read[f.Name]
-			if read[f.Name] = true; !listed.Has(f.Name, f.Size) { // a restore goes by the listing
+			read[f.Name] = true
+			if !listed.Has(f.Name, f.Size) { // a restore goes by the listing
 				damaged[f.Name] = fmt.Errorf("%s/%s is %w", at, f.Name, place.ErrDamaged)
 			}
 			return known

@@ -143,7 +143,8 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	}
 	files, err := at.List(ctx, packsFolder)
 	missing := func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) }
-	if w.catalog = w.catalog.without(missing); newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
+	w.catalog = w.catalog.without(missing)
+	if newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
 		w.complete, w.damaged = time.Time{}, true
 	}
 	w.packs.Store(new(w.catalog.packs))
@@ -238,7 +239,8 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
 		w.header, w.secretKey = ombackup.Header{}, state.SecretKey // only a base stores the secret key
 	}
 	r := round{state, acceptLost}
-	if w.retryLost(ctx); w.failed { // while rounds keep failing, they must not fill the place with metadata
+	w.retryLost(ctx)
+	if w.failed { // while rounds keep failing, they must not fill the place with metadata
 		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
 			_, err := w.sendBlocks(ctx, r, w.next(h), blocks, nil)
 			return err
@@ -337,7 +339,8 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	}
 	file.Lost, file.IntervalNs, file.Stopped = uint64(len(lost)), int64(w.interval), w.stopped
 	catalog, excess := w.catalog, w.excess+size
-	if file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]; point.IsBase() {
+	file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]
+	if point.IsBase() {
 		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
 		file.Packs, file.Secure, file.SecretKey = catalog.packs, h.Secure, r.SecretKey
 		file.EncryptionKeys, file.VerifiedNs = w.store.EncryptionKeys, max(w.verified.Unix(), 0)*int64(time.Second)

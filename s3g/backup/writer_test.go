@@ -85,12 +85,14 @@ func TestNoFailedCallLeavesAPointIncomplete(t *testing.T) {
 	u, w := newUnreliable(t, "http://key:secret@host/bucket")
 	for _, base := range []bool{true, false} {
 		for n, struck := int64(1), true; struck; n++ {
-			if u.addBlocks(); base {
+			u.addBlocks()
+			if base {
 				w.header = ombackup.Header{}
 			}
 			u.left.Store(n)
 			err := w.Round(t.Context(), false)
-			if struck = u.left.Swap(0) <= 0; err != nil {
+			struck = u.left.Swap(0) <= 0
+			if err != nil {
 				must(t, w.Round(t.Context(), false))
 			}
 			u.wantAllBlocks(t)
@@ -114,7 +116,8 @@ func TestDamageBreaksAllLaterPoints(t *testing.T) {
 		}
 	}
 	points, err := Points(t.Context(), u.at)
-	if must(t, err); len(intactWithout) != 9 {
+	must(t, err)
+	if len(intactWithout) != 9 {
 		t.Fatalf("the files are %v", intactWithout)
 	}
 	for name, want := range intactWithout {

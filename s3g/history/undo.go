@@ -151,7 +151,8 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 		}
 		o.DeletedID = deleted.ID
 	}
-	if o.ExpectedOwner = r.ExpectedOwner(on); r.ContentLength != 0 {
+	o.ExpectedOwner = r.ExpectedOwner(on)
+	if r.ContentLength != 0 {
 		err = request.ReadJSON(r, &sel)
 	}
 	return o, sel, err

@@ -18,7 +18,8 @@ import (
 func (c *call) nameOf(kind Kind) (string, error) {
 	name := c.Form.Get(kind.parameter())
 	if name == "" && kind == User && c.Caller != nil && aboutCaller("iam:"+c.Form.Get("Action")) {
-		if name = c.Caller.User; c.Caller.isRoot() {
+		name = c.Caller.User
+		if c.Caller.isRoot() {
 			name = c.cfg.RootAccessKey
 		}
 	}

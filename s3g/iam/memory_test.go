@@ -32,7 +32,8 @@ func (m *memory) ChangeIAM(_ context.Context, ifVersion uint64, documents []clie
 		return 0, ozerr.New(ozerr.PreconditionFailed, "another version")
 	}
 	for _, d := range documents {
-		if m.documents[d.Name] = d; len(d.Content) == 0 {
+		m.documents[d.Name] = d
+		if len(d.Content) == 0 {
 			delete(m.documents, d.Name)
 		}
 	}

@@ -101,7 +101,8 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 		return nil, err
 	}
 	expires := c.now().Add(time.Duration(seconds) * time.Second)
-	if t.KeyExpires = c.Caller.accessKey.Expires; c.Caller.accessKey.expired(expires) {
+	t.KeyExpires = c.Caller.accessKey.Expires
+	if c.Caller.accessKey.expired(expires) {
 		expires = t.KeyExpires
 	}
 	t.Key, t.Issued, t.Expires = newID("ASIA", keyLength), c.now().Unix(), expires.Unix()

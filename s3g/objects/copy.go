@@ -219,7 +219,8 @@ func replaceRedirect(o *client.CopyOptions, from client.Meta) {
 	}
 	headers := map[string]string{}
 	maps.Copy(headers, from.Headers)
-	if headers[request.RedirectHeader] = to; to == "" {
+	headers[request.RedirectHeader] = to
+	if to == "" {
 		delete(headers, request.RedirectHeader)
 	}
 	o.ReplaceMetadata, o.Meta.Metadata, o.Meta.Headers = true, from.Metadata, headers

@@ -44,7 +44,8 @@ func TestCopyBeginsNewParts(t *testing.T) {
 		if got := sharable(o, encryption.Spec{}); got != want {
 			t.Errorf("with part %d a copy shares blocks: %t", number, got)
 		}
-		if o.Size = request.MaxPart + 1; !sharable(o, encryption.Spec{}) {
+		o.Size = request.MaxPart + 1
+		if !sharable(o, encryption.Spec{}) {
 			t.Error("the bytes of a large object would be copied")
 		}
 	}

@@ -109,7 +109,8 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 		return err
 	}
 	copied, shared := s.sharablePart(&src, first, part, &up)
-	if copied.Number = number; shared {
+	copied.Number = number
+	if shared {
 		copied, err = s.Store.SharePart(r.Context(), r.UploadRef(on), &src, part.off, copied)
 	}
 	if !shared || errors.Is(err, ozerr.InvalidRequest) {

@@ -111,7 +111,8 @@ func (s *Service) renameSource(r *request.Request, on *request.Resource) (client
 			"The rename source must be the escaped key of an object in the bucket.")
 	}
 	rest, named := strings.CutPrefix(strings.TrimPrefix(key, "/"), r.Bucket+"/")
-	if src.Key = key; named && rest != "" {
+	src.Key = key
+	if named && rest != "" {
 		if _, err := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on)); storage.Absent(err) {
 			src.Key = rest
 		} else if err != nil {

@@ -84,7 +84,8 @@ func measure(b *testing.B, mc string, from *site, outage bool) {
 	})
 	slices.Sort(lags)
 	b.ReportMetric(lags[n/2].Seconds(), "median-lag-s")
-	if b.ReportMetric(lags[n*99/100].Seconds(), "p99-lag-s"); !outage {
+	b.ReportMetric(lags[n*99/100].Seconds(), "p99-lag-s")
+	if !outage {
 		return
 	}
 	start = from.processorTime()
@@ -112,7 +113,8 @@ func (s *site) load(prefix string, n int) (map[string]time.Time, time.Duration) 
 			key, start := fmt.Sprint(prefix, i), time.Now()
 			_, err := s.s3.Client.PutObject(s.ctx, bucket, key, strings.NewReader(strings.Repeat("x", 4096)), 4096,
 				minio.PutObjectOptions{DisableContentSha256: true})
-			if <-slots; err != nil {
+			<-slots
+			if err != nil {
 				s.t.Error(err)
 			}
 			mu.Lock()

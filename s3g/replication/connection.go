@@ -111,7 +111,8 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 		asked := time.Now()
 		limited, cancel := context.WithTimeout(ctx, probeTimeout)
 		_, err := s.remote.Send(limited, s3client.Request{Method: http.MethodHead, Bucket: s.target.Load().Bucket})
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			s.answered = asked
 			s.targetTrouble.set(nil)
 			break
@@ -120,7 +121,8 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 			err = cause // the response to HEAD has no explanation
 		}
 		s.missed = time.Now()
-		if s.targetTrouble.set(err); !ticks.Sleep(ctx, backoff.Next()) {
+		s.targetTrouble.set(err)
+		if !ticks.Sleep(ctx, backoff.Next()) {
 			return false
 		}
 	}

@@ -59,7 +59,8 @@ func (v *version) copy(ctx context.Context) error {
 		return err
 	}
 	parts := v.parts(own)
-	if v.Checksum = v.checksumFor(parts); len(parts) > 0 {
+	v.Checksum = v.checksumFor(parts)
+	if len(parts) > 0 {
 		return v.copyInAcceptedParts(ctx, parts)
 	}
 	return v.read(ctx, 0, v.Size, func(content io.Reader) error {

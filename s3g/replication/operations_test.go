@@ -85,7 +85,8 @@ func TestRulesOfAWS(t *testing.T) {
 	}
 	from.remove("a/later", "")
 	from.remove("a/public", id)
-	if from.settle(0); len(to.contents(false)) != 2 {
+	from.settle(0)
+	if len(to.contents(false)) != 2 {
 		t.Errorf("deletions were sent: %q", to.contents(true))
 	}
 	must(sdk.DeleteBucketReplication(ctx, &s3.DeleteBucketReplicationInput{Bucket: aws.String(bucket)}))(t)

@@ -130,7 +130,8 @@ func TestUndoArrives(t *testing.T) {
 				want, undo := from.beforeAccident(), from.snapshot()
 				from.settle(0)
 				l.set(func() { l.down = c.late })
-				if from.accident(c.source); !c.late {
+				from.accident(c.source)
+				if !c.late {
 					from.settle(0)
 					to.wantCurrent(map[string]string{"overwritten": "accident", "deleted": ""})
 				}
@@ -138,7 +139,8 @@ func TestUndoArrives(t *testing.T) {
 				l.set(func() { l.down = false })
 				from.settle(0)
 				to.wantCurrent(want)
-				if wantEqual(from, to, false); c.source && c.copies {
+				wantEqual(from, to, false)
+				if c.source && c.copies {
 					wantSameOrder(from, to)
 				}
 			})

@@ -159,7 +159,8 @@ func (q *queue) sendKey(ctx context.Context, key string) {
 		}
 		rows := q.take(key)
 		sent, err := q.sendPatiently(ctx, merge(rows))
-		if <-q.slots; ctx.Err() != nil || q.lease.Err() != nil {
+		<-q.slots
+		if ctx.Err() != nil || q.lease.Err() != nil {
 			return
 		}
 		more = q.record(rows, sent, err)

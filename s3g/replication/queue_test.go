@@ -75,7 +75,8 @@ func newBacklog(t *testing.T) (*backlog, func(positions ...byte)) {
 func TestChangesAreSentAfterOMHasGoneBack(t *testing.T) {
 	b, work := newBacklog(t)
 	work(9)
-	if work(1); len(b.finished) != 2 || len(b.writes) != 2 {
+	work(1)
+	if len(b.finished) != 2 || len(b.writes) != 2 {
 		t.Errorf("%d changes are finished after %q", len(b.finished), b.writes)
 	}
 }

@@ -222,7 +222,8 @@ func TestNoPlainCopyStays(t *testing.T) {
 		strings.NewReader(""), client.PutOptions{Encryption: &client.Encryption{Kind: "SSE-C", Algorithm: "AES256",
 			WrappedKey: []byte("key"), Chunk: 1 << 16, Overhead: 16}}))(t)
 	from.put("encrypted", "secret", minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
-	if from.settle(2); len(to.versions("")) > 0 || !strings.Contains(from.target().Failure, "SSE-C") {
+	from.settle(2)
+	if len(to.versions("")) > 0 || !strings.Contains(from.target().Failure, "SSE-C") {
 		t.Errorf("%s; the target has %q", replication.Summary(from.target()), to.contents(true))
 	}
 }
@@ -383,7 +384,8 @@ func TestTargetWithObjectsOfItsOwn(t *testing.T) {
 		id := from.put("kept", "22")
 		from.settle(0)
 		from.remove("kept", id)
-		if from.settle(0); stat("kept").Size != 2 {
+		from.settle(0)
+		if stat("kept").Size != 2 {
 			t.Error("the deleted version was replaced")
 		}
 	})
@@ -437,7 +439,8 @@ func TestResyncKeepsLegalHolds(t *testing.T) {
 		hold(to, "released", "OFF")
 		before := to.contents(true)
 		check(t, standalone.ClientOf(from.store).ResyncTarget(t.Context(), target.Source, target.ID))
-		if from.settle(2); !slices.Equal(before, to.contents(true)) {
+		from.settle(2)
+		if !slices.Equal(before, to.contents(true)) {
 			t.Errorf("the target had %q, and has %q", before, to.contents(true))
 		}
 		hold(from, "held", "OFF")
@@ -460,7 +463,8 @@ func TestCopyRevivesNothing(t *testing.T) {
 	check(t, standalone.ClientOf(b.store).ResyncTarget(t.Context(), client.S3Bucket(bucket), b.replicateTo(a.url).ID))
 	b.settle(1)
 	l.set(func() { l.down = false })
-	if a.settle(0); len(a.versions(""))+len(b.versions("")) > 0 {
+	a.settle(0)
+	if len(a.versions(""))+len(b.versions("")) > 0 {
 		t.Errorf("the sites have %q and %q", a.contents(true), b.contents(true))
 	}
 }
@@ -529,7 +533,8 @@ func TestSecondDirectionSendsNoReplicas(t *testing.T) {
 	b.put("seeded", "old", minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{SourceMTime: time.Now().Add(-time.Hour), ReplicationRequest: true}})
 	a.put("seeded", "newer")
 	b.replicateTo(a.url)
-	if b.settle(1); !strings.Contains(replication.Summary(b.target()), "2 copies from other stores were left out") {
+	b.settle(1)
+	if !strings.Contains(replication.Summary(b.target()), "2 copies from other stores were left out") {
 		t.Error(replication.Summary(b.target()))
 	}
 	l.set(func() { l.down = false })

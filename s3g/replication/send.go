@@ -81,7 +81,8 @@ func (v *version) checkKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if upload.Abort(ctx); (slash && !strings.HasPrefix(upload.Key, "/")) ||
+	upload.Abort(ctx)
+	if (slash && !strings.HasPrefix(upload.Key, "/")) ||
 		(mark && (upload.Key != v.Key || strings.HasPrefix(upload.Header.Get("Server"), "MinIO"))) {
 		return errOtherKey
 	}

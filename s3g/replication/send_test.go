@@ -121,7 +121,8 @@ func (s *scene) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.received += string(request); operation == s.leaseEndsAfter {
+	s.received += string(request)
+	if operation == s.leaseEndsAfter {
 		s.endLease()
 	}
 	if !slices.Contains([]string{"GET", "HEAD", "begin", "abort"}, operation) {
@@ -367,7 +368,8 @@ func TestDigestAndDateOfACopy(t *testing.T) {
 	sum := md5.Sum([]byte("OURS"))
 	for _, c := range []struct{ parts, versions bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		s := newScene()
-		if s.change.Written, s.object.ETag = true, fmt.Sprintf("%x", sum); c.parts {
+		s.change.Written, s.object.ETag = true, fmt.Sprintf("%x", sum)
+		if c.parts {
 			s.inParts()
 		}
 		if c.versions {

@@ -109,7 +109,8 @@ func mcOf(t testing.TB) func(want string, args ...string) {
 		cmd := exec.CommandContext(t.Context(), program, args...)
 		cmd.Env = append(os.Environ(), "MC_CONFIG_DIR="+home)
 		out, err := cmd.CombinedOutput()
-		if t.Logf("mc %s\n%s", strings.Join(args, " "), out); (err != nil) != (want == "asynchronous") || !strings.Contains(string(out), want) {
+		t.Logf("mc %s\n%s", strings.Join(args, " "), out)
+		if (err != nil) != (want == "asynchronous") || !strings.Contains(string(out), want) {
 			t.Fatalf("%v; want %q", err, want)
 		}
 	}
@@ -303,7 +304,8 @@ func linkTo(s *site) *link {
 			}
 		}
 		got := httptest.NewRecorder()
-		if proxy.ServeHTTP(got, r); lose {
+		proxy.ServeHTTP(got, r)
+		if lose {
 			panic(http.ErrAbortHandler)
 		} else if arrived != nil {
 			arrived(r)

@@ -236,7 +236,8 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 				return
 			}
 			for _, row := range rows {
-				if after = row.Position; !yield(row, nil) {
+				after = row.Position
+				if !yield(row, nil) {
 					return
 				}
 			}

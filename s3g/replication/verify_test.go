@@ -127,7 +127,8 @@ func TestVerifyAcceptsAppendsAndCopies(t *testing.T) {
 		req := must(http.NewRequestWithContext(from.ctx, http.MethodPut, address.String(), strings.NewReader("more")))(t)
 		req.Header = offset
 		resp := must(http.DefaultClient.Do(req))(t)
-		if check(t, resp.Body.Close()); resp.StatusCode != http.StatusOK {
+		check(t, resp.Body.Close())
+		if resp.StatusCode != http.StatusOK {
 			t.Fatal(resp.Status)
 		}
 	}

@@ -40,7 +40,8 @@ func parseQueryV4(r *http.Request, now time.Time, a Auth) (Auth, error) {
 	if a.AccessKey == "" {
 		return Auth{}, badQueryCredential("a non-empty Access Key (AKID) must be provided in the credential.")
 	}
-	if a.PayloadHash = a.bodyHash; a.bodyHash == "" {
+	a.PayloadHash = a.bodyHash
+	if a.bodyHash == "" {
 		a.PayloadHash = presignedHash(r, a.SignedHeaders, q)
 	}
 	if err := a.parseLifetime(q, now); err != nil {

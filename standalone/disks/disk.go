@@ -99,7 +99,8 @@ func (d *Disk) end(why error, retry bool) {
 	d.mu.Lock()
 	first := d.ended == nil
 	if first {
-		if d.ended = why; retry {
+		d.ended = why
+		if retry {
 			d.retry = time.Now().Add(d.pause)
 		}
 	}

@@ -36,7 +36,8 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 	})
 	defer slow.Stop()
 	for _, o := range each(ctx, s.o.patience, false, places, s.findLabels) {
-		if maps.Copy(paths, o.value); errors.Is(o.err, errNoAnswer) {
+		maps.Copy(paths, o.value)
+		if errors.Is(o.err, errNoAnswer) {
 			s.o.Log.Warn().Str("path", o.Path).Msg("this path does not answer, so it was not searched for disks. " +
 				"If an earlier store used the server's folders and has disks at this path, " +
 				"stop the server, empty the folders, and mount the disks")

@@ -37,7 +37,8 @@ func foldersBelow(dir string, depth int) (all []string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		if all = append(all, path); depth > 1 && !hasStore(path) {
+		all = append(all, path)
+		if depth > 1 && !hasStore(path) {
 			all = append(all, foldersBelow(path, depth-1)...)
 		}
 	}

@@ -245,7 +245,8 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 		if s.damagedAt.Load() > 0 || !s.hasRoomForBase() {
 			files.dropPrevious()
 		}
-		if files.asked = 0; index > s.damagedAt.Load() { // an earlier base may itself have lost parts
+		files.asked = 0
+		if index > s.damagedAt.Load() { // an earlier base may itself have lost parts
 			s.damagedAt.Store(0)
 		}
 	}

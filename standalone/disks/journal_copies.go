@@ -189,7 +189,8 @@ func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 		}
 		return true, d.wrote(err)
 	}) {
-		if j.current[o.Disk] = o.err == nil; o.err == nil {
+		j.current[o.Disk] = o.err == nil
+		if o.err == nil {
 			s.prune([]*Disk{o.Disk})
 		}
 	}
@@ -391,7 +392,8 @@ func (s *Set) findDeleted(ctx context.Context) {
 // checkFiles is an operation that returns fs.ErrNotExist if a copy lacks one of the files, or if records have gone to
 // a file that was replaced. It is much cheaper than listJournal.
 func (d *Disk) checkFiles(names []string) error {
-	if d.noteReplacedLog(); d.logReplaced {
+	d.noteReplacedLog()
+	if d.logReplaced {
 		d.logReplaced = false
 		return fmt.Errorf("a log file was replaced: %w", fs.ErrNotExist)
 	}

@@ -12,7 +12,8 @@ func TestNoEntryIsAcknowledgedDuringAProposal(t *testing.T) {
 	if !s.set.auth.propose(new(s.set.auth.draft())) {
 		t.Fatal("the proposal is refused")
 	}
-	if s.append(1, 10); !s.set.auth.settled() {
+	s.append(1, 10)
+	if !s.set.auth.settled() {
 		t.Error("the proposal is still open")
 	}
 }
@@ -25,7 +26,8 @@ func TestACopyCannotMissAWriteAndStayCurrent(t *testing.T) {
 	if s.set.addBasePart(t.Context(), 3, 0, []byte("part"), false) == nil && s.set.journal.current[s.disk(1)] {
 		t.Error("the copy has missed a part of a base")
 	}
-	if s.set.onCopies(t.Context(), true, func(*Disk) error { return nil }); s.set.journal.current[s.disk(1)] {
+	s.set.onCopies(t.Context(), true, func(*Disk) error { return nil })
+	if s.set.journal.current[s.disk(1)] {
 		t.Error("the copy has missed an entry")
 	}
 }
@@ -79,7 +81,8 @@ func TestEveryEntryAfterTheBaseIsKept(t *testing.T) {
 				logName(1): 1, logName(4): 1, logName(7): 1, partName(base, 0) + lastPart: 1,
 			}}
 			next := j.logWith(base + 1)
-			if forget(&j); j.base() != base || j.logWith(base+1) != next {
+			forget(&j)
+			if j.base() != base || j.logWith(base+1) != next {
 				t.Errorf("with a base at %d, %s leaves %v", base, name, j.names())
 			}
 		}
@@ -93,7 +96,8 @@ func TestARecoveryForgetsTheTables(t *testing.T) {
 	s.only(1)
 	_, err := Recover(t.Context(), s.o, "")
 	s.must(err)
-	if s.starts(); s.set.Tables() != "" {
+	s.starts()
+	if s.set.Tables() != "" {
 		t.Errorf("the tables are %q", s.set.Tables())
 	}
 }

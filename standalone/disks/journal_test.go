@@ -20,7 +20,8 @@ func TestAnyTwoDisksMayBeLost(t *testing.T) {
 		for b := a + 1; b <= 6; b++ {
 			s.only(slices.DeleteFunc([]int{1, 2, 3, 4, 5, 6}, func(d int) bool { return d == a || d == b })...)
 			s.starts()
-			if s.append(1, 10); len(s.copies()) != 3 {
+			s.append(1, 10)
+			if len(s.copies()) != 3 {
 				t.Fatalf("without %d and %d, the journal is on %v", a, b, s.copies())
 			}
 			s.only(1, 2, 3, 4, 5, 6)
@@ -85,7 +86,8 @@ func TestSleepingDiskIsWaitedFor(t *testing.T) {
 	before := s.set.committed().Generation
 	s.set.o.patience = patience{silence: time.Millisecond, limit: time.Hour}
 	time.AfterFunc(100*time.Millisecond, s.hang(1))
-	if s.append(1, 10); s.set.committed().Generation != before {
+	s.append(1, 10)
+	if s.set.committed().Generation != before {
 		t.Error("the labels have changed")
 	}
 	s.set.o.patience = s.o.patience
@@ -101,7 +103,8 @@ func TestTooFewDisksWhileRunning(t *testing.T) {
 	if _, err := s.set.Journal(ctx).Append(4, []byte(s.record(1))); err == nil {
 		t.Fatal("one of three disks has acknowledged a record")
 	}
-	if s.await("--+"); !errors.Is(s.set.Status().Stuck, errTooFew) {
+	s.await("--+")
+	if !errors.Is(s.set.Status().Stuck, errTooFew) {
 		t.Fatal(s.set.Status())
 	}
 	<-s.disk(2).start(func() {})
@@ -191,7 +194,8 @@ func TestNoRoomForAnotherCopy(t *testing.T) {
 	for _, d := range s.set.all() {
 		d.free = 1
 	}
-	if s.must(s.set.addCopies(t.Context(), "")); !s.set.Status().NoRoomForCopy {
+	s.must(s.set.addCopies(t.Context(), ""))
+	if !s.set.Status().NoRoomForCopy {
 		t.Error("the store does not know that it lacks a copy")
 	}
 }
@@ -200,7 +204,8 @@ func TestNoRoomForAnotherCopy(t *testing.T) {
 func (s *shelf) fill(full bool, disks ...int) {
 	for _, n := range disks {
 		d := s.disk(n)
-		if d.full.Store(full); full {
+		d.full.Store(full)
+		if full {
 			d.free = 0
 		} else {
 			d.measure()
@@ -254,7 +259,8 @@ func TestCopyMovesFromAFullDisk(t *testing.T) {
 	s.append(1, fileBytes)
 	before := s.copies()
 	s.fill(true, before[0])
-	if s.append(1, 10); len(s.copies()) != 3 || slices.Contains(s.copies(), before[0]) {
+	s.append(1, 10)
+	if len(s.copies()) != 3 || slices.Contains(s.copies(), before[0]) {
 		t.Fatalf("the journal was on %v, and is on %v", before, s.copies())
 	}
 	s.only(others(6, before[1:]...)...)
@@ -283,16 +289,19 @@ func TestCopyIsMissingForLackOfSpace(t *testing.T) {
 	s.disk(first).Fail(os.ErrClosed)
 	s.fill(true, spare)
 	s.append(1, 10)
-	if s.must(s.set.addCopies(t.Context(), "")); s.set.Status().Stuck != nil {
+	s.must(s.set.addCopies(t.Context(), ""))
+	if s.set.Status().Stuck != nil {
 		t.Fatal(s.set.Status())
 	}
 	s.must(s.set.Add(t.Context(), s.path(first), false))
 	s.fill(true, first)
-	if s.must(s.set.addCopies(t.Context(), "")); !errors.Is(s.set.Status().Stuck, ErrFull) {
+	s.must(s.set.addCopies(t.Context(), ""))
+	if !errors.Is(s.set.Status().Stuck, ErrFull) {
 		t.Fatal(s.set.Status())
 	}
 	s.fill(false, spare)
-	if s.must(s.set.addCopies(t.Context(), "")); s.set.Status().Stuck != nil || len(s.copies()) != 3 {
+	s.must(s.set.addCopies(t.Context(), ""))
+	if s.set.Status().Stuck != nil || len(s.copies()) != 3 {
 		t.Fatal(s.set.Status())
 	}
 }
@@ -343,7 +352,8 @@ func TestSchemeIsNoSaferThanTheJournal(t *testing.T) {
 	}
 	s.o.Parity = 3
 	s.starts()
-	if s.must(s.set.CheckScheme(ompb.Scheme{Data: 4, Parity: 3})); len(s.copies()) != 4 {
+	s.must(s.set.CheckScheme(ompb.Scheme{Data: 4, Parity: 3}))
+	if len(s.copies()) != 4 {
 		t.Error("the journal is on", s.copies())
 	}
 }
@@ -424,7 +434,8 @@ func TestJournalIsDamagedUntilANewBase(t *testing.T) {
 	s.append(1, 10)
 	s.must(os.RemoveAll(s.path(1, journalDir)), os.RemoveAll(s.path(2, journalDir)))
 	for range 2 {
-		if s.set.findDeleted(t.Context()); !s.set.Status().Damaged {
+		s.set.findDeleted(t.Context())
+		if !s.set.Status().Damaged {
 			t.Fatal("the status does not show the loss")
 		}
 		if s.set.journal.base() == 0 {
@@ -435,7 +446,8 @@ func TestJournalIsDamagedUntilANewBase(t *testing.T) {
 		}
 	}
 	s.must(s.writeBase(t.Context()))
-	if s.set.findDeleted(t.Context()); s.set.Status().Damaged || s.append(1, 10) {
+	s.set.findDeleted(t.Context())
+	if s.set.Status().Damaged || s.append(1, 10) {
 		t.Error("the new base has not ended the damage")
 	}
 	s.starts()

@@ -194,7 +194,8 @@ func TestAddedDiskIsFoundAtItsMountPoint(t *testing.T) {
 			mount := t.TempDir()
 			testenv.MountTmpfs(t, mount, "16m")
 			s, added := newShelf(t, 2), filepath.Join(mount, folder)
-			if s.must(s.set.Add(t.Context(), added, true)); s.set.Status().Unnamed != nil {
+			s.must(s.set.Add(t.Context(), added, true))
+			if s.set.Status().Unnamed != nil {
 				t.Error("the status asks to name the disk")
 			}
 			s.stop()
@@ -212,7 +213,8 @@ func TestCopiesOfDisksAreLeftAlone(t *testing.T) {
 	s.stop()
 	s.must(os.Rename(s.path(1), s.path(1)+"-copy"), os.Rename(s.path(2), s.path(2)+"-copy"))
 	s.records = nil
-	if s.starts(); len(s.set.InUse()) != 2 {
+	s.starts()
+	if len(s.set.InUse()) != 2 {
 		t.Errorf("%d disks are in use", len(s.set.InUse()))
 	}
 }
@@ -229,7 +231,8 @@ func TestOnlyAddedDisksAreLeft(t *testing.T) {
 			s.stop()
 			s.must(os.RemoveAll(s.path(1)), os.RemoveAll(s.path(2)))
 			s.refuses("also had these disks: " + s.path(2) + "-added0")
-			if s.o.Paths = append(s.o.Paths, s.path(2)+"-added0"); starts {
+			s.o.Paths = append(s.o.Paths, s.path(2)+"-added0")
+			if starts {
 				s.starts()
 				return
 			}

@@ -17,13 +17,15 @@ func TestPreviousBaseIsKept(t *testing.T) {
 	j := s.set.Journal(t.Context())
 	for n, want := range s.records {
 		got, err := j.BasePart(true, n)
-		if s.must(err); n < 6 && string(got) != want || n >= 6 && got != nil {
+		s.must(err)
+		if n < 6 && string(got) != want || n >= 6 && got != nil {
 			t.Errorf("part %d of the previous base has %d bytes", n, len(got))
 		}
 	}
 	for index, kept := range map[uint64]bool{3: false, 7: true, 8: true, 9: true} {
 		records, err := j.Records(index)
-		if s.must(err); (len(records) > 0) != kept {
+		s.must(err)
+		if (len(records) > 0) != kept {
 			t.Errorf("entry %d is in %d records", index, len(records))
 		}
 	}

@@ -29,7 +29,10 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 		if errors.Is(failed, errDamaged) {
 			s.noteDamaged(j.ctx)
 			damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: failed.Error()})
-		} else if err = errors.Join(err, failed); len(m.repairs) > 0 && !s.replaced(j.ctx, name) {
+			continue
+		}
+		err = errors.Join(err, failed)
+		if len(m.repairs) > 0 && !s.replaced(j.ctx, name) {
 			repairs = append(repairs, m.repairs...)
 		}
 	}

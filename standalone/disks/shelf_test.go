@@ -87,7 +87,8 @@ func (s *shelf) check() {
 	var got []string
 	for n := 0; base > 0; n++ {
 		part, err := j.BasePart(false, n)
-		if s.must(err); len(part) == 0 {
+		s.must(err)
+		if len(part) == 0 {
 			break
 		}
 		got = append(got, string(part))

@@ -55,7 +55,8 @@ func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f f
 			}
 			delete(waiting, a.Disk)
 			a.noteAnswer()
-			if all = append(all, a); hurry && a.err == nil && succeeded.IsZero() {
+			all = append(all, a)
+			if hurry && a.err == nil && succeeded.IsZero() {
 				succeeded = time.Now()
 			}
 		case <-look.C:

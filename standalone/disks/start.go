@@ -171,7 +171,8 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 		return err
 	}
 	trial, next := s.auth, s.auth.draft()
-	if next.InUse = idsOf(members); !trial.propose(&next) {
+	next.InUse = idsOf(members)
+	if !trial.propose(&next) {
 		return s.explain(errTooFew)
 	}
 	if err := s.prepare(ctx, members); err != nil {
@@ -303,7 +304,10 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 	for i, m := range now.Members {
 		if slices.Contains(idsOf(members), m.ID) {
 			now.Members[i].Lost = nil
-		} else if lost = append(lost, m.Path); m.Lost == nil {
+			continue
+		}
+		lost = append(lost, m.Path)
+		if m.Lost == nil {
 			now.Members[i].Lost = new(now.version)
 		}
 	}

@@ -70,7 +70,8 @@ func TestRefusedStartChangesNothing(t *testing.T) {
 		return all
 	}
 	before := files()
-	if s.refuses("2 of 4 disks are missing"); files() != before || !strings.Contains(before, "/log-") {
+	s.refuses("2 of 4 disks are missing")
+	if files() != before || !strings.Contains(before, "/log-") {
 		t.Error("the files have changed, or there is no journal")
 	}
 }

@@ -98,7 +98,8 @@ func (s *search) changeMembers(w world, a authority, mask int, goOn bool) {
 	unused := slices.IndexFunc(w.labels, func(l label) bool { return l.Reserved == 0 })
 	for _, old := range append(a.state.voters(), "") {
 		next := a.draft()
-		if next.drop(old); old != "" && len(next.Members) >= Fewest {
+		next.drop(old)
+		if old != "" && len(next.Members) >= Fewest {
 			s.propose(w, a, next, mask, goOn, "remove "+old)
 		}
 		if unused >= 0 && mask&(1<<unused) != 0 {
@@ -168,7 +169,8 @@ func (s *search) add(w world, a authority, history string) {
 	for _, l := range a.found {
 		key.WriteString("/" + l.Disk + strings.Join(l.InUse, ""))
 	}
-	if key.WriteByte(byte(w.committed)); !s.seen[key.String()] {
+	key.WriteByte(byte(w.committed))
+	if !s.seen[key.String()] {
 		s.seen[key.String()], s.next = true, append(s.next, w)
 	}
 }

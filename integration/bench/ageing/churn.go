@@ -62,7 +62,8 @@ func (c *churn) step(ctx context.Context) error {
 		return c.s3.RemoveObject(ctx, bucket, key, minio.RemoveObjectOptions{})
 	}
 	body := c.random[rand.IntN(1<<20):][:size]
-	if c.written += size; !strings.HasPrefix(key, "tmp/") {
+	c.written += size
+	if !strings.HasPrefix(key, "tmp/") {
 		c.want[key] = body
 	}
 	began := time.Now()
@@ -82,7 +83,8 @@ func (c *churn) verify(ctx context.Context) (live int, err error) {
 			return 0, err
 		}
 		got, err := io.ReadAll(object)
-		if _ = object.Close(); err != nil || !bytes.Equal(got, want) {
+		_ = object.Close()
+		if err != nil || !bytes.Equal(got, want) {
 			return 0, fmt.Errorf("%s has other bytes than were written: %v", key, err)
 		}
 	}

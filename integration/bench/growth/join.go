@@ -74,7 +74,8 @@ func (c *cluster) configure() (s3, web string, err error) {
 	free := func(setting string) string {
 		address, failed := bench.FreeAddress()
 		value := address
-		if err = errors.Join(err, failed); strings.Contains(setting, ".port.") {
+		err = errors.Join(err, failed)
+		if strings.Contains(setting, ".port.") {
 			_, value, _ = strings.Cut(address, ":")
 		}
 		c.settings = append(c.settings, setting+"="+value)

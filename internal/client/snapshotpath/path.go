@@ -90,7 +90,8 @@ func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
 	if !inside && o.After > f.Prefix {
 		return client.Listing{}, nil
 	}
-	if o.After = after; !inside {
+	o.After = after
+	if !inside {
 		o.After = ""
 	}
 	o.Prefix, o.At = strings.TrimPrefix(o.Prefix, f.Prefix), f.At

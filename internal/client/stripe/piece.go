@@ -39,7 +39,8 @@ func (p *Piece) Next(n int) ([]byte, error) {
 // nextCell returns the cell of the next stripe, and after the last one the trailer.
 func (p *Piece) nextCell() ([]byte, error) {
 	off, n := p.off, min(Size(p.Scheme), p.Length-p.off)
-	if p.off += n; n == 0 {
+	p.off += n
+	if n == 0 {
 		return Trailer(p.Sums, p.Length), nil
 	}
 	if p.data == nil { // the first stripe is the largest

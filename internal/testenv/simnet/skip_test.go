@@ -21,7 +21,8 @@ func TestSkipPostponesOnlyTheTimersThatAreDueMeanwhile(t *testing.T) {
 			2 * time.Hour: 2 * time.Hour,
 		} {
 			sleepers.Go(func() {
-				if <-time.After(asked); time.Since(began) != want {
+				<-time.After(asked)
+				if time.Since(began) != want {
 					t.Errorf("a timer of %v has fired after %v, want %v", asked, time.Since(began), want)
 				}
 			})

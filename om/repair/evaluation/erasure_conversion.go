@@ -70,7 +70,8 @@ func (j *evaluator) differs() bool { return !j.Info.Preserved && j.Goal.Scheme !
 // convert adds the actions that bring a container to its goal and that remove the leftovers of earlier conversions and
 // moves. It runs after the health and the repairs have been decided.
 func (j *evaluator) convert() {
-	if j.Wanted = j.Scheme(); j.differs() {
+	j.Wanted = j.Scheme()
+	if j.differs() {
 		j.Wanted = j.Goal.Scheme
 	}
 	if j.Info.State < dnpb.ContainerState_CLOSED {

@@ -179,7 +179,8 @@ func (j *evaluator) evaluateOpen() {
 	}
 	j.LostWhileOpen = j.Listed && (away > 0 || j.Incomplete || (lost && j.Settled))
 	if (lost || away > 0) && j.Info.State == dnpb.ContainerState_OPEN {
-		if j.Suspect = true; j.Settled || away > 0 || j.Incomplete {
+		j.Suspect = true
+		if j.Settled || away > 0 || j.Incomplete {
 			j.do(Action{Kind: Close})
 		}
 	}
@@ -210,7 +211,8 @@ func (j *evaluator) evaluateEmpty() {
 		default:
 			continue
 		}
-		if j.Suspect = true; j.Settled && !r.Busy {
+		j.Suspect = true
+		if j.Settled && !r.Busy {
 			j.do(order)
 		}
 	}

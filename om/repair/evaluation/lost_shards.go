@@ -118,7 +118,8 @@ func (j *evaluator) closeShards() {
 		if sh.condition() != unclosed {
 			continue
 		}
-		if j.Suspect = true; j.Settled && !sh.Busy {
+		j.Suspect = true
+		if j.Settled && !sh.Busy {
 			j.do(Action{Kind: Close, Node: sh.Node.ID})
 		}
 	}
@@ -155,7 +156,8 @@ func (j *evaluator) misfits() (list []Shard) {
 // second choice is the shard's own node, if a rebuild there is likely to succeed.
 func (j *evaluator) rebuild(sh Shard) {
 	if sh.condition() == lacking {
-		if j.Suspect = true; !j.Settled {
+		j.Suspect = true
+		if !j.Settled {
 			return
 		}
 	}

@@ -122,11 +122,13 @@ func (j *evaluator) repairMembers() {
 		at := r.condition()
 		switch {
 		case at == unclosed:
-			if j.Suspect = true; j.Settled && !r.Busy {
+			j.Suspect = true
+			if j.Settled && !r.Busy {
 				j.do(Action{Kind: Close, Node: r.Node.ID})
 			}
 		case j.repairable(r) && !r.Busy && j.gainsFromRepair(r):
-			if j.Suspect = true; j.Settled || at == damaged {
+			j.Suspect = true
+			if j.Settled || at == damaged {
 				j.do(Action{Kind: Repair, Node: r.Node.ID})
 			}
 		}
@@ -162,7 +164,8 @@ func (j *evaluator) compare(doubt, once bool) {
 		if r.condition() != present || (closed && (r.Verified || !doubt) && (r.Compared || !once)) {
 			continue
 		}
-		if j.Suspect = true; j.Settled && !r.Busy {
+		j.Suspect = true
+		if j.Settled && !r.Busy {
 			j.do(Action{Kind: Repair, Node: r.Node.ID})
 		}
 	}

@@ -130,7 +130,8 @@ func cutStart(s, part string) (string, bool) {
 		if !ok || (mark && after == "") {
 			return s, false
 		}
-		if s, part = after, rest; mark {
+		s, part = after, rest
+		if mark {
 			_, n := utf8.DecodeRuneInString(s)
 			s = s[n:]
 		}

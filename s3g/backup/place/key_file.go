@@ -44,7 +44,8 @@ func (p *Place) keyFiles(ctx context.Context, most int) (contents map[version][]
 	for _, v := range slices.Backward(versions) {
 		if seen[v.name]++; (v.name == keyFile || v.name == keyCopy) && seen[v.name] <= most {
 			content, err := p.files.get(ctx, v.name, v.id, 0, maxKeyFile)
-			if contents[v] = content; err != nil && !errors.Is(err, fs.ErrNotExist) { // which an empty one is
+			contents[v] = content
+			if err != nil && !errors.Is(err, fs.ErrNotExist) { // which an empty one is
 				failure = err
 			}
 		}

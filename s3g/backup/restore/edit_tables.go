@@ -142,12 +142,14 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 			}
 		}
 	}
-	if e.Lacking += uint64(len(missing.Locals)); missing.Locals != nil {
+	e.Lacking += uint64(len(missing.Locals))
+	if missing.Locals != nil {
 		table.Missing.Put(tx, table.U64(c.Id), missing)
 	} else if table.Missing.Get(tx, table.U64(c.Id)) != nil { // the backup has what the original had lost
 		table.Missing.Delete(tx, table.U64(c.Id))
 	}
-	if e.Bytes += c.UsedBytes; c.Blocks == 0 {
+	e.Bytes += c.UsedBytes
+	if c.Blocks == 0 {
 		return
 	}
 	if e.Free == nil {

@@ -77,7 +77,8 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		if err := e.emptyExcluded(tx); err != nil {
 			return err
 		}
-		switch e.apply(tx); {
+		e.apply(tx)
+		switch {
 		case tx.Err() != nil:
 			return tx.Err()
 		case e.Lacking > 0 && !o.Incomplete:

@@ -51,7 +51,8 @@ func (b *bucketImport) keepFork(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	d := b.difference(Kept)
-	if d.Reason = "it is a fork"; !b.gone {
+	d.Reason = "it is a fork"
+	if !b.gone {
 		d.Kind, d.Reason = Missing, "a fork has its name here; delete the fork"
 	}
 	return true, b.found(ctx, d, nil)
@@ -82,7 +83,8 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 		return b.refuseExisting()
 	}
 	b.versioning, b.locked = versioningStatus(versioning), lock != nil
-	if b.versioned = b.versioning != ""; err == nil && b.exists && !b.checking {
+	b.versioned = b.versioning != ""
+	if err == nil && b.exists && !b.checking {
 		err = b.enableProtection(ctx)
 	}
 	if err != nil {
@@ -113,7 +115,8 @@ func (b *bucketImport) enableProtection(ctx context.Context) error {
 	}
 	b.suspended = b.versioned && versioningStatus(now) == minio.Suspended
 	lock, err := b.to.setting(ctx, b.name, "object-lock")
-	if b.retains = hasDefaultRetention(lock); err == nil && b.locked && lock == nil {
+	b.retains = hasDefaultRetention(lock)
+	if err == nil && b.locked && lock == nil {
 		err = b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil)
 	}
 	return err

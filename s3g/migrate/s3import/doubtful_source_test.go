@@ -71,7 +71,8 @@ func TestBlockedAdminAPI(t *testing.T) {
 	}
 	owner = "of another store"
 	s.options.Delete = true
-	if s.must(); !strings.Contains(strings.Join(s.problems, "\n"), "note on users") {
+	s.must()
+	if !strings.Contains(strings.Join(s.problems, "\n"), "note on users") {
 		t.Errorf("nothing says that users were not copied: %q", s.problems)
 	}
 }
@@ -97,7 +98,8 @@ func TestWrongSource(t *testing.T) {
 	s.options.Buckets = []string{"bkt"}
 	refused()
 	s.options.Accept = []string{"different source"}
-	if s.must(); listing(t, s.to, "bkt") != nil {
+	s.must()
+	if listing(t, s.to, "bkt") != nil {
 		t.Error("the object is left")
 	}
 }

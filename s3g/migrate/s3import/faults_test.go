@@ -66,7 +66,8 @@ func TestNoRefusalPassesForASuccess(t *testing.T) {
 				t.Errorf("the tag is lost: %v", err)
 			}
 		}
-		if etagOf(t, s.to, "stays"); t.Failed() {
+		etagOf(t, s.to, "stays")
+		if t.Failed() {
 			t.Fatalf("%q was refused", refused)
 		}
 	}

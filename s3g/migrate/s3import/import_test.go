@@ -682,7 +682,8 @@ func TestChangesInPlace(t *testing.T) {
 		s.from.PutObjectLegalHold(ctx, "bkt", "k", minio.PutObjectLegalHoldOptions{Status: new(minio.LegalHoldEnabled)})); err != nil {
 		t.Fatal(err)
 	}
-	if s.differs("different object bkt/k (version "); !strings.HasSuffix(s.problems[0], "): legal hold, tags") {
+	s.differs("different object bkt/k (version ")
+	if !strings.HasSuffix(s.problems[0], "): legal hold, tags") {
 		t.Error(s.problems)
 	}
 	s.options.Overwrite = true

@@ -32,7 +32,8 @@ func (im *importer) findMinIO(ctx context.Context) error {
 	if errors.Is(err, api.ErrNoAPI) {
 		var list []byte
 		list, err = im.rawBucketList(ctx)
-		if im.minio = bytes.Contains(list, []byte(minioOwner)); err == nil {
+		im.minio = bytes.Contains(list, []byte(minioOwner))
+		if err == nil {
 			return nil
 		}
 	}

@@ -120,7 +120,8 @@ func TestRestoreSetsThePolicyLast(t *testing.T) {
 	defer server.Close()
 	s.options.To.URL = server.URL
 	s.must()
-	if s.same("docs"); !hasPolicy.Load() {
+	s.same("docs")
+	if !hasPolicy.Load() {
 		t.Error("the bucket has no policy")
 	}
 }

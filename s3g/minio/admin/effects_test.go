@@ -154,7 +154,8 @@ func TestEffectsHaveDecisions(t *testing.T) {
 			}
 			after := e.facts(bucket)
 			check := func(f fact, needs ...string) {
-				if seen[needs[0]]++; !slices.ContainsFunc(needs, func(p string) bool { return !slices.Contains(denied, p) }) {
+				seen[needs[0]]++
+				if !slices.ContainsFunc(needs, func(p string) bool { return !slices.Contains(denied, p) }) {
 					t.Errorf("%+v has changed without %v: %.300q", f, needs, requests)
 				}
 			}
@@ -175,7 +176,8 @@ func TestEffectsHaveDecisions(t *testing.T) {
 			before = after
 		}
 	}
-	if t.Log(seen); len(seen) < len(permissions) && !testenv.Race {
+	t.Log(seen)
+	if len(seen) < len(permissions) && !testenv.Race {
 		t.Errorf("only these effects occurred: %v", slices.Sorted(maps.Keys(seen)))
 	}
 }

@@ -57,7 +57,8 @@ func (s *store) admin(method, url, body string) []byte {
 	signer.NoRegion = true
 	signer.Header(r, conformance.SHA256(body))
 	w := httptest.NewRecorder()
-	if s.http.ServeHTTP(w, r); w.Code != http.StatusOK {
+	s.http.ServeHTTP(w, r)
+	if w.Code != http.StatusOK {
 		s.t.Fatalf("%s: %d %s", url, w.Code, w.Body)
 	}
 	return w.Body.Bytes()
@@ -85,7 +86,8 @@ func (s *store) gets(accessKey, secret, request string, want int) {
 		conformance.Signer{AccessKey: accessKey, Secret: secret}.Header(r, conformance.SHA256(""))
 	}
 	w := httptest.NewRecorder()
-	if s.http.ServeHTTP(w, r); w.Code != want {
+	s.http.ServeHTTP(w, r)
+	if w.Code != want {
 		s.t.Errorf("%s: %s: %d, want %d\n%s", accessKey, request, w.Code, want, w.Body)
 	}
 }
@@ -511,7 +513,8 @@ func TestImportIsAuthorizedFirst(t *testing.T) {
 		r.ContentLength = 8 << 20
 		conformance.Signer{AccessKey: "eve", Secret: "eve-password", NoRegion: true}.Header(r, "UNSIGNED-PAYLOAD")
 		w := httptest.NewRecorder()
-		if s.http.ServeHTTP(w, r); w.Code != want {
+		s.http.ServeHTTP(w, r)
+		if w.Code != want {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)
 		}
 	}

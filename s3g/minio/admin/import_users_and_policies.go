@@ -173,7 +173,8 @@ func (i *importer) unsupported(entity, name, reason string, args ...any) {
 func (i *importer) reconcile(entity, name string, differs map[string]bool, write func() error) (bool, error) {
 	d := api.Difference{Kind: api.Missing, Entity: entity, Name: name}
 	if differs != nil {
-		if maps.DeleteFunc(differs, func(_ string, different bool) bool { return !different }); len(differs) == 0 {
+		maps.DeleteFunc(differs, func(_ string, different bool) bool { return !different })
+		if len(differs) == 0 {
 			return true, nil
 		}
 		d.Kind, d.Reason = api.Different, strings.Join(slices.Sorted(maps.Keys(differs)), ", ")
@@ -338,7 +339,8 @@ func (i *importer) reconcileUser(wanted *iam.Identity, secret, wantedSecret stri
 		}
 		return i.iam.Directory().SetSecret(i.ctx, wanted.Name, wantedSecret)
 	})
-	if i.users[wanted.Name] = ok; ok {
+	i.users[wanted.Name] = ok
+	if ok {
 		i.result.Added.Users = append(i.result.Added.Users, wanted.Name)
 	}
 	return err

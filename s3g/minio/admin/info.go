@@ -115,7 +115,8 @@ func (c *call) buckets() ([]client.Bucket, error) {
 	var all []client.Bucket
 	for o := (client.ListBucketsOptions{}); len(all) < maxBuckets; {
 		page, more, err := c.Store.ListBuckets(c.ctx, o)
-		if all = append(all, page...); err != nil || !more {
+		all = append(all, page...)
+		if err != nil || !more {
 			return all, err
 		}
 		o.After = page[len(page)-1].Name

@@ -94,7 +94,8 @@ func (d dice) statement(effect string, ofBucket bool) map[string]any {
 		s["Action"] = []string{"*"}
 	case n < 4:
 		c := conditions[d.IntN(len(conditions))]
-		if s["Condition"] = json.RawMessage(d.some(c[1])[0]); c[0] != "" {
+		s["Condition"] = json.RawMessage(d.some(c[1])[0])
+		if c[0] != "" {
 			s["Action"] = d.some(c[0])
 		}
 	}
@@ -223,7 +224,8 @@ func (e *endpoint) send(who conformance.Signer, p probe) (*http.Response, []byte
 	if strings.HasPrefix(path, "/?Action=") {
 		who.Service = "iam"
 	}
-	if who.NoRegion = strings.HasPrefix(path, adminPath); who.AccessKey != "" {
+	who.NoRegion = strings.HasPrefix(path, adminPath)
+	if who.AccessKey != "" {
 		who.Header(r, conformance.SHA256(p.body))
 	}
 	response := e.do(r)
@@ -428,7 +430,8 @@ func (e *endpoint) compare(way string, sets []policySet, there map[string]uint64
 		policies := strings.ReplaceAll(string(described), `\"`, `"`)
 		for i, p := range probes() {
 			ours, theirs := here>>i&1, there[s.Name]>>i&1
-			if allowed += int(theirs); ours == theirs {
+			allowed += int(theirs)
+			if ours == theirs {
 				continue
 			}
 			n := slices.IndexFunc(allowsLess, func(l struct{ reason, probe, policies string }) bool {

@@ -53,7 +53,8 @@ func TestSecurityTable(t *testing.T) {
 	wrong.Secret, unknown.AccessKey, old.Time = "wrong-secret", "unknown", time.Now().Add(-time.Hour)
 	powerless := map[string]string{}
 	for path := range admin.Operations() {
-		if powerless[path] = "403 AccessDenied"; strings.HasSuffix(path, "info") && !strings.HasPrefix(path, "user") || strings.HasSuffix(path, "quota") || strings.HasSuffix(path, "metadata") || path == "trace" ||
+		powerless[path] = "403 AccessDenied"
+		if strings.HasSuffix(path, "info") && !strings.HasPrefix(path, "user") || strings.HasSuffix(path, "quota") || strings.HasSuffix(path, "metadata") || path == "trace" ||
 			strings.Contains(path, "remote-target") || strings.HasPrefix(path, "replication/") {
 			powerless[path] = "" // not about users
 		}
@@ -137,7 +138,8 @@ func TestDelegatesStayDelegates(t *testing.T) {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		conformance.Signer{AccessKey: "helper", Secret: helper.Secret, Service: "iam"}.Header(r, conformance.SHA256(form))
 		answer := httptest.NewRecorder()
-		if h.ServeHTTP(answer, r); answer.Code != want {
+		h.ServeHTTP(answer, r)
+		if answer.Code != want {
 			t.Errorf("a key for %s in IAM: %d %s", user, answer.Code, answer.Body)
 		}
 	}

@@ -39,7 +39,8 @@ store deletes no bytes until a check finds none.
 			bar := cli.NewPercentage(s.Err, checkSteps, "Checking")
 			o.Progress = func(done float64) { bar.Set(int64(done * checkSteps)) }
 			report, err := c.Check(ctx, o)
-			if bar.Close(); err != nil {
+			bar.Close()
+			if err != nil {
 				return err
 			}
 			if j := checkJSONOf(report); asJSON {

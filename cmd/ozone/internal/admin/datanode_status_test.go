@@ -23,7 +23,8 @@ func TestDecommissionWaitsForDatanodes(t *testing.T) {
 			Id: 7, Nodes: []string{"a"}, Health: "UNDER_REPLICATED", Encoding: scheme.Encoding(), WantedScheme: c.wanted,
 		}}
 		var out strings.Builder
-		if printWaits(&out, left, 3); !strings.Contains(out.String(), c.want) {
+		printWaits(&out, left, 3)
+		if !strings.Contains(out.String(), c.want) {
 			t.Errorf("%+v: the status says\n%s", c, &out)
 		}
 	}

@@ -33,7 +33,8 @@ func printPlan(ctx context.Context, c cli.Cluster, a *ompb.Plan, out io.Writer) 
 		hosts[n.Host]++
 	}
 	for _, n := range nodes {
-		if names[n.ID] = n.Host; hosts[n.Host] > 1 {
+		names[n.ID] = n.Host
+		if hosts[n.Host] > 1 {
 			names[n.ID] = n.Address
 		}
 	}

@@ -170,7 +170,8 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 			}
 			bar := cli.NewProgress(s.Err, -1, "verifying")
 			v, err := backup.Verify(cmd.Context(), at, points, bar.Add)
-			if bar.Close(); err != nil {
+			bar.Close()
+			if err != nil {
 				return failed(err)
 			}
 			for _, junk := range v.Junk {

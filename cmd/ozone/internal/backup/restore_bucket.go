@@ -166,7 +166,8 @@ func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, po
 		if d.Kind == s3import.Extra || d.Reason == s3import.WrittenByClient {
 			return
 		}
-		if fmt.Fprintln(r.Err, d); d.Kind != s3import.Note && !d.Accepted {
+		fmt.Fprintln(r.Err, d)
+		if d.Kind != s3import.Note && !d.Accepted {
 			differences++
 		}
 	}

@@ -168,7 +168,8 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Plac
 		}
 		switch {
 		case err == nil:
-			if bar.Close(); len(cfg.Exclude) > 0 {
+			bar.Close()
+			if len(cfg.Exclude) > 0 {
 				fmt.Fprintf(s.Err, "Note: the backup leaves out %s.\n", strings.Join(cfg.Exclude, ", "))
 			}
 			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), at,

@@ -124,7 +124,8 @@ func diskFree(ctx context.Context, f *files, given flags, _ []string) error {
 func stat(ctx context.Context, f *files, _ flags, args []string) error {
 	format := "%y"
 	if strings.Contains(args[0], "%") {
-		if format, args = args[0], args[1:]; len(args) == 0 {
+		format, args = args[0], args[1:]
+		if len(args) == 0 {
 			return errors.New("the path is missing")
 		}
 	}

@@ -189,7 +189,8 @@ func (a *attack) assumeFromTheWeb(role string) (string, bool) {
 func (a *attack) describe() string {
 	var lines []string
 	note := func(body string, ok bool) {
-		if body, _, _ = strings.Cut(body, "<ResponseMetadata>"); !ok {
+		body, _, _ = strings.Cut(body, "<ResponseMetadata>")
+		if !ok {
 			body = fmt.Sprint(elements(body, "Code"))
 		}
 		lines = append(lines, body)

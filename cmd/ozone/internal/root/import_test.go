@@ -94,7 +94,8 @@ func TestImportNoticesAnUndo(t *testing.T) {
 				t.Fatalf("the copy of %s has %v, want %s", bucket, got, want)
 			}
 		}
-		if must(nil, source.MakeBucket(ctx, bucket, minio.MakeBucketOptions{})); bucket == "versions" {
+		must(nil, source.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}))
+		if bucket == "versions" {
 			must(nil, source.EnableVersioning(ctx, bucket))
 		}
 		put(bucket, "deleted", "good")

@@ -205,7 +205,8 @@ func checkPrometheus(t *testing.T, endpoint string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK {
+	_ = resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
 		t.Errorf("metrics with the token of MinIO: %s", resp.Status)
 	}
 }

@@ -42,7 +42,8 @@ func TestRevokeKeepsTheForksOfTheThief(t *testing.T) {
 	a.closeAll("admin revoke app -y"+since, "bucket stolen: the fork expires")
 	for name := range forks {
 		snapshots, err := w.c.ListSnapshots(t.Context(), client.S3Bucket(name))
-		if w.must(snapshots, err); (len(snapshots) > 0) != (name == "stolen") {
+		w.must(snapshots, err)
+		if (len(snapshots) > 0) != (name == "stolen") {
 			t.Errorf("fork %s is kept by the snapshots %v", name, snapshots)
 		}
 	}

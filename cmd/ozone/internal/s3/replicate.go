@@ -73,7 +73,8 @@ OZONE_TARGET_SECRET_KEY.
 			if err != nil {
 				return err
 			}
-			if a.Region = region; a.AccessKey == "" {
+			a.Region = region
+			if a.AccessKey == "" {
 				a.AccessKey, a.Secret = s.Variable("OZONE_TARGET_ACCESS_KEY"), s.Variable("OZONE_TARGET_SECRET_KEY")
 			}
 			t, err := replication.Register(ctx, c, uri.BucketRef(), 0, a)

@@ -182,7 +182,8 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 	if env.get(adminKeyVariable) != "" {
 		env.overridden = append(env.overridden, adminKeyVariable+" has no effect on one machine")
 	}
-	if o.DataDir = dirs[0]; len(dirs) == 1 {
+	o.DataDir = dirs[0]
+	if len(dirs) == 1 {
 		return dirs[0], nil
 	}
 	o.DataDirs = dirs

@@ -79,7 +79,8 @@ func TestLogLevel(t *testing.T) {
 	for define, want := range map[string]string{"mini.stop.timeout=9s": "", "mini.log.level=info": "hello"} {
 		var out strings.Builder
 		log := options{json: true}.logger(testConfig(t, define), &out)
-		if log.Info().Msg("hello"); !strings.Contains(out.String(), want) || want == "" && out.Len() > 0 {
+		log.Info().Msg("hello")
+		if !strings.Contains(out.String(), want) || want == "" && out.Len() > 0 {
 			t.Errorf("%s: %q", define, out.String())
 		}
 	}

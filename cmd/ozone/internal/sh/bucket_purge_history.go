@@ -28,7 +28,8 @@ space is short.
   ozone sh bucket purge-history vol1/customers --prefix 4711/ --snapshots -y`,
 		RunE: s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			buckets, err := purgedBuckets(ctx, c, a, deleted)
-			if o.Prefix = a.Key + o.Prefix; err == nil && !yes {
+			o.Prefix = a.Key + o.Prefix
+			if err == nil && !yes {
 				err = cli.Confirm(s, fmt.Sprintf("the history of /%s/%s/%s*", a.Volume, a.Bucket, o.Prefix))
 			}
 			for i := 0; err == nil && i < len(buckets); i++ {

@@ -31,7 +31,8 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
   ozone sh bucket undelete s3v/photos --merge`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			deleted, err := deletedBuckets(ctx, c, a, id)
-			if u.store = c; err != nil {
+			u.store = c
+			if err != nil {
 				return explainMissing(ctx, c, a, err)
 			}
 			b := firstDeletedAfter(deleted, u.options.At)

@@ -138,7 +138,8 @@ func keyDetailJSONOf(ref client.BucketRef, k client.Object, locations []client.L
 	for _, l := range locations {
 		j := locationJSON{ContainerID: l.Container, LocalID: l.Local, Length: l.Length, Offset: l.Offset,
 			KeyOffset: l.KeyOffset, Datanodes: l.Nodes}
-		if schemes[l.Scheme] = true; l.Scheme.Shards() > 0 {
+		schemes[l.Scheme] = true
+		if l.Scheme.Shards() > 0 {
 			j.Scheme = l.Scheme.String()
 		}
 		d.OzoneKeyLocations = append(d.OzoneKeyLocations, j)

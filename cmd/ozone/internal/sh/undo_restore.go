@@ -59,7 +59,8 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	case step.Noncurrent && !step.Resends:
 		o.removedCopies++
 	default:
-		if o.undone[step.Change()]++; !step.Deletes {
+		o.undone[step.Change()]++
+		if !step.Deletes {
 			o.bytes += uint64(step.Version.Size)
 		}
 	}

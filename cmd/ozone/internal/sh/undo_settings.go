@@ -103,7 +103,8 @@ func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
 		o.settingFailure = cmp.Or(o.settingFailure, err)
 		return "cannot be taken back: " + cli.OneLine(err.Error())
 	}
-	if o.settings++; o.preview {
+	o.settings++
+	if o.preview {
 		return "would be taken back"
 	}
 	return "is taken back"

@@ -87,7 +87,8 @@ func (p *Plan) addUsers(ctx context.Context, c *client.Client) (err error) {
 			return err
 		}
 		for _, u := range page {
-			if after = u.Name; u.HasSecret && p.trace.known[u.Name] != nil {
+			after = u.Name
+			if u.HasSecret && p.trace.known[u.Name] != nil {
 				p.exposed = append(p.exposed, u.Name)
 			}
 			if name := userPrefix + u.Name; p.present[name].Name == "" {

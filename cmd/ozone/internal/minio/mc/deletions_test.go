@@ -95,7 +95,8 @@ func TestDeletions(t *testing.T) {
 			if name == "our mc" {
 				want = d[len(d)-1]
 			}
-			if slices.Sort(gone); strings.Join(gone, " ") != want {
+			slices.Sort(gone)
+			if strings.Join(gone, " ") != want {
 				t.Errorf("%s %s deletes %q, want %q", name, d[0], gone, want)
 			}
 		}

@@ -112,7 +112,8 @@ func parseRanges(list string) (selected func(n int) bool, err error) {
 	var ranges [][2]int
 	for item := range strings.SplitSeq(list, ",") {
 		from, to, isRange := strings.Cut(item, "-")
-		if to = cmp.Or(to, strconv.Itoa(math.MaxInt)); !isRange {
+		to = cmp.Or(to, strconv.Itoa(math.MaxInt))
+		if !isRange {
 			to = from
 		}
 		first, invalidFirst := strconv.Atoi(cmp.Or(from, "1"))

@@ -93,7 +93,8 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	code := 0
 	for _, url := range f.Args() {
 		failed, ok := errors.AsType[failure](o.get(ctx, url, out))
-		if code = failed.code; ok && (!o.silent || o.showError) {
+		code = failed.code
+		if ok && (!o.silent || o.showError) {
 			fmt.Fprintln(errs, failed)
 		}
 	}
@@ -163,7 +164,8 @@ func (o *options) request(ctx context.Context, url string) (*http.Request, error
 	}
 	for _, h := range o.headers {
 		name, value, _ := strings.Cut(h, ":")
-		if value = strings.TrimSpace(value); strings.EqualFold(name, "Host") {
+		value = strings.TrimSpace(value)
+		if strings.EqualFold(name, "Host") {
 			req.Host = value
 		} else {
 			req.Header.Set(name, value)

@@ -103,7 +103,8 @@ func TestTrap(t *testing.T) {
 		t.Fatal(err)
 	}
 	rest, _ := io.ReadAll(out)
-	if _ = cmd.Wait(); string(rest) != "bye\n" || cmd.ProcessState.ExitCode() != 7 {
+	_ = cmd.Wait()
+	if string(rest) != "bye\n" || cmd.ProcessState.ExitCode() != 7 {
 		t.Errorf("%q %v", rest, cmd.ProcessState)
 	}
 }
@@ -118,7 +119,8 @@ func TestTCP(t *testing.T) {
 	for _, want := range []string{"open\nopen\nopen\n", "closed\nclosed\nclosed\n"} {
 		out, err := command(t, "-c", `try() { if eval "$1"; then echo open; else echo closed; fi; }
 			try ":> `+path+`"; try "echo > `+path+`"; try ": < `+path+`"`).Output()
-		if _ = l.Close(); string(out) != want || err != nil {
+		_ = l.Close()
+		if string(out) != want || err != nil {
 			t.Errorf("%q, %v", out, err)
 		}
 	}
