@@ -161,12 +161,13 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 		} else if i == dropPage || !c.drop(h, p, out) {
 			out.Next = p.row()
 			break
-		}
-		c.markIncomplete(b, showing)
-		if r.Prefix == "" {
-			loseStates(h, p.removed.index, rm.GetTimeNs())
 		} else {
-			h.PurgedIndex = max(h.PurgedIndex, p.removed.index)
+			c.markIncomplete(b, showing)
+			if r.Prefix == "" {
+				loseStates(h, p.removed.index, rm.GetTimeNs())
+			} else {
+				h.PurgedIndex = max(h.PurgedIndex, p.removed.index)
+			}
 		}
 		if out.Objects > dropped && len(blocks) > 0 {
 			firstBlocks = append(firstBlocks, blocks[0].Id)
