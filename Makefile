@@ -13,13 +13,7 @@ VERSION ?= $(shell git describe --tags --exact-match 2>/dev/null || echo $(NEXT_
 endif
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 SERVERS := om datanode s3g
-# Tests read LDFLAGS, SERVER_LDFLAGS and GOFLAGS from this file, so that they run the programs that ship.
 LDFLAGS := -s -w -X $(MODULE)/internal/version.release=$(VERSION)
-# A server of a cluster wakes up thousands of times a second. After each wake-up the monitor thread of
-# Go's runtime polls every 20 µs, which takes a quarter of the CPU time of a small request. With this
-# setting it settles at 10 ms. docs/decisions/2026-12-21-quiet-monitor-thread.md has the measurements.
-QUIET_MONITOR := -X runtime.godebugDefault=schedtrace=2147483647
-SERVER_LDFLAGS := $(LDFLAGS) $(QUIET_MONITOR)
 # Static programs, and one build of each package for programs, tests and lint. The linker drops debug
 # information from programs and tests, so the compiler need not write it.
 export CGO_ENABLED := 0
@@ -44,15 +38,13 @@ patched: go.work ## only the patched copy of badger, which a plain go build or g
 
 build: ## static binaries in bin/
 	@mkdir -p bin
-	go build -ldflags '$(SERVER_LDFLAGS)' -o bin/ $(SERVERS:%=./cmd/%)
-	go build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/ozone
+	go build -ldflags '$(LDFLAGS)' -o bin/ $(SERVERS:%=./cmd/%) ./cmd/ozone
 
 image: build ## the images mini-ozone:latest and mini-ozone:nonroot, FROM scratch
 	docker build --quiet --tag mini-ozone:latest --target root --file compose/Dockerfile .
 	docker build --quiet --tag mini-ozone:nonroot --target nonroot --file compose/Dockerfile .
 
 dist: export LDFLAGS := $(LDFLAGS)
-dist: export SERVER_LDFLAGS := $(SERVER_LDFLAGS)
 dist: export VERSION := $(VERSION)
 dist: ## archives, Debian packages, SBOMs and checksums in dist/, the same bytes for the same commit
 	release/dist
@@ -122,7 +114,7 @@ sim-bugs: ## show that the simulation finds each of the deliberate bugs
 
 chaos: ## load under faults for DURATION (10m), replayable by SEED; CHAOS has more flags
 	@mkdir -p bin/failpoints
-	go build -tags failpoints -ldflags '$(SERVER_LDFLAGS)' -o bin/failpoints/ $(SERVERS:%=./cmd/%)
+	go build -tags failpoints -ldflags '$(LDFLAGS)' -o bin/failpoints/ $(SERVERS:%=./cmd/%)
 	go run ./integration/chaos/run -bin bin/failpoints -duration $(or $(DURATION),10m) -seed $(or $(SEED),0) $(CHAOS)
 
 fuzz-short: ## every fuzz target for FUZZTIME (10s)

@@ -120,11 +120,6 @@ func linkWithClock(ctx context.Context, dir, program, clock string) error {
 	if err := os.WriteFile(importcfg, []byte(config.String()), 0o644); err != nil {
 		return err
 	}
-	ldflags, err := makeVariable(ctx, "SERVER_LDFLAGS")
-	if err != nil {
-		return err
-	}
-	args := append([]string{"tool", "link"}, strings.Fields(ldflags)...)
-	_, err = goCommand(ctx, append(args, "-importcfg", importcfg, "-o", filepath.Join(dir, program), main)...)
+	_, err = goCommand(ctx, "tool", "link", "-s", "-w", "-importcfg", importcfg, "-o", filepath.Join(dir, program), main)
 	return err
 }

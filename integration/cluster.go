@@ -39,25 +39,21 @@ var servers = []string{"om", "datanode", "s3g"}
 // Build compiles om, datanode and s3g into dir as `make build` does, with further flags for the go
 // command such as "-tags=failpoints".
 func Build(ctx context.Context, dir string, flags ...string) error {
-	return compile(ctx, dir, servers, "SERVER_LDFLAGS", flags...)
+	return compile(ctx, dir, servers, flags...)
 }
 
 // BuildAll is like Build, and also compiles ozone.
 func BuildAll(ctx context.Context, dir string) error {
-	return errors.Join(Build(ctx, dir), compile(ctx, dir, []string{"ozone"}, "LDFLAGS"))
+	return compile(ctx, dir, append([]string{"ozone"}, servers...))
 }
 
-// compile builds programs with the linker flags in a variable of the Makefile.
-func compile(ctx context.Context, dir string, programs []string, variable string, flags ...string) error {
-	ldflags, err := makeVariable(ctx, variable)
-	if err != nil {
-		return err
-	}
-	args := append([]string{"build", "-ldflags", ldflags, "-o", dir + string(filepath.Separator)}, flags...)
+// compile builds programs without symbol tables, which links faster.
+func compile(ctx context.Context, dir string, programs []string, flags ...string) error {
+	args := append([]string{"build", "-ldflags", "-s -w", "-o", dir + string(filepath.Separator)}, flags...)
 	for _, program := range programs {
 		args = append(args, modulePath+"/cmd/"+program)
 	}
-	_, err = goCommand(ctx, args...)
+	_, err := goCommand(ctx, args...)
 	return err
 }
 

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
 )
 
@@ -37,25 +35,4 @@ func goCommand(ctx context.Context, args ...string) (string, error) {
 func moduleRoot(ctx context.Context) (string, error) {
 	root, err := goCommand(ctx, "list", "-m", "-f", "{{.Dir}}", modulePath)
 	return strings.TrimSpace(root), err
-}
-
-// makeVariable returns the value of a variable of the Makefile, for a build without a version. It does not run
-// make, which may be missing, and which would switch to the patched badger while go test is still compiling.
-func makeVariable(ctx context.Context, name string) (string, error) {
-	root, err := moduleRoot(ctx)
-	if err != nil {
-		return "", err
-	}
-	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
-	if err != nil {
-		return "", err
-	}
-	values, reference := map[string]string{}, regexp.MustCompile(`\$\(\w+\)`)
-	for _, m := range regexp.MustCompile(`(?m)^(?:export )?(\w+) +[:+]= (.*)`).FindAllStringSubmatch(string(makefile), -1) {
-		values[m[1]] = reference.ReplaceAllStringFunc(m[2], func(r string) string { return values[strings.Trim(r, "$()")] })
-	}
-	if values[name] == "" {
-		return "", fmt.Errorf("the Makefile has no %s", name)
-	}
-	return values[name], nil
 }

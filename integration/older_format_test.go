@@ -56,7 +56,7 @@ func describeTree(t *testing.T, dir string) map[string]string {
 }
 
 // TestOlderDataAreRefusedUntouched: each program and command that gets a directory or a backup of an older build ends
-// with one line that gives the ways out, and has not even created a lock file.
+// with one line that gives the reason, and has not even created a lock file.
 func TestOlderDataAreRefusedUntouched(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -94,7 +94,7 @@ func TestOlderDataAreRefusedUntouched(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		cancel()
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-		for _, want := range []string{dir, "23301cf4", "ozone s3 import", "docker-compose down --volumes"} {
+		for _, want := range []string{dir, "format of an unpublished build", "left as they are"} {
 			if err == nil || !strings.Contains(lines[len(lines)-1], want) {
 				t.Errorf("%s ends with %v, and its last line lacks %q:\n%s", command, err, want, out)
 				break

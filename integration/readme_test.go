@@ -85,8 +85,7 @@ const goImageLabel = "mini-ozone.test=go"
 // packages. Go uses one only if its source files are the same, so a file that the Dockerfile omits is still noticed.
 func goImage(t *testing.T) string {
 	t.Helper()
-	flags, err := makeVariable(t.Context(), "GOFLAGS") // make in the image finds only packages compiled with these
-	check(t, err)
+	flags := goFlagsOfMake(t) // make in the image finds only packages compiled with these
 	lines := func(args ...string) []string {
 		out, err := goCommand(t.Context(), args...)
 		check(t, err)
@@ -139,6 +138,19 @@ module {{.GoMod}}{{end}}{{end}}`
 	}
 	t.Cleanup(func() { _ = exec.Command("docker", "rmi", "--force", name).Run() })
 	return name
+}
+
+// goFlagsOfMake returns the flags that make passes to every go command.
+func goFlagsOfMake(t *testing.T) string {
+	t.Helper()
+	root, err := moduleRoot(t.Context())
+	check(t, err)
+	// Without --old-file, make could switch to the patched badger while go test is still compiling.
+	cmd := exec.CommandContext(t.Context(), "make", "--silent", "--old-file=go.work", "print-GOFLAGS")
+	cmd.Dir, cmd.Env = root, []string{"PATH=" + os.Getenv("PATH")}
+	flags, err := cmd.Output()
+	check(t, err)
+	return string(flags)
 }
 
 // filesForThePatch returns the files in Go's module cache that only the build with the patch of badger needs: the

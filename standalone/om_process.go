@@ -309,7 +309,7 @@ func (o *omOutput) Write(p []byte) (int, error) {
 	for line := range strings.Lines(strings.TrimSpace(text[:end])) {
 		previous := o.last
 		o.last = strings.TrimSpace(line)
-		if o.panic != "" || strings.HasPrefix(line, "SCHED ") { // QUIET_MONITOR
+		if o.panic != "" {
 			o.log.Debug().Msg(o.last)
 			continue
 		}

@@ -20,7 +20,7 @@ import (
 func TestOutputOfOMInPieces(t *testing.T) {
 	var logged strings.Builder
 	o := &omOutput{log: zerolog.New(&logged).Level(zerolog.WarnLevel)}
-	for _, piece := range []string{"SCHED ", "0", "ms: gomaxprocs=", "2", "\n", "\npanic: ", "it ", "broke"} {
+	for _, piece := range []string{"\npanic: ", "it ", "broke"} {
 		if n, err := o.Write([]byte(piece)); n != len(piece) || err != nil {
 			t.Fatal(n, err)
 		}

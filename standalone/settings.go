@@ -28,8 +28,7 @@ func WhyUnused(key string) string {
 	case isOneOf("ozone.om.service.ids", "ozone.om.internal.service.id", "ozone.om.nodes", "ozone.om.ratis.port",
 		"ozone.om.address.", "ozone.om.http-address."):
 		return "the command line of this store says where its metadata servers are"
-	case isOneOf("hdds.container.ipc.port", "hdds.datanode.http-address", "hdds.datanode.use.datanode.hostname",
-		"ozone.client.read.short-circuit", "ozone.domain.socket.path"):
+	case isOneOf("hdds.container.ipc.port", "hdds.datanode.http-address", "hdds.datanode.use.datanode.hostname"):
 		return "the datanodes of this store run in the process of its gateway"
 	}
 	return ""

@@ -9,7 +9,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/minio/image"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/root"
@@ -17,9 +16,6 @@ import (
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "server" {
-		runtime.LockOSThread() // stay on the first thread, for daemon.RestartWithQuietMonitor
-	}
 	publicroots.Trust()
 	code, ok := image.Run(filepath.Base(os.Args[0]), os.Args[1:])
 	if !ok {

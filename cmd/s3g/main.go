@@ -16,7 +16,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
-	"github.com/mini-ozone/mini-ozone/internal/system/fdpass"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
@@ -63,7 +62,7 @@ func open(_ context.Context, c *conf.Config, traces trace.TracerProvider, log ze
 	if err != nil {
 		return nil, err
 	}
-	nodes := dnclient.NewPool(dnclient.Options{RPC: network, FileSocket: fdpass.FromConf(c)})
+	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
 	store := client.New(om, nodes, s3g.ClientFromConf(c))
 	g := &gateway{leader: om, parts: daemon.Closers{om.Close, nodes.Close, store.Close}}
 	settings, source := backup.FromConf(c), backup.Store{Client: store, OMs: backup.Sources(om.OMs())}

@@ -25,11 +25,12 @@ type container struct {
 	id   uint64 // name.Container
 	name LogID
 	salt uint64
-	born uint64   // see format.FileHeader
-	key  [16]byte // see dnpb.BlockLocation
-	disk *disk
-	file vfs.File
-	opt  *Options
+	born uint64 // see format.FileHeader
+	// cacheKey is random, and distinguishes this file from all others in the disk's cache of manifests.
+	cacheKey [16]byte
+	disk     *disk
+	file     vfs.File
+	opt      *Options
 
 	appendLock  chan struct{} // capacity 1
 	rebuildLock chan struct{} // capacity 1; held during a repair or a compaction
@@ -106,7 +107,7 @@ func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container 
 	c.setHeader(h)
 	c.index.pieces = h.Shard != 0
 	s.shards.Store(c.name.Shard, nil)
-	_, _ = rand.Read(c.key[:]) // never fails
+	_, _ = rand.Read(c.cacheKey[:]) // never fails
 	return c
 }
 

@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
@@ -209,12 +208,6 @@ func (f monitoredFile) Prefetch(off, n int64) error {
 func (f monitoredFile) DropCache(off, n int64) error {
 	defer f.d.startOp()()
 	return f.File.DropCache(off, n) // a hint
-}
-
-func (f monitoredFile) Reopen() (*os.File, error) {
-	defer f.d.startOp()()
-	r, err := f.File.Reopen()
-	return r, f.d.noteReadError(err)
 }
 
 func (f monitoredFile) Close() error {

@@ -98,9 +98,6 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte,
 	}
 	response := newResponse(req, m, from, to, buf)
 	response.DiskHasClients = req.GetPaced() && c.disk.hasClients()
-	if req.GetWantLocation() {
-		response.Location = c.location(m.Pieces)
-	}
 	return response, nil
 }
 
@@ -219,13 +216,13 @@ const maxManifests = 256
 
 // manifestKey names a block in a log.
 type manifestKey struct {
-	file  [16]byte // its key, see dnpb.BlockLocation
+	file  [16]byte // container.cacheKey
 	place uint64   // that of the row
 }
 
 // rememberedManifest is like readManifest, but prefers what the disk remembers.
 func (c *container) rememberedManifest(file io.ReaderAt, r row) (format.Manifest, error) {
-	return c.disk.manifest(manifestKey{c.key, r.place}, uint64(r.length), func() (format.Manifest, error) {
+	return c.disk.manifest(manifestKey{c.cacheKey, r.place}, uint64(r.length), func() (format.Manifest, error) {
 		return c.readManifest(file, r)
 	})
 }

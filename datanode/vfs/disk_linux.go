@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -68,15 +67,6 @@ func (d diskFile) PunchHole(off, n int64) error {
 		return d.writeZeros(off, n)
 	}
 	return err
-}
-
-// Reopen implements File. The file may have another name by now, or none.
-func (d diskFile) Reopen() (f *os.File, err error) {
-	err = d.control("reopen", func(fd int) (err error) {
-		f, err = open("/proc/self/fd/"+strconv.Itoa(fd), os.O_RDONLY)
-		return err
-	})
-	return f, err
 }
 
 func (d diskFile) DropCache(off, n int64) error {

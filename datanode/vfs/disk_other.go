@@ -3,7 +3,6 @@
 package vfs
 
 import (
-	"errors"
 	"os"
 )
 
@@ -29,6 +28,3 @@ func (diskFile) Prefetch(off, n int64) error { return nil }
 
 // DropCache implements File. It does nothing, because it is only a hint.
 func (diskFile) DropCache(off, n int64) error { return nil }
-
-// Reopen implements File.
-func (diskFile) Reopen() (*os.File, error) { return nil, errors.ErrUnsupported }

@@ -14,7 +14,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"path"
 	"syscall"
 )
@@ -82,9 +81,6 @@ type File interface {
 	// DropCache removes the range, which must be durable, from memory, so that the next reads
 	// come from the disk. It is a hint.
 	DropCache(off, n int64) error
-	// Reopen opens the same file for reading only, to pass it to another process. The error is
-	// errors.ErrUnsupported if the system does not support this.
-	Reopen() (*os.File, error)
 }
 
 // Usage is the space of a file system in bytes. Free is what the datanode may still use.

@@ -67,7 +67,7 @@ func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc 
 	off uint64) ([]uint32, error) {
 	f, block := &r.fetcher, &commonpb.Block{Id: &commonpb.BlockID{Container: r.ID, Local: local},
 		BlockLength: length, Crc32C: crc, Token: r.token}
-	f.block, f.list, f.stripes, f.tried = block, nil, nil, true // a read of the file would not set the list
+	f.block, f.list, f.stripes = block, nil, nil
 	for len(dst) > 0 {
 		n := min(len(dst), f.c.cfg.ChunkSize)
 		ch, err := f.fetch(ctx, piece{block: block, replicas: r.replicas, from: off, to: off + uint64(n)})

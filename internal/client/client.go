@@ -4,7 +4,6 @@ package client
 
 import (
 	"context"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/system/fdpass"
 )
 
 // Client stores and reads objects. It is safe for concurrent use; a process
@@ -42,7 +40,6 @@ type Client struct {
 	calls  chan func()    // on datanodes, for idle goroutines: see start
 	idle   atomic.Int32   // goroutines that wait for calls
 
-	readCached func(*os.File, []byte, int64) bool // fdpass.ReadCached, which tests replace
 }
 
 // New returns a client of one cluster. cfg must be valid.
@@ -55,7 +52,6 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 		started: time.Now(), health: &health{avoidFor: cfg.AvoidFor},
 		reports: make(chan struct{}, maxReports), calls: make(chan func()),
 		uploads: fairqueue.New(cfg.Memory.Uploads()), inTransit: fairqueue.New(cfg.Memory.InTransit()),
-		readCached: fdpass.ReadCached,
 	}
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}
 	c.inFlight.charged = map[UsageScope]int64{}

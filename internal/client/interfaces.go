@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"os"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -32,10 +31,6 @@ type Blocks interface {
 
 // LocalBlocks is a Blocks whose datanode may be on the same machine.
 type LocalBlocks interface {
-	// OpenFile opens the file that contains a committed block, for reading. The response gives the location of the
-	// block in it, and the checksums of the whole block. The caller closes the file. The error is
-	// errors.ErrUnsupported if the datanode is on another machine.
-	OpenFile(ctx context.Context, req *dnpb.ReadRequest) (*dnpb.ReadResponse, *os.File, error)
 	// LocalAndIdle reports whether the datanode is known to be on this machine, and serves no call of this client.
 	LocalAndIdle() bool
 }

@@ -196,9 +196,6 @@ func (r *objectReader) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.wg.Wait()
-	for i := range r.fetchers {
-		r.fetchers[i].closeLocal()
-	}
 	for _, p := range r.pending {
 		p.drop()
 	}

@@ -23,9 +23,6 @@ type fetcher struct {
 	block  *commonpb.Block // the block that list belongs to
 	list   *unitList
 	now    map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
-	local  *localBlock               // the open file of block; nil: it is read over the network
-	tried  bool                      // whether opening the file was tried
-	first  *commonpb.Node            // is read from first, unless it is slow
 
 	stripes *StripeReader // of block, if its container is encoded
 	renewed placedBlock   // the last block that has needed a new token
@@ -45,18 +42,10 @@ type response struct {
 // container.
 func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	if f.block != p.block {
-		f.closeLocal()
-		f.block, f.list, f.tried, f.first, f.stripes = p.block, nil, false, nil, nil
+		f.block, f.list, f.stripes = p.block, nil, nil
 	}
 	if now := f.now[p.block.GetId().GetContainer()]; now != nil {
 		p.replicas = now
-	}
-	if !f.tried && !p.encoded() && p.to-p.from >= minLocal {
-		f.tried = true
-		f.openLocal(ctx, p)
-	}
-	if ch := f.readLocal(ctx, p); ch != nil {
-		return ch, nil
 	}
 	var err error
 	for round := range readRounds {
@@ -86,7 +75,7 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 	if p.encoded() {
 		return f.readStripes(ctx, p)
 	}
-	order := f.order(p)
+	order := f.c.readOrder(p.replicas.GetNodes())
 	if len(order) == 0 {
 		return response{}, ozerr.New(ozerr.Unavailable, "block %d/%d has no known replica",
 			p.block.GetId().GetContainer(), p.block.GetId().GetLocal())

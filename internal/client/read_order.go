@@ -39,20 +39,3 @@ func (c *Client) localAndIdle(n *commonpb.Node) bool {
 	node, ok := c.nodes.Node(n).(LocalBlocks)
 	return ok && node.LocalAndIdle()
 }
-
-// order returns the datanodes of p in the order in which to try them.
-func (f *fetcher) order(p piece) []*commonpb.Node {
-	order := f.c.readOrder(p.replicas.GetNodes())
-	if f.first != nil && !f.c.health.isSlow(f.first.GetId()) {
-		return moveFirst(order, f.first)
-	}
-	return order
-}
-
-// moveFirst returns nodes with n at the beginning, if it is among them.
-func moveFirst(nodes []*commonpb.Node, n *commonpb.Node) []*commonpb.Node {
-	if i := slices.Index(nodes, n); i > 0 {
-		return slices.Concat(nodes[i:i+1], nodes[:i], nodes[i+1:])
-	}
-	return nodes
-}

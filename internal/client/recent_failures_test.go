@@ -11,7 +11,6 @@ type namedNodes struct{}
 
 type namedNode struct {
 	Blocks
-	LocalBlocks
 	id string
 }
 

@@ -310,13 +310,6 @@ var keys = []Key{
 	{Name: "ozone.block.deleting.service.interval", Kind: KindDuration, Default: "1m", Unstable: true,
 		Doc: "How often the metadata server sends the blocks of deleted keys to datanodes. " +
 			"With a backlog, or while space is short, it does so every second."},
-	{Name: "ozone.client.read.short-circuit", Kind: KindBool, Default: "true",
-		Doc: "Gateways read large blocks directly from the files of datanodes on the same machine. " +
-			"(Ozone's default is false.)"},
-	{Name: "ozone.domain.socket.path", Kind: KindString, Default: "@mini-ozone",
-		Doc: "Unix socket for ozone.client.read.short-circuit, to which each datanode adds its id. " +
-			"A path needs a directory that datanodes and gateways share. " +
-			"With @ they need no directory, but must be in the same network namespace."},
 	{Name: "ozone.key.deleting.limit.per.task", Kind: KindInt, Default: "50000", Min: "1", Max: "100000000",
 		Unstable: true,
 		Doc: "Maximum number of blocks whose deletion the metadata server orders in one run of " +

@@ -16,16 +16,13 @@ const (
 	// Version is the format of this build, and the first that a release has. Directories, backups and the first bytes
 	// of connections state it where older builds look, so these builds refuse them too.
 	Version = 2
-	// Older is the format of the builds up to LastOlderBuild.
+	// Older is the format of the unpublished builds before the first release.
 	Older = 1
-	// LastOlderBuild is the commit of the last build that has the older format.
-	LastOlderBuild = "23301cf4"
 )
 
 // ErrOlder is wrapped by the error for a directory or a backup in the older format.
-var ErrOlder = errors.New("the data have the format of an older build, and were left as they are. To keep them, " +
-	"run the build of commit " + LastOlderBuild + ` and copy them into a new store with "ozone s3 import". ` +
-	`If the data of a compose cluster do not matter, run "docker-compose down --volumes"`)
+var ErrOlder = errors.New("the data have the format of an unpublished build, which this version cannot read; " +
+	"they were left as they are")
 
 // CheckDir returns ErrOlder if an older build has used dir: as the directory of an om or a datanode, as the parent of
 // the slots of datanodes, or as a folder of a store. It only reads. Call it before anything is written to dir, even a

@@ -70,8 +70,7 @@ func expectPreface(r io.Reader, mode byte) error {
 	case mode == modeSecure && bytes.Equal(got[:], preface(modeOpen)):
 		return ozerr.New(ozerr.AdminKeyRefused, "the peer is in open mode and has no admin key, but this side has one")
 	case string(got[:4]) == "MOZR" && got[5] == dataformat.Older:
-		return ozerr.New(ozerr.InvalidRequest, "the peer runs the build of commit %s or an older one, "+
-			"which cannot work together with this build", dataformat.LastOlderBuild)
+		return ozerr.New(ozerr.InvalidRequest, "the peer runs an unpublished build, which this version cannot work with")
 	}
 	return ozerr.New(ozerr.InvalidRequest, "unexpected protocol preface %x", got)
 }

@@ -437,7 +437,7 @@ func TestIdleServerDropsSilentPeers(t *testing.T) {
 func TestPeerOfAnOlderBuildIsNamed(t *testing.T) {
 	for _, mode := range []byte{modeOpen, modeSecure} {
 		err := expectPreface(bytes.NewReader([]byte{'M', 'O', 'Z', 'R', 0, 1, 0, mode}), mode)
-		if err == nil || !strings.Contains(err.Error(), "23301cf4") {
+		if err == nil || !strings.Contains(err.Error(), "unpublished build") {
 			t.Errorf("mode %d: %v", mode, err)
 		}
 	}

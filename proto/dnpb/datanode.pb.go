@@ -130,7 +130,7 @@ func (x ListBlocksRequest_Inspection) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListBlocksRequest_Inspection.Descriptor instead.
 func (ListBlocksRequest_Inspection) EnumDescriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{6, 0}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{4, 0}
 }
 
 // WriteRequest ("dn.Write") appends the payload to an uncommitted block.
@@ -344,9 +344,7 @@ type ReadRequest struct {
 	Token         []byte `protobuf:"bytes,5,opt,name=token,proto3" json:"token,omitempty"`
 	Node          string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`                                  // as in WriteRequest
 	ProgressMs    uint32 `protobuf:"varint,170,opt,name=progress_ms,json=progressMs,proto3" json:"progress_ms,omitempty"` // as in WriteRequest
-	// Return where the block is, for a client on the same machine that reads it directly.
-	WantLocation bool   `protobuf:"varint,171,opt,name=want_location,json=wantLocation,proto3" json:"want_location,omitempty"`
-	Shard        uint32 `protobuf:"varint,7,opt,name=shard,proto3" json:"shard,omitempty"` // as in WriteRequest; offset and length are then those in the piece
+	Shard         uint32 `protobuf:"varint,7,opt,name=shard,proto3" json:"shard,omitempty"`                               // as in WriteRequest; offset and length are then those in the piece
 	// The read is for a rebuild or a conversion, so it gives way to clients.
 	Background bool `protobuf:"varint,8,opt,name=background,proto3" json:"background,omitempty"`
 	// The caller gives way to clients by itself. The read does not wait for them, and does not count as theirs.
@@ -434,13 +432,6 @@ func (x *ReadRequest) GetProgressMs() uint32 {
 	return 0
 }
 
-func (x *ReadRequest) GetWantLocation() bool {
-	if x != nil {
-		return x.WantLocation
-	}
-	return false
-}
-
 func (x *ReadRequest) GetShard() uint32 {
 	if x != nil {
 		return x.Shard
@@ -468,9 +459,8 @@ type ReadResponse struct {
 	BlockLength   uint64                 `protobuf:"varint,2,opt,name=block_length,json=blockLength,proto3" json:"block_length,omitempty"`
 	Unit          uint32                 `protobuf:"varint,3,opt,name=unit,proto3" json:"unit,omitempty"` // bytes per checksum unit (the last may be shorter)
 	// CRC32C of each unit that the payload covers, or of the whole block with want_checksums.
-	Checksums      []uint32       `protobuf:"fixed32,4,rep,packed,name=checksums,proto3" json:"checksums,omitempty"`
-	Location       *BlockLocation `protobuf:"bytes,171,opt,name=location,proto3" json:"location,omitempty"`                                    // with want_location
-	DiskHasClients bool           `protobuf:"varint,5,opt,name=disk_has_clients,json=diskHasClients,proto3" json:"disk_has_clients,omitempty"` // with paced
+	Checksums      []uint32 `protobuf:"fixed32,4,rep,packed,name=checksums,proto3" json:"checksums,omitempty"`
+	DiskHasClients bool     `protobuf:"varint,5,opt,name=disk_has_clients,json=diskHasClients,proto3" json:"disk_has_clients,omitempty"` // with paced
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -533,125 +523,11 @@ func (x *ReadResponse) GetChecksums() []uint32 {
 	return nil
 }
 
-func (x *ReadResponse) GetLocation() *BlockLocation {
-	if x != nil {
-		return x.Location
-	}
-	return nil
-}
-
 func (x *ReadResponse) GetDiskHasClients() bool {
 	if x != nil {
 		return x.DiskHasClients
 	}
 	return false
-}
-
-// BlockLocation says where in the container's log a block is. The datanode passes the open log
-// to a process on the same machine that sends the container's id (8 bytes, big endian) and the
-// key to its Unix socket. The key is secret, so only callers that were permitted to read have it.
-type BlockLocation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`       // 16 bytes, new for each log
-	Pieces        []*BlockPiece          `protobuf:"bytes,2,rep,name=pieces,proto3" json:"pieces,omitempty"` // in order
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *BlockLocation) Reset() {
-	*x = BlockLocation{}
-	mi := &file_dnpb_datanode_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *BlockLocation) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*BlockLocation) ProtoMessage() {}
-
-func (x *BlockLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use BlockLocation.ProtoReflect.Descriptor instead.
-func (*BlockLocation) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *BlockLocation) GetKey() []byte {
-	if x != nil {
-		return x.Key
-	}
-	return nil
-}
-
-func (x *BlockLocation) GetPieces() []*BlockPiece {
-	if x != nil {
-		return x.Pieces
-	}
-	return nil
-}
-
-type BlockPiece struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Offset        uint64                 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
-	Length        uint32                 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *BlockPiece) Reset() {
-	*x = BlockPiece{}
-	mi := &file_dnpb_datanode_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *BlockPiece) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*BlockPiece) ProtoMessage() {}
-
-func (x *BlockPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use BlockPiece.ProtoReflect.Descriptor instead.
-func (*BlockPiece) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *BlockPiece) GetOffset() uint64 {
-	if x != nil {
-		return x.Offset
-	}
-	return 0
-}
-
-func (x *BlockPiece) GetLength() uint32 {
-	if x != nil {
-		return x.Length
-	}
-	return 0
 }
 
 // ListBlocksRequest ("dn.ListBlocks"): committed blocks of a container in order of local id.
@@ -670,7 +546,7 @@ type ListBlocksRequest struct {
 
 func (x *ListBlocksRequest) Reset() {
 	*x = ListBlocksRequest{}
-	mi := &file_dnpb_datanode_proto_msgTypes[6]
+	mi := &file_dnpb_datanode_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -682,7 +558,7 @@ func (x *ListBlocksRequest) String() string {
 func (*ListBlocksRequest) ProtoMessage() {}
 
 func (x *ListBlocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[6]
+	mi := &file_dnpb_datanode_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -695,7 +571,7 @@ func (x *ListBlocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlocksRequest.ProtoReflect.Descriptor instead.
 func (*ListBlocksRequest) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{6}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListBlocksRequest) GetContainer() uint64 {
@@ -759,7 +635,7 @@ type ListBlocksResponse struct {
 
 func (x *ListBlocksResponse) Reset() {
 	*x = ListBlocksResponse{}
-	mi := &file_dnpb_datanode_proto_msgTypes[7]
+	mi := &file_dnpb_datanode_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +647,7 @@ func (x *ListBlocksResponse) String() string {
 func (*ListBlocksResponse) ProtoMessage() {}
 
 func (x *ListBlocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[7]
+	mi := &file_dnpb_datanode_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +660,7 @@ func (x *ListBlocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlocksResponse.ProtoReflect.Descriptor instead.
 func (*ListBlocksResponse) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{7}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListBlocksResponse) GetBlocks() []*StoredBlock {
@@ -826,7 +702,7 @@ type StoredBlock struct {
 
 func (x *StoredBlock) Reset() {
 	*x = StoredBlock{}
-	mi := &file_dnpb_datanode_proto_msgTypes[8]
+	mi := &file_dnpb_datanode_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +714,7 @@ func (x *StoredBlock) String() string {
 func (*StoredBlock) ProtoMessage() {}
 
 func (x *StoredBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[8]
+	mi := &file_dnpb_datanode_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +727,7 @@ func (x *StoredBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBlock.ProtoReflect.Descriptor instead.
 func (*StoredBlock) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{8}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StoredBlock) GetLocal() uint64 {
@@ -887,7 +763,7 @@ type ScrubBackupRequest struct {
 
 func (x *ScrubBackupRequest) Reset() {
 	*x = ScrubBackupRequest{}
-	mi := &file_dnpb_datanode_proto_msgTypes[9]
+	mi := &file_dnpb_datanode_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +775,7 @@ func (x *ScrubBackupRequest) String() string {
 func (*ScrubBackupRequest) ProtoMessage() {}
 
 func (x *ScrubBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[9]
+	mi := &file_dnpb_datanode_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +788,7 @@ func (x *ScrubBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBackupRequest.ProtoReflect.Descriptor instead.
 func (*ScrubBackupRequest) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{9}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ScrubBackupRequest) GetNode() string {
@@ -939,7 +815,7 @@ type ScrubBackupResponse struct {
 
 func (x *ScrubBackupResponse) Reset() {
 	*x = ScrubBackupResponse{}
-	mi := &file_dnpb_datanode_proto_msgTypes[10]
+	mi := &file_dnpb_datanode_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +827,7 @@ func (x *ScrubBackupResponse) String() string {
 func (*ScrubBackupResponse) ProtoMessage() {}
 
 func (x *ScrubBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[10]
+	mi := &file_dnpb_datanode_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +840,7 @@ func (x *ScrubBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBackupResponse.ProtoReflect.Descriptor instead.
 func (*ScrubBackupResponse) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{10}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ScrubBackupResponse) GetDamage() string {
@@ -994,7 +870,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_dnpb_datanode_proto_msgTypes[11]
+	mi := &file_dnpb_datanode_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +882,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[11]
+	mi := &file_dnpb_datanode_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +895,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{11}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ProbeRequest) GetNode() string {
@@ -1052,7 +928,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_dnpb_datanode_proto_msgTypes[12]
+	mi := &file_dnpb_datanode_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +940,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[12]
+	mi := &file_dnpb_datanode_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +953,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{12}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ProbeResponse) GetHostname() string {
@@ -1109,7 +985,7 @@ type ContainerReport struct {
 
 func (x *ContainerReport) Reset() {
 	*x = ContainerReport{}
-	mi := &file_dnpb_datanode_proto_msgTypes[13]
+	mi := &file_dnpb_datanode_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +997,7 @@ func (x *ContainerReport) String() string {
 func (*ContainerReport) ProtoMessage() {}
 
 func (x *ContainerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[13]
+	mi := &file_dnpb_datanode_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1010,7 @@ func (x *ContainerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerReport.ProtoReflect.Descriptor instead.
 func (*ContainerReport) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{13}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ContainerReport) GetId() uint64 {
@@ -1259,7 +1135,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_dnpb_datanode_proto_msgTypes[14]
+	mi := &file_dnpb_datanode_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1147,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[14]
+	mi := &file_dnpb_datanode_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1160,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{14}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Heartbeat) GetNode() *commonpb.Node {
@@ -1499,7 +1375,7 @@ type OrderFailure struct {
 
 func (x *OrderFailure) Reset() {
 	*x = OrderFailure{}
-	mi := &file_dnpb_datanode_proto_msgTypes[15]
+	mi := &file_dnpb_datanode_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1387,7 @@ func (x *OrderFailure) String() string {
 func (*OrderFailure) ProtoMessage() {}
 
 func (x *OrderFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[15]
+	mi := &file_dnpb_datanode_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1400,7 @@ func (x *OrderFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderFailure.ProtoReflect.Descriptor instead.
 func (*OrderFailure) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{15}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OrderFailure) GetId() uint64 {
@@ -1573,7 +1449,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_dnpb_datanode_proto_msgTypes[16]
+	mi := &file_dnpb_datanode_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1461,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[16]
+	mi := &file_dnpb_datanode_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1474,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{16}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BadBlock) GetBlock() *commonpb.BlockID {
@@ -1634,7 +1510,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_dnpb_datanode_proto_msgTypes[17]
+	mi := &file_dnpb_datanode_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1522,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[17]
+	mi := &file_dnpb_datanode_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1535,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{17}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Disk) GetPath() string {
@@ -1752,7 +1628,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_dnpb_datanode_proto_msgTypes[18]
+	mi := &file_dnpb_datanode_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1764,7 +1640,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[18]
+	mi := &file_dnpb_datanode_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1777,7 +1653,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{18}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HeartbeatResponse) GetClusterId() string {
@@ -1877,7 +1753,7 @@ type TokenKey struct {
 
 func (x *TokenKey) Reset() {
 	*x = TokenKey{}
-	mi := &file_dnpb_datanode_proto_msgTypes[19]
+	mi := &file_dnpb_datanode_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1889,7 +1765,7 @@ func (x *TokenKey) String() string {
 func (*TokenKey) ProtoMessage() {}
 
 func (x *TokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[19]
+	mi := &file_dnpb_datanode_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1902,7 +1778,7 @@ func (x *TokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenKey.ProtoReflect.Descriptor instead.
 func (*TokenKey) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{19}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TokenKey) GetId() uint64 {
@@ -1943,7 +1819,7 @@ type BlockToken struct {
 
 func (x *BlockToken) Reset() {
 	*x = BlockToken{}
-	mi := &file_dnpb_datanode_proto_msgTypes[20]
+	mi := &file_dnpb_datanode_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +1831,7 @@ func (x *BlockToken) String() string {
 func (*BlockToken) ProtoMessage() {}
 
 func (x *BlockToken) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[20]
+	mi := &file_dnpb_datanode_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +1844,7 @@ func (x *BlockToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockToken.ProtoReflect.Descriptor instead.
 func (*BlockToken) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{20}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BlockToken) GetKey() uint64 {
@@ -2044,7 +1920,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_dnpb_datanode_proto_msgTypes[21]
+	mi := &file_dnpb_datanode_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +1932,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[21]
+	mi := &file_dnpb_datanode_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +1945,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{21}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Order) GetId() uint64 {
@@ -2181,7 +2057,7 @@ type ReconcileContainer struct {
 
 func (x *ReconcileContainer) Reset() {
 	*x = ReconcileContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[22]
+	mi := &file_dnpb_datanode_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2069,7 @@ func (x *ReconcileContainer) String() string {
 func (*ReconcileContainer) ProtoMessage() {}
 
 func (x *ReconcileContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[22]
+	mi := &file_dnpb_datanode_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2082,7 @@ func (x *ReconcileContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileContainer.ProtoReflect.Descriptor instead.
 func (*ReconcileContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{22}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReconcileContainer) GetContainer() uint64 {
@@ -2269,7 +2145,7 @@ type DeleteContainer struct {
 
 func (x *DeleteContainer) Reset() {
 	*x = DeleteContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[23]
+	mi := &file_dnpb_datanode_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2281,7 +2157,7 @@ func (x *DeleteContainer) String() string {
 func (*DeleteContainer) ProtoMessage() {}
 
 func (x *DeleteContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[23]
+	mi := &file_dnpb_datanode_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2294,7 +2170,7 @@ func (x *DeleteContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteContainer.ProtoReflect.Descriptor instead.
 func (*DeleteContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{23}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteContainer) GetContainer() uint64 {
@@ -2320,7 +2196,7 @@ type DeleteBlocks struct {
 
 func (x *DeleteBlocks) Reset() {
 	*x = DeleteBlocks{}
-	mi := &file_dnpb_datanode_proto_msgTypes[24]
+	mi := &file_dnpb_datanode_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2208,7 @@ func (x *DeleteBlocks) String() string {
 func (*DeleteBlocks) ProtoMessage() {}
 
 func (x *DeleteBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[24]
+	mi := &file_dnpb_datanode_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2221,7 @@ func (x *DeleteBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBlocks.ProtoReflect.Descriptor instead.
 func (*DeleteBlocks) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{24}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DeleteBlocks) GetBlocks() []*commonpb.BlockID {
@@ -2364,7 +2240,7 @@ type CloseContainer struct {
 
 func (x *CloseContainer) Reset() {
 	*x = CloseContainer{}
-	mi := &file_dnpb_datanode_proto_msgTypes[25]
+	mi := &file_dnpb_datanode_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2252,7 @@ func (x *CloseContainer) String() string {
 func (*CloseContainer) ProtoMessage() {}
 
 func (x *CloseContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[25]
+	mi := &file_dnpb_datanode_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2265,7 @@ func (x *CloseContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainer.ProtoReflect.Descriptor instead.
 func (*CloseContainer) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{25}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CloseContainer) GetContainer() uint64 {
@@ -2412,7 +2288,7 @@ type MetadataBackup struct {
 
 func (x *MetadataBackup) Reset() {
 	*x = MetadataBackup{}
-	mi := &file_dnpb_datanode_proto_msgTypes[26]
+	mi := &file_dnpb_datanode_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2300,7 @@ func (x *MetadataBackup) String() string {
 func (*MetadataBackup) ProtoMessage() {}
 
 func (x *MetadataBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_dnpb_datanode_proto_msgTypes[26]
+	mi := &file_dnpb_datanode_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2313,7 @@ func (x *MetadataBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataBackup.ProtoReflect.Descriptor instead.
 func (*MetadataBackup) Descriptor() ([]byte, []int) {
-	return file_dnpb_datanode_proto_rawDescGZIP(), []int{26}
+	return file_dnpb_datanode_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MetadataBackup) GetRecovery() uint64 {
@@ -2488,7 +2364,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05shard\x18\n" +
 	" \x01(\rR\x05shard\x12\x14\n" +
 	"\x05probe\x18\v \x01(\bR\x05probe\"\x0f\n" +
-	"\rWriteResponse\"\xcf\x02\n" +
+	"\rWriteResponse\"\xb1\x02\n" +
 	"\vReadRequest\x12+\n" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
@@ -2497,27 +2373,18 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05token\x18\x05 \x01(\fR\x05token\x12\x12\n" +
 	"\x04node\x18\x06 \x01(\tR\x04node\x12 \n" +
 	"\vprogress_ms\x18\xaa\x01 \x01(\rR\n" +
-	"progressMs\x12$\n" +
-	"\rwant_location\x18\xab\x01 \x01(\bR\fwantLocation\x12\x14\n" +
+	"progressMs\x12\x14\n" +
 	"\x05shard\x18\a \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
 	"background\x18\b \x01(\bR\n" +
 	"background\x12\x14\n" +
-	"\x05paced\x18\t \x01(\bR\x05paced\"\xf0\x01\n" +
+	"\x05paced\x18\t \x01(\bR\x05pacedJ\x06\b\xab\x01\x10\xac\x01\"\xbc\x01\n" +
 	"\fReadResponse\x12%\n" +
 	"\x0epayload_offset\x18\x01 \x01(\x04R\rpayloadOffset\x12!\n" +
 	"\fblock_length\x18\x02 \x01(\x04R\vblockLength\x12\x12\n" +
 	"\x04unit\x18\x03 \x01(\rR\x04unit\x12\x1c\n" +
-	"\tchecksums\x18\x04 \x03(\aR\tchecksums\x12:\n" +
-	"\blocation\x18\xab\x01 \x01(\v2\x1d.ozone.datanode.BlockLocationR\blocation\x12(\n" +
-	"\x10disk_has_clients\x18\x05 \x01(\bR\x0ediskHasClients\"U\n" +
-	"\rBlockLocation\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\fR\x03key\x122\n" +
-	"\x06pieces\x18\x02 \x03(\v2\x1a.ozone.datanode.BlockPieceR\x06pieces\"<\n" +
-	"\n" +
-	"BlockPiece\x12\x16\n" +
-	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
-	"\x06length\x18\x02 \x01(\rR\x06length\"\x9f\x02\n" +
+	"\tchecksums\x18\x04 \x03(\aR\tchecksums\x12(\n" +
+	"\x10disk_has_clients\x18\x05 \x01(\bR\x0ediskHasClientsJ\x06\b\xab\x01\x10\xac\x01\"\x9f\x02\n" +
 	"\x11ListBlocksRequest\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\x04R\tcontainer\x12\x1f\n" +
 	"\vafter_local\x18\x02 \x01(\x04R\n" +
@@ -2705,7 +2572,7 @@ func file_dnpb_datanode_proto_rawDescGZIP() []byte {
 }
 
 var file_dnpb_datanode_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_dnpb_datanode_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_dnpb_datanode_proto_goTypes = []any{
 	(ContainerState)(0),               // 0: ozone.datanode.ContainerState
 	(ListBlocksRequest_Inspection)(0), // 1: ozone.datanode.ListBlocksRequest.Inspection
@@ -2713,62 +2580,58 @@ var file_dnpb_datanode_proto_goTypes = []any{
 	(*WriteResponse)(nil),             // 3: ozone.datanode.WriteResponse
 	(*ReadRequest)(nil),               // 4: ozone.datanode.ReadRequest
 	(*ReadResponse)(nil),              // 5: ozone.datanode.ReadResponse
-	(*BlockLocation)(nil),             // 6: ozone.datanode.BlockLocation
-	(*BlockPiece)(nil),                // 7: ozone.datanode.BlockPiece
-	(*ListBlocksRequest)(nil),         // 8: ozone.datanode.ListBlocksRequest
-	(*ListBlocksResponse)(nil),        // 9: ozone.datanode.ListBlocksResponse
-	(*StoredBlock)(nil),               // 10: ozone.datanode.StoredBlock
-	(*ScrubBackupRequest)(nil),        // 11: ozone.datanode.ScrubBackupRequest
-	(*ScrubBackupResponse)(nil),       // 12: ozone.datanode.ScrubBackupResponse
-	(*ProbeRequest)(nil),              // 13: ozone.datanode.ProbeRequest
-	(*ProbeResponse)(nil),             // 14: ozone.datanode.ProbeResponse
-	(*ContainerReport)(nil),           // 15: ozone.datanode.ContainerReport
-	(*Heartbeat)(nil),                 // 16: ozone.datanode.Heartbeat
-	(*OrderFailure)(nil),              // 17: ozone.datanode.OrderFailure
-	(*BadBlock)(nil),                  // 18: ozone.datanode.BadBlock
-	(*Disk)(nil),                      // 19: ozone.datanode.Disk
-	(*HeartbeatResponse)(nil),         // 20: ozone.datanode.HeartbeatResponse
-	(*TokenKey)(nil),                  // 21: ozone.datanode.TokenKey
-	(*BlockToken)(nil),                // 22: ozone.datanode.BlockToken
-	(*Order)(nil),                     // 23: ozone.datanode.Order
-	(*ReconcileContainer)(nil),        // 24: ozone.datanode.ReconcileContainer
-	(*DeleteContainer)(nil),           // 25: ozone.datanode.DeleteContainer
-	(*DeleteBlocks)(nil),              // 26: ozone.datanode.DeleteBlocks
-	(*CloseContainer)(nil),            // 27: ozone.datanode.CloseContainer
-	(*MetadataBackup)(nil),            // 28: ozone.datanode.MetadataBackup
-	(*commonpb.BlockID)(nil),          // 29: ozone.common.BlockID
-	(*commonpb.Node)(nil),             // 30: ozone.common.Node
+	(*ListBlocksRequest)(nil),         // 6: ozone.datanode.ListBlocksRequest
+	(*ListBlocksResponse)(nil),        // 7: ozone.datanode.ListBlocksResponse
+	(*StoredBlock)(nil),               // 8: ozone.datanode.StoredBlock
+	(*ScrubBackupRequest)(nil),        // 9: ozone.datanode.ScrubBackupRequest
+	(*ScrubBackupResponse)(nil),       // 10: ozone.datanode.ScrubBackupResponse
+	(*ProbeRequest)(nil),              // 11: ozone.datanode.ProbeRequest
+	(*ProbeResponse)(nil),             // 12: ozone.datanode.ProbeResponse
+	(*ContainerReport)(nil),           // 13: ozone.datanode.ContainerReport
+	(*Heartbeat)(nil),                 // 14: ozone.datanode.Heartbeat
+	(*OrderFailure)(nil),              // 15: ozone.datanode.OrderFailure
+	(*BadBlock)(nil),                  // 16: ozone.datanode.BadBlock
+	(*Disk)(nil),                      // 17: ozone.datanode.Disk
+	(*HeartbeatResponse)(nil),         // 18: ozone.datanode.HeartbeatResponse
+	(*TokenKey)(nil),                  // 19: ozone.datanode.TokenKey
+	(*BlockToken)(nil),                // 20: ozone.datanode.BlockToken
+	(*Order)(nil),                     // 21: ozone.datanode.Order
+	(*ReconcileContainer)(nil),        // 22: ozone.datanode.ReconcileContainer
+	(*DeleteContainer)(nil),           // 23: ozone.datanode.DeleteContainer
+	(*DeleteBlocks)(nil),              // 24: ozone.datanode.DeleteBlocks
+	(*CloseContainer)(nil),            // 25: ozone.datanode.CloseContainer
+	(*MetadataBackup)(nil),            // 26: ozone.datanode.MetadataBackup
+	(*commonpb.BlockID)(nil),          // 27: ozone.common.BlockID
+	(*commonpb.Node)(nil),             // 28: ozone.common.Node
 }
 var file_dnpb_datanode_proto_depIdxs = []int32{
-	29, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
-	29, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
-	6,  // 2: ozone.datanode.ReadResponse.location:type_name -> ozone.datanode.BlockLocation
-	7,  // 3: ozone.datanode.BlockLocation.pieces:type_name -> ozone.datanode.BlockPiece
-	1,  // 4: ozone.datanode.ListBlocksRequest.inspect:type_name -> ozone.datanode.ListBlocksRequest.Inspection
-	10, // 5: ozone.datanode.ListBlocksResponse.blocks:type_name -> ozone.datanode.StoredBlock
-	0,  // 6: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
-	30, // 7: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
-	15, // 8: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
-	19, // 9: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
-	17, // 10: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
-	18, // 11: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
-	28, // 12: ozone.datanode.Heartbeat.backup:type_name -> ozone.datanode.MetadataBackup
-	15, // 13: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
-	29, // 14: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
-	23, // 15: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
-	21, // 16: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
-	29, // 17: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
-	26, // 18: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
-	27, // 19: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
-	24, // 20: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
-	25, // 21: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
-	30, // 22: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
-	29, // 23: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	27, // 0: ozone.datanode.WriteRequest.block:type_name -> ozone.common.BlockID
+	27, // 1: ozone.datanode.ReadRequest.block:type_name -> ozone.common.BlockID
+	1,  // 2: ozone.datanode.ListBlocksRequest.inspect:type_name -> ozone.datanode.ListBlocksRequest.Inspection
+	8,  // 3: ozone.datanode.ListBlocksResponse.blocks:type_name -> ozone.datanode.StoredBlock
+	0,  // 4: ozone.datanode.ContainerReport.state:type_name -> ozone.datanode.ContainerState
+	28, // 5: ozone.datanode.Heartbeat.node:type_name -> ozone.common.Node
+	13, // 6: ozone.datanode.Heartbeat.containers:type_name -> ozone.datanode.ContainerReport
+	17, // 7: ozone.datanode.Heartbeat.disks:type_name -> ozone.datanode.Disk
+	15, // 8: ozone.datanode.Heartbeat.failed_orders:type_name -> ozone.datanode.OrderFailure
+	16, // 9: ozone.datanode.Heartbeat.bad_blocks:type_name -> ozone.datanode.BadBlock
+	26, // 10: ozone.datanode.Heartbeat.backup:type_name -> ozone.datanode.MetadataBackup
+	13, // 11: ozone.datanode.Heartbeat.shards:type_name -> ozone.datanode.ContainerReport
+	27, // 12: ozone.datanode.BadBlock.block:type_name -> ozone.common.BlockID
+	21, // 13: ozone.datanode.HeartbeatResponse.orders:type_name -> ozone.datanode.Order
+	19, // 14: ozone.datanode.HeartbeatResponse.token_keys:type_name -> ozone.datanode.TokenKey
+	27, // 15: ozone.datanode.BlockToken.block:type_name -> ozone.common.BlockID
+	24, // 16: ozone.datanode.Order.delete_blocks:type_name -> ozone.datanode.DeleteBlocks
+	25, // 17: ozone.datanode.Order.close_container:type_name -> ozone.datanode.CloseContainer
+	22, // 18: ozone.datanode.Order.reconcile_container:type_name -> ozone.datanode.ReconcileContainer
+	23, // 19: ozone.datanode.Order.delete_container:type_name -> ozone.datanode.DeleteContainer
+	28, // 20: ozone.datanode.ReconcileContainer.sources:type_name -> ozone.common.Node
+	27, // 21: ozone.datanode.DeleteBlocks.blocks:type_name -> ozone.common.BlockID
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_dnpb_datanode_proto_init() }
@@ -2776,7 +2639,7 @@ func file_dnpb_datanode_proto_init() {
 	if File_dnpb_datanode_proto != nil {
 		return
 	}
-	file_dnpb_datanode_proto_msgTypes[21].OneofWrappers = []any{
+	file_dnpb_datanode_proto_msgTypes[19].OneofWrappers = []any{
 		(*Order_DeleteBlocks)(nil),
 		(*Order_CloseContainer)(nil),
 		(*Order_ReconcileContainer)(nil),
@@ -2788,7 +2651,7 @@ func file_dnpb_datanode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dnpb_datanode_proto_rawDesc), len(file_dnpb_datanode_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   27,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

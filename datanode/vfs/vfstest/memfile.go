@@ -1,10 +1,8 @@
 package vfstest
 
 import (
-	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -206,8 +204,6 @@ func allZero(p []byte) bool {
 func (f *memFile) DropCache(_, _ int64) error { return f.check("fadvise", false) }
 
 func (f *memFile) Prefetch(_, _ int64) error { return f.check("fadvise", false) }
-
-func (f *memFile) Reopen() (*os.File, error) { return nil, errors.ErrUnsupported }
 
 func (f *memFile) Close() error {
 	if f.closed.Swap(true) {

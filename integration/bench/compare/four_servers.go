@@ -114,16 +114,15 @@ func (m *machines) endpoint(port int) *bench.Server {
 func (m *machines) ozoneOptions(programs, dir string, port int) integration.Options {
 	bin, settings := splitSettings(programs)
 	maps.Copy(settings, map[string]string{
-		"mini.om.encoding.default":        "rs-2-2-1024k",
-		"ozone.client.read.short-circuit": "false",
-		"ozone.security.enabled":          "true",
-		"ozone.admin.key.file":            m.key("admin.key"),
-		"ozone.om.s3.secret.key.file":     m.key("secret.key"),
-		"mini.s3g.root.access.key":        bench.AccessKey,
-		"mini.s3g.root.secret.key":        bench.SecretKey,
-		"mini.s3g.tls.cert.file":          m.key("public.crt"),
-		"mini.s3g.tls.key.file":           m.key("private.key"),
-		"ozone.s3g.https-address":         fmt.Sprintf("%s:%d", m.addresses[0], port),
+		"mini.om.encoding.default":    "rs-2-2-1024k",
+		"ozone.security.enabled":      "true",
+		"ozone.admin.key.file":        m.key("admin.key"),
+		"ozone.om.s3.secret.key.file": m.key("secret.key"),
+		"mini.s3g.root.access.key":    bench.AccessKey,
+		"mini.s3g.root.secret.key":    bench.SecretKey,
+		"mini.s3g.tls.cert.file":      m.key("public.crt"),
+		"mini.s3g.tls.key.file":       m.key("private.key"),
+		"ozone.s3g.https-address":     fmt.Sprintf("%s:%d", m.addresses[0], port),
 	})
 	return integration.Options{
 		Bin: bin, Dir: dir, Conf: settings, OMs: 3, Datanodes: machineCount, Network: m.network,

@@ -12,7 +12,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
-	"github.com/mini-ozone/mini-ozone/internal/system/fdpass"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -21,8 +20,6 @@ import (
 type Options struct {
 	Timeout time.Duration // for calls with neither a deadline nor progress_ms; 0 means 10 s
 	RPC     rpc.ClientOptions
-	// FileSocket is Config.FileSocket of the datanodes; "": no files are read directly.
-	FileSocket string
 }
 
 // idleAfter is how long an unused datanode stays in a Pool. It is much longer than
@@ -63,9 +60,6 @@ func (p *Pool) find(key nodeKey) *Node {
 	if n == nil {
 		idle = p.removeIdle()
 		n = &Node{id: key.id, rpc: rpc.NewClient(key.address, p.opts.RPC), timeout: p.opts.Timeout}
-		if p.opts.FileSocket != "" && key.id != "" {
-			n.files = fdpass.Address(p.opts.FileSocket, key.id)
-		}
 		p.nodes[key] = n
 	}
 	n.used = p.now()
@@ -102,13 +96,15 @@ func (p *Pool) Close() error {
 // Node is one datanode.
 type Node struct {
 	id      string // "": any datanode at the address
-	files   string // its socket for files, if it is on this machine; "": not used
 	rpc     *rpc.Client
 	timeout time.Duration
 	used    time.Time // guarded by the pool's mu
 }
 
-var _ client.Blocks = (*Node)(nil)
+var (
+	_ client.Blocks      = (*Node)(nil)
+	_ client.LocalBlocks = (*Node)(nil)
+)
 
 // Write implements client.Blocks.
 func (n *Node) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
@@ -147,6 +143,9 @@ func (n *Node) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*dn
 	}
 	return &resp, nil
 }
+
+// LocalAndIdle implements client.LocalBlocks.
+func (n *Node) LocalAndIdle() bool { return n.rpc.Local() && n.rpc.Idle() }
 
 // LastSlowTransfer implements client.RemoteBlocks.
 func (n *Node) LastSlowTransfer() time.Time { return n.rpc.LastSlowTransfer() }

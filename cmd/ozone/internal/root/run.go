@@ -19,9 +19,6 @@ import (
 // Main runs a command line and returns its exit code. The first SIGINT or
 // SIGTERM ends the command in order, a second one kills the process.
 func Main(args []string) int {
-	if len(args) > 0 && args[0] == "server" {
-		daemon.RestartWithQuietMonitor()
-	}
 	daemon.SpareProcs() // for "local run"
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// Signals within the first second count as one: timeout(1) sends its signal to the
