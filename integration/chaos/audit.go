@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"sync"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 // readers is the number of keys that the audit reads concurrently.
@@ -81,8 +83,8 @@ func (r *run) readAll(ctx context.Context) (map[string]int, error) {
 // readOne reads a key until it gets a response. It returns the version, or -1 if the key has none of
 // its possible versions.
 func (r *run) readOne(ctx context.Context, i int, c *client, o *object) int {
-	var a *answer
-	err := r.eventually(ctx, func() *answer {
+	var a s3raw.Response
+	err := r.eventually(ctx, func() s3raw.Response {
 		a = r.s3.do(ctx, i, request{method: http.MethodGet, path: objectPath(o.name)})
 		return a
 	})
@@ -91,12 +93,12 @@ func (r *run) readOne(ctx context.Context, i int, c *client, o *object) int {
 		return -1
 	}
 	v := absent
-	if a.ok() {
-		v = c.versionOf(o, a.body)
+	if a.OK() {
+		v = c.versionOf(o, a.Body)
 	}
 	switch {
 	case v < 0:
-		r.violate("%s is %s, while it may be version %v (last %s)", o.name, begin(a.body), versions(o.may), o.last)
+		r.violate("%s is %s, while it may be version %v (last %s)", o.name, begin(a.Body), versions(o.may), o.last)
 	case !o.may[v]:
 		r.violate("%s is version %d, while it may be %v (last %s)", o.name, v, versions(o.may), o.last)
 	}
@@ -105,15 +107,15 @@ func (r *run) readOne(ctx context.Context, i int, c *client, o *object) int {
 
 // listOne compares the listing of a client's keys with the versions that were just read.
 func (r *run) listOne(ctx context.Context, c *client, found map[string]int) {
-	all, a := list(c.prefix, func(query string) *answer {
-		var a *answer
-		_ = r.eventually(ctx, func() *answer { // a has the result
+	all, a := list(c.prefix, func(query string) s3raw.Response {
+		var a s3raw.Response
+		_ = r.eventually(ctx, func() s3raw.Response { // a has the result
 			a = r.s3.do(ctx, c.w.client, request{method: http.MethodGet, path: "/" + bucket, query: query})
 			return a
 		})
 		return a
 	})
-	if !a.ok() {
+	if !a.OK() {
 		r.violate("LIST of %s after quiet: %v", c.prefix, a)
 		return
 	}
@@ -139,14 +141,14 @@ func (r *run) dropUploads(ctx context.Context) error {
 		}
 	}
 	for {
-		var a *answer
-		err := r.eventually(ctx, func() *answer {
+		var a s3raw.Response
+		err := r.eventually(ctx, func() s3raw.Response {
 			a = r.s3.do(ctx, 0, request{method: http.MethodGet, path: "/" + bucket, query: "uploads"})
 			return a
 		})
 		var page result
 		if err == nil {
-			err = xml.Unmarshal(a.body, &page)
+			err = xml.Unmarshal(a.Body, &page)
 		}
 		if err != nil {
 			return fmt.Errorf("list uploads: %w", err)
@@ -155,7 +157,7 @@ func (r *run) dropUploads(ctx context.Context) error {
 			return nil
 		}
 		for _, u := range page.Upload {
-			err := r.eventually(ctx, func() *answer {
+			err := r.eventually(ctx, func() s3raw.Response {
 				return r.s3.do(ctx, 0, request{method: http.MethodDelete, path: objectPath(u.Key), query: "uploadId=" + url.QueryEscape(u.UploadID)})
 			})
 			if err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -169,14 +170,9 @@ func (w *damageWorld) rewrite(n int) {
 	}
 	const half = 1_200_000
 	body := io.MultiReader(bytes.NewReader(make([]byte, half)), brokenReader{})
-	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodPut, w.c.Endpoint+objectPath("given up"), body)
-	w.must(err)
-	req.ContentLength = 2 * half
-	if resp, err := w.s3.http.Do(req); err == nil {
-		w.must(resp.Body.Close())
-		if resp.StatusCode/100 == 2 {
-			w.t.Errorf("half a PUT was answered %s", resp.Status)
-		}
+	a := s3raw.Read(w.s3.gateway(0).Open(w.t.Context(), http.MethodPut, objectPath("given up"), body, 2*half))
+	if a.Status/100 == 2 {
+		w.t.Errorf("half a PUT was answered %d", a.Status)
 	}
 }
 
@@ -234,11 +230,11 @@ func (w *damageWorld) read(object, off, n int) error {
 		w.reads++
 		w.mu.Unlock()
 		switch {
-		case a.ok() && bytes.Equal(a.body, want):
+		case a.OK() && bytes.Equal(a.Body, want):
 			return nil
-		case a.ok():
-			return fmt.Errorf("object %d [%d,+%d): wrong bytes, %d of them, want %d", object, off, n, len(a.body), len(want))
-		case a.err != nil || a.status != http.StatusServiceUnavailable || time.Now().After(end):
+		case a.OK():
+			return fmt.Errorf("object %d [%d,+%d): wrong bytes, %d of them, want %d", object, off, n, len(a.Body), len(want))
+		case a.Err != nil || a.Status != http.StatusServiceUnavailable || time.Now().After(end):
 			return fmt.Errorf("object %d [%d,+%d): %v", object, off, n, a)
 		}
 		w.mu.Lock()

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 // bucket is the bucket that all clients use.
@@ -110,16 +112,16 @@ func (c *client) next() int {
 
 // send sends a request to any gateway and records the response. It reports responses that are never
 // allowed.
-func (c *client) send(op, key string, version int, r request) *answer {
+func (c *client) send(op, key string, version int, r request) s3raw.Response {
 	began := time.Now()
 	// Without the context of the load, so that requests in progress are completed.
 	a := c.run.s3.do(context.Background(), c.rng.IntN(len(c.run.s3.endpoints)), r)
 	took := time.Since(began)
 	e := entry{At: began, Millis: took.Milliseconds(), Client: c.w.client, Op: op, Key: key, Version: version, Answer: a.String()}
 	switch {
-	case a.ok():
+	case a.OK():
 		e.Outcome = acknowledged
-	case a.refused(), a.err == nil && a.status/100 == 4:
+	case a.NotSent(), a.Err == nil && a.Status/100 == 4:
 		e.Outcome = declined
 	default:
 		e.Outcome = unknown
@@ -127,15 +129,15 @@ func (c *client) send(op, key string, version int, r request) *answer {
 	c.run.journal.add(e)
 	c.run.count(e)
 	switch {
-	case a.hung():
+	case a.TimedOut():
 		c.run.violate("%s of %s: no answer in %v", op, key, requestTimeout)
-	case a.err != nil:
-	case a.status >= 400 && r.method != http.MethodHead && a.code() == "":
-		c.run.violate("%s of %s: status %d with a body that is no S3 error: %.200q", op, key, a.status, a.body)
-	case a.status >= 500 && a.status != http.StatusServiceUnavailable:
+	case a.Err != nil:
+	case a.Status >= 400 && r.method != http.MethodHead && a.Code() == "":
+		c.run.violate("%s of %s: status %d with a body that is no S3 error: %.200q", op, key, a.Status, a.Body)
+	case a.Status >= 500 && a.Status != http.StatusServiceUnavailable:
 		c.run.violate("%s of %s: %s; faults are 503 at the worst", op, key, a)
 	}
-	if a.refused() {
+	if a.NotSent() {
 		c.run.sleep(5 * time.Millisecond) // the gateway is down: no need to ask thousands of times
 	}
 	return a
@@ -143,16 +145,16 @@ func (c *client) send(op, key string, version int, r request) *answer {
 
 // settle evaluates the response to a change after which the key has only version v. It reports whether
 // the change was acknowledged.
-func (c *client) settle(o *object, v int, what string, a *answer) bool {
+func (c *client) settle(o *object, v int, what string, a s3raw.Response) bool {
 	switch {
-	case a.ok():
+	case a.OK():
 		o.may = map[int]bool{v: true}
-		o.etag = a.header.Get("ETag")
+		o.etag = a.Header.Get("ETag")
 		o.last = fmt.Sprintf("%s of version %d at %s", what, v, time.Now().Format(time.StampMilli))
 		return true
-	case a.refused():
+	case a.NotSent():
 		return false
-	case a.err == nil && a.status/100 == 4:
+	case a.Err == nil && a.Status/100 == 4:
 		return false // the caller knows whether this is allowed
 	}
 	o.may[v] = true
@@ -160,8 +162,8 @@ func (c *client) settle(o *object, v int, what string, a *answer) bool {
 }
 
 // unexpected reports a violation, unless the response a leaves the outcome open.
-func (c *client) unexpected(what string, o *object, a *answer) {
-	if a.err == nil && a.status < 500 {
+func (c *client) unexpected(what string, o *object, a s3raw.Response) {
+	if a.Err == nil && a.Status < 500 {
 		c.run.violate("%s of %s answered %s, while it was version %v (last %s)", what, o.name, a, versions(o.may), o.last)
 	}
 }
@@ -186,11 +188,11 @@ func (c *client) putIf(o *object) {
 	}
 	a := c.send("PUT-IF", o.name, v, request{method: http.MethodPut, path: objectPath(o.name), body: c.w.content(v), header: header})
 	switch {
-	case a.ok() && !must:
+	case a.OK() && !must:
 		c.run.violate("PUT of %s with %v succeeded although the key was version %v (last %s)", o.name, header, versions(o.may), o.last)
 		c.settle(o, v, "PUT-IF", a)
-	case !must && a.err == nil && a.status/100 == 4:
-		if a.status != http.StatusPreconditionFailed {
+	case !must && a.Err == nil && a.Status/100 == 4:
+		if a.Status != http.StatusPreconditionFailed {
 			c.unexpected("PUT-IF", o, a)
 		}
 	case !must: // no response, but it had no effect
@@ -221,9 +223,9 @@ func (c *client) removeSome() {
 		header: map[string]string{"Content-MD5": md5Of(body.Bytes())},
 	})
 	// A success can contain errors of single keys, whose outcome is unknown.
-	failed := a.ok() && strings.Contains(string(a.body), "<Error>")
+	failed := a.OK() && strings.Contains(string(a.Body), "<Error>")
 	for _, o := range some {
-		if failed && strings.Contains(string(a.body), "<Key>"+o.name+"</Key>") {
+		if failed && strings.Contains(string(a.Body), "<Key>"+o.name+"</Key>") {
 			o.may[absent] = true
 		} else if !c.settle(o, absent, "DELETE-SOME", a) {
 			c.unexpected("DELETE-SOME", o, a)
@@ -237,13 +239,13 @@ func (c *client) removeSome() {
 func (c *client) upload(o *object) {
 	path := objectPath(o.name)
 	created := c.send("CREATE-UPLOAD", o.name, absent, request{method: http.MethodPost, path: path, query: "uploads"})
-	if !created.ok() {
+	if !created.OK() {
 		c.unexpected("CREATE-UPLOAD", o, created)
 		return
 	}
-	id, err := created.uploadID()
+	id, err := created.UploadID()
 	if err != nil {
-		c.run.violate("CREATE-UPLOAD of %s: %v in %.200q", o.name, err, created.body)
+		c.run.violate("CREATE-UPLOAD of %s: %v in %.200q", o.name, err, created.Body)
 		return
 	}
 	query := "uploadId=" + url.QueryEscape(id)
@@ -258,21 +260,21 @@ func (c *client) upload(o *object) {
 		n := min(partSize, len(rest))
 		a := c.send("PUT-PART", o.name, v, request{method: http.MethodPut, path: path, body: rest[:n],
 			query: fmt.Sprintf("partNumber=%d&%s", len(etags)+1, query)})
-		if !a.ok() {
+		if !a.OK() {
 			c.unexpected("PUT-PART", o, a)
 			return
 		}
-		etags, rest = append(etags, a.header.Get("ETag")), rest[n:]
+		etags, rest = append(etags, a.Header.Get("ETag")), rest[n:]
 	}
 	if c.rng.IntN(3) == 0 {
-		if a := c.send("ABORT", o.name, v, request{method: http.MethodDelete, path: path, query: query}); !a.ok() {
+		if a := c.send("ABORT", o.name, v, request{method: http.MethodDelete, path: path, query: query}); !a.OK() {
 			c.unexpected("ABORT", o, a)
 		}
 		return
 	}
-	a := c.send("COMPLETE", o.name, v, request{method: http.MethodPost, path: path, query: query, body: completeBody(etags)})
-	if a.ok() && !strings.Contains(string(a.body), "<CompleteMultipartUploadResult") {
-		c.run.violate("COMPLETE of %s: status 200 with %.200q", o.name, a.body)
+	a := c.send("COMPLETE", o.name, v, request{method: http.MethodPost, path: path, query: query, body: s3raw.CompleteBody(etags)})
+	if a.OK() && !strings.Contains(string(a.Body), "<CompleteMultipartUploadResult") {
+		c.run.violate("COMPLETE of %s: status 200 with %.200q", o.name, a.Body)
 	}
 	if !c.settle(o, v, "COMPLETE", a) {
 		c.unexpected("COMPLETE", o, a)
@@ -291,12 +293,12 @@ func (c *client) copyTo(o *object) {
 		"X-Amz-Copy-Source": objectPath(src.name), "X-Amz-Metadata-Directive": "REPLACE",
 	}})
 	switch {
-	case v == absent && a.err == nil && a.status == http.StatusNotFound:
-	case v == absent && a.ok():
+	case v == absent && a.Err == nil && a.Status == http.StatusNotFound:
+	case v == absent && a.OK():
 		c.run.violate("COPY of %s succeeded, which was absent (last %s)", src.name, src.last)
 	case v == absent: // no response, but there was nothing to copy
-	case a.ok() && !strings.Contains(string(a.body), "<CopyObjectResult"):
-		c.run.violate("COPY to %s: status 200 with %.200q", o.name, a.body)
+	case a.OK() && !strings.Contains(string(a.Body), "<CopyObjectResult"):
+		c.run.violate("COPY to %s: status 200 with %.200q", o.name, a.Body)
 	case !c.settle(o, v, "COPY", a):
 		c.unexpected("COPY", o, a)
 	}
@@ -307,11 +309,11 @@ func (c *client) copyTo(o *object) {
 func (c *client) get(o *object) {
 	a := c.send("GET", o.name, -1, request{method: http.MethodGet, path: objectPath(o.name)})
 	switch {
-	case a.ok():
-		if v := c.versionOf(o, a.body); v < 0 {
-			c.run.violate("GET of %s is %s, while it may be version %v (last %s)", o.name, begin(a.body), versions(o.may), o.last)
+	case a.OK():
+		if v := c.versionOf(o, a.Body); v < 0 {
+			c.run.violate("GET of %s is %s, while it may be version %v (last %s)", o.name, begin(a.Body), versions(o.may), o.last)
 		}
-	case a.err == nil && a.status == http.StatusNotFound && o.may[absent]:
+	case a.Err == nil && a.Status == http.StatusNotFound && o.may[absent]:
 	default:
 		c.unexpected("GET", o, a)
 	}
@@ -356,9 +358,9 @@ func (c *client) getRange(o *object) {
 	a := c.send("GET-RANGE", o.name, -1, request{method: http.MethodGet, path: objectPath(o.name),
 		header: map[string]string{"Range": fmt.Sprintf("bytes=%d-%d", from, to)}})
 	switch {
-	case a.ok() && a.status == http.StatusPartialContent && bytes.Equal(a.body, want[from:to+1]):
-	case a.ok():
-		c.run.violate("GET of %s, bytes %d-%d: status %d, %s, while it is version %d (last %s)", o.name, from, to, a.status, begin(a.body), v, o.last)
+	case a.OK() && a.Status == http.StatusPartialContent && bytes.Equal(a.Body, want[from:to+1]):
+	case a.OK():
+		c.run.violate("GET of %s, bytes %d-%d: status %d, %s, while it is version %d (last %s)", o.name, from, to, a.Status, begin(a.Body), v, o.last)
 	default:
 		c.unexpected("GET-RANGE", o, a)
 	}
@@ -367,11 +369,11 @@ func (c *client) getRange(o *object) {
 func (c *client) head(o *object) {
 	a := c.send("HEAD", o.name, -1, request{method: http.MethodHead, path: objectPath(o.name)})
 	switch {
-	case a.ok():
-		if n := c.length(o.version()); o.may[absent] || a.header.Get("Content-Length") != strconv.Itoa(n) {
-			c.run.violate("HEAD of %s: %s bytes, while it is version %v of %d (last %s)", o.name, a.header.Get("Content-Length"), versions(o.may), n, o.last)
+	case a.OK():
+		if n := c.length(o.version()); o.may[absent] || a.Header.Get("Content-Length") != strconv.Itoa(n) {
+			c.run.violate("HEAD of %s: %s bytes, while it is version %v of %d (last %s)", o.name, a.Header.Get("Content-Length"), versions(o.may), n, o.last)
 		}
-	case a.err == nil && a.status == http.StatusNotFound && o.may[absent]:
+	case a.Err == nil && a.Status == http.StatusNotFound && o.may[absent]:
 	default:
 		c.unexpected("HEAD", o, a)
 	}
@@ -379,11 +381,11 @@ func (c *client) head(o *object) {
 
 // list compares the listing of the client's keys with the model.
 func (c *client) list() {
-	all, a := list(c.prefix, func(query string) *answer {
+	all, a := list(c.prefix, func(query string) s3raw.Response {
 		return c.send("LIST", c.prefix, -1, request{method: http.MethodGet, path: "/" + bucket, query: query})
 	})
-	if !a.ok() {
-		if errors.Is(a.err, errMalformed) { // a gateway that is killed sends only a part
+	if !a.OK() {
+		if errors.Is(a.Err, errMalformed) { // a gateway that is killed sends only a part
 			c.run.violate("LIST of %s: %v", c.prefix, a)
 		}
 		return

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
@@ -43,12 +44,12 @@ func start(t *testing.T, o integration.Options) (*integration.Cluster, *s3) {
 }
 
 // mustDo repeats a request until it succeeds, because a cluster that has just started may return 503.
-func mustDo(t *testing.T, s *s3, r request) *answer {
+func mustDo(t *testing.T, s *s3, r request) s3raw.Response {
 	t.Helper()
-	var a *answer
+	var a s3raw.Response
 	testenv.EventuallyWithin(t, time.Minute, r.method+" "+r.path, func() (any, bool) {
 		a = s.do(t.Context(), 0, r)
-		return a, a.ok()
+		return a, a.OK()
 	})
 	return a
 }
@@ -61,11 +62,11 @@ type stalls struct {
 	firstBad           string
 }
 
-func (l *stalls) note(write bool, took time.Duration, a *answer) {
+func (l *stalls) note(write bool, took time.Duration, a s3raw.Response) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case !a.ok():
+	case !a.OK():
 		l.bad++
 		if l.firstBad == "" {
 			l.firstBad = a.String()

@@ -48,7 +48,7 @@ func TestBadReplicaIsReplaced(t *testing.T) {
 		wait(t, "a bad block is replaced", func(ctx context.Context) (string, error) {
 			at := time.Now()
 			a := s.do(ctx, 0, request{method: http.MethodGet, path: objectPath("damaged")})
-			if !a.ok() || !bytes.Equal(a.body, body) {
+			if !a.OK() || !bytes.Equal(a.Body, body) {
 				t.Fatalf("beside two good replicas: %v", a)
 			}
 			if took := time.Since(at); took > 5*time.Second {
@@ -182,11 +182,7 @@ type slowReader struct {
 
 func readSlowly(t *testing.T, s *s3, key string, want []byte) *slowReader {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.endpoints[0]+objectPath(key), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := s.http.Do(req)
+	resp, err := s.gateway(0).Open(t.Context(), http.MethodGet, objectPath(key), nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
@@ -170,7 +171,9 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	defer c.Kill()
 	r.fleet = newFleet(c, cfg.Dir)
 	r.s3 = newS3(c.Endpoints, cfg.Clients)
-	r.s3.signs = cfg.Secure
+	if cfg.Secure {
+		r.s3.sign = s3raw.SignAs(secureUser, secureSecret)
+	}
 	defer r.s3.http.CloseIdleConnections()
 	if r.journal, err = newJournal(filepath.Join(cfg.Dir, "journal.jsonl")); err != nil {
 		return nil, err
@@ -221,7 +224,7 @@ func (r *run) all(ctx context.Context) error {
 }
 
 func (r *run) makeBucket(ctx context.Context) error {
-	return r.eventually(ctx, func() *answer {
+	return r.eventually(ctx, func() s3raw.Response {
 		return r.s3.do(ctx, 0, request{method: http.MethodPut, path: "/" + bucket})
 	})
 }
@@ -347,7 +350,7 @@ func (r *run) sleep(d time.Duration) { time.Sleep(d) }
 
 // eventually repeats do until it succeeds or gets a 404. A cluster that has just been restarted may
 // return 503 for a while.
-func (r *run) eventually(ctx context.Context, do func() *answer) error {
+func (r *run) eventually(ctx context.Context, do func() s3raw.Response) error {
 	patience := 2 * time.Minute
 	if r.impatient.Load() {
 		patience = 5 * time.Second
@@ -356,7 +359,7 @@ func (r *run) eventually(ctx context.Context, do func() *answer) error {
 	defer cancel()
 	for {
 		a := do()
-		if a.ok() || a.err == nil && a.status == http.StatusNotFound {
+		if a.OK() || a.Err == nil && a.Status == http.StatusNotFound {
 			return nil
 		}
 		if ctx.Err() != nil {

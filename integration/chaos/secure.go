@@ -2,15 +2,9 @@ package chaos
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"net/http"
 	"path/filepath"
 	"time"
-
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/blocktoken"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
@@ -42,15 +36,6 @@ func (s *storage) makeUser(ctx context.Context) error {
 	_, err := s.change(ctx, ompb.New(&ompb.GetSecret{
 		Name: secureUser, Action: ompb.GetSecret_SET, Secret: secureSecret}))
 	return err
-}
-
-// sign signs a request as the user.
-func sign(ctx context.Context, req *http.Request, body []byte) error {
-	sum := sha256.Sum256(body)
-	hash := hex.EncodeToString(sum[:])
-	req.Header.Set("X-Amz-Content-Sha256", hash)
-	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }).SignHTTP(ctx,
-		aws.Credentials{AccessKeyID: secureUser, SecretAccessKey: secureSecret}, req, hash, "s3", "us-east-1", time.Now())
 }
 
 // token returns a block token for listing and reading a container. It is nil in open mode.

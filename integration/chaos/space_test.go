@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -85,7 +86,7 @@ func TestSpaceComesBack(t *testing.T) {
 		t.Errorf("%d bytes were written, and %d are on the disks now", written, after)
 	}
 	for i := range 6 {
-		if a := s.do(t.Context(), 0, request{method: http.MethodGet, path: objectPath(fmt.Sprint("kept", i))}); !a.ok() || !bytes.Equal(a.body, noise(3_000_000)) {
+		if a := s.do(t.Context(), 0, request{method: http.MethodGet, path: objectPath(fmt.Sprint("kept", i))}); !a.OK() || !bytes.Equal(a.Body, noise(3_000_000)) {
 			t.Errorf("what was kept is %v", a)
 		}
 	}
@@ -102,7 +103,7 @@ func TestRefusedPutsTakeNoSpace(t *testing.T) {
 	mustDo(t, s, request{method: http.MethodPut, path: objectPath("kept"), body: noise(3_000_000)})
 	refused := request{method: http.MethodPut, path: objectPath("refused"), body: noise(9_000_000),
 		header: map[string]string{"Content-MD5": "1B2M2Y8AsgTpgAmY7PhCfg=="}} // of nothing
-	if a := s.do(t.Context(), 0, refused); a.status != http.StatusBadRequest {
+	if a := s.do(t.Context(), 0, refused); a.Status != http.StatusBadRequest {
 		t.Fatalf("wrong bytes: %v", a)
 	}
 	halfPut(t, s, 0, objectPath("client died"), 18<<20, func() {})
@@ -151,7 +152,7 @@ func noise(size int) []byte {
 func abandonUpload(t *testing.T, s *s3, key string, abort bool) {
 	t.Helper()
 	path := objectPath(key)
-	id, err := mustDo(t, s, request{method: http.MethodPost, path: path, query: "uploads"}).uploadID()
+	id, err := mustDo(t, s, request{method: http.MethodPost, path: path, query: "uploads"}).UploadID()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,18 +168,9 @@ func abandonUpload(t *testing.T, s *s3, key string, abort bool) {
 func halfPut(t *testing.T, s *s3, gateway int, path string, size int64, then func()) {
 	t.Helper()
 	body, feed := io.Pipe()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, s.endpoints[gateway]+path, body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.ContentLength = size
 	stored := make(chan bool, 1)
 	go func() {
-		resp, err := s.http.Do(req)
-		if err == nil {
-			_ = resp.Body.Close() // of an error
-		}
-		stored <- err == nil && resp.StatusCode/100 == 2
+		stored <- s3raw.Read(s.gateway(gateway).Open(t.Context(), http.MethodPut, path, body, size)).Status/100 == 2
 	}()
 	if _, err := feed.Write(noise(int(size / 2))); err != nil {
 		t.Errorf("%s: %v", path, err)

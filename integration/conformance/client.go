@@ -16,11 +16,12 @@ import (
 	"encoding/hex"
 	"encoding/xml"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 // User has the credentials of a user.
@@ -140,16 +141,9 @@ func (c *Client) sign(req *http.Request, body string) {
 // request returns an unsigned request.
 func (c *Client) request(method, path, body string, header ...string) *http.Request {
 	c.t.Helper()
-	req, err := http.NewRequestWithContext(context.Background(), method, c.tg.URL+path, strings.NewReader(body))
+	req, err := s3raw.NewRequest(context.Background(), method, c.tg.URL+path, strings.NewReader(body), header...)
 	if err != nil {
 		c.t.Fatalf("%s %s: %v", method, path, err)
-	}
-	for i := 0; i+1 < len(header); i += 2 {
-		if header[i] == "Host" {
-			req.Host = header[i+1]
-			continue
-		}
-		req.Header.Add(header[i], header[i+1])
 	}
 	return req
 }
@@ -169,13 +163,11 @@ func (c *Client) presign(method, path string, valid time.Duration, signedAt time
 
 func (c *Client) send(req *http.Request) Answer {
 	c.t.Helper()
-	resp, err := c.hc.Do(req)
-	if err != nil {
-		c.t.Fatalf("%s %s: %v", req.Method, req.URL, err)
+	r := s3raw.Read(c.hc.Do(req))
+	if r.Status == 0 {
+		c.t.Fatalf("%s %s: %v", req.Method, req.URL, r.Err)
 	}
-	defer func() { _ = resp.Body.Close() }()
-	body, err := io.ReadAll(resp.Body)
-	return Answer{resp.StatusCode, resp.Header, string(body), err}
+	return Answer{r.Status, r.Header, string(r.Body), r.Err}
 }
 
 // ok sends a request that must succeed.

@@ -1,19 +1,20 @@
 package faults
 
 import (
-	"bytes"
+	"context"
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 const (
@@ -34,49 +35,32 @@ var errRefused = errors.New("refused")
 
 // client sends S3 requests without repeating them, and compares each answer with the earlier ones.
 type client struct {
-	endpoint string
-	http     *http.Client
+	s3       *s3raw.Client
 	anyError bool // it accepts every status of 5xx, and not only 503
-	signs    bool
 
 	acknowledged map[string]string   // by path
 	uncertain    map[string][]string // the values of writes that were refused, and may take effect at any time
 }
 
 func newClient(endpoint string, anyError bool) *client {
-	return &client{endpoint: endpoint, anyError: anyError,
-		http:         &http.Client{Timeout: answerWithin, Transport: &http.Transport{}},
-		acknowledged: map[string]string{}, uncertain: map[string][]string{}}
+	s3 := s3raw.New(endpoint)
+	s3.HTTP.Timeout = answerWithin
+	return &client{s3: s3, anyError: anyError, acknowledged: map[string]string{}, uncertain: map[string][]string{}}
 }
 
 // send returns the status and the body of the response, if the status is one of those expected.
-func (c *client) send(method, path, body string, header http.Header, expected ...int) (int, string, error) {
-	req, err := http.NewRequest(method, c.endpoint+path, strings.NewReader(body))
-	if err != nil {
-		return 0, "", err
-	}
-	maps.Copy(req.Header, header)
-	if c.signs {
-		if err := sign(req); err != nil {
-			return 0, "", err
-		}
-	}
-	var answer bytes.Buffer
-	resp, err := c.http.Do(req)
-	if err == nil {
-		defer resp.Body.Close()
-		_, err = io.Copy(&answer, resp.Body)
-	}
+func (c *client) send(method, path, body string, headers []string, expected ...int) (int, string, error) {
+	resp := c.s3.Do(context.Background(), method, path, []byte(body), headers...)
 	switch {
-	case os.IsTimeout(err):
+	case os.IsTimeout(resp.Err):
 		return 0, "", fmt.Errorf("%s %s has no answer after %v", method, path, answerWithin)
-	case err != nil:
-		return 0, "", fmt.Errorf("%w: %v", errRefused, err)
-	case slices.Contains(expected, resp.StatusCode):
-		return resp.StatusCode, answer.String(), nil
+	case resp.Err != nil:
+		return 0, "", fmt.Errorf("%w: %v", errRefused, resp.Err)
+	case slices.Contains(expected, resp.Status):
+		return resp.Status, string(resp.Body), nil
 	}
-	err = fmt.Errorf("%s %s: status %d: %.400s", method, path, resp.StatusCode, &answer)
-	if resp.StatusCode == http.StatusServiceUnavailable || (c.anyError && resp.StatusCode >= 500) {
+	err := fmt.Errorf("%s %s: status %d: %.400s", method, path, resp.Status, resp.Body)
+	if resp.Status == http.StatusServiceUnavailable || (c.anyError && resp.Status >= 500) {
 		err = fmt.Errorf("%w: %v", errRefused, err)
 	}
 	return 0, "", err
@@ -92,11 +76,11 @@ func (c *client) write(path, value string) (err error) {
 	if sum := md5.Sum([]byte(value)); value == absent {
 		_, _, err = c.send(http.MethodDelete, path, "", nil, http.StatusNoContent)
 	} else {
-		header := http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}}
+		headers := []string{"Content-Md5", base64.StdEncoding.EncodeToString(sum[:])}
 		if path == encryptedPath {
-			header.Set("X-Amz-Server-Side-Encryption", "AES256")
+			headers = append(headers, "X-Amz-Server-Side-Encryption", "AES256")
 		}
-		_, _, err = c.send(http.MethodPut, path, value, header, http.StatusOK)
+		_, _, err = c.send(http.MethodPut, path, value, headers, http.StatusOK)
 	}
 	if err == nil {
 		c.acknowledged[path] = value
@@ -160,12 +144,7 @@ func (c *client) list() error {
 	if err != nil {
 		return err
 	}
-	var listing struct {
-		Contents []struct {
-			Key  string
-			Size int
-		}
-	}
+	var listing s3raw.Page
 	if err := xml.Unmarshal([]byte(body), &listing); err != nil {
 		return fmt.Errorf("the listing: %w", err)
 	}
@@ -175,7 +154,7 @@ func (c *client) list() error {
 	}
 	delete(sizes, corsPath)
 	for _, object := range listing.Contents {
-		sizes[bucket+"/"+object.Key] = object.Size
+		sizes[bucket+"/"+object.Key] = int(object.Size)
 	}
 	for path, size := range sizes {
 		if !slices.ContainsFunc(c.possible(path), func(value string) bool { return len(value) == size }) {

@@ -6,9 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -28,7 +26,7 @@ func (t *trial) createSecure() {
 		}
 		return t.createUser()
 	})
-	t.client.signs = true
+	t.client.s3.Sign = s3raw.SignAs(user, secret)
 	t.insist(t.client.createBucket)
 	t.change(3)
 }
@@ -46,11 +44,4 @@ func (t *trial) createUser() (err error) {
 		}
 	}
 	return fmt.Errorf("%w: %v", errRefused, err)
-}
-
-func sign(req *http.Request) error {
-	const unsigned = "UNSIGNED-PAYLOAD"
-	req.Header.Set("X-Amz-Content-Sha256", unsigned)
-	return v4.NewSigner().SignHTTP(req.Context(), aws.Credentials{AccessKeyID: user, SecretAccessKey: secret}, req,
-		unsigned, "s3", "us-east-1", time.Now())
 }

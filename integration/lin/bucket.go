@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 // Clients also create, fill, empty and delete the same buckets at the same time. An acknowledged PUT
@@ -155,8 +157,8 @@ func (l *Load) contest(ctx context.Context, c *client, rng *rand.Rand) {
 }
 
 // contestAnswer evaluates the response to a request for a contested bucket.
-func (l *Load) contestAnswer(o *Op, a answer) {
-	code := a.code()
+func (l *Load) contestAnswer(o *Op, a s3raw.Response) {
+	code := a.Code()
 	switch {
 	case code == "NoSuchBucket" && o.Kind != MakeBucket:
 		o.Outcome = NoBucket
@@ -169,7 +171,7 @@ func (l *Load) contestAnswer(o *Op, a answer) {
 		return
 	}
 	var err error
-	if o.Outcome, err = a.outcome("NoSuchKey"); err != nil {
+	if o.Outcome, err = outcomeOf(a, "NoSuchKey"); err != nil {
 		l.problem("%s: %v", *o, err)
 	}
 	if o.Outcome != Done {
@@ -177,11 +179,11 @@ func (l *Load) contestAnswer(o *Op, a answer) {
 	}
 	switch o.Kind {
 	case Get:
-		if o.Value = a.etag(); !whole(o.Value, a.body) {
-			l.problem("%s: %d bytes that are not what their entity tag says", *o, len(a.body))
+		if o.Value = a.ETag(); !whole(o.Value, a.Body) {
+			l.problem("%s: %d bytes that are not what their entity tag says", *o, len(a.Body))
 		}
 	case List:
-		p, err := a.page()
+		p, err := a.Page()
 		if err != nil {
 			l.problem("%s: %v", *o, err)
 			o.Outcome = Unknown

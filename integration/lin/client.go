@@ -1,20 +1,20 @@
 package lin
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 // answerLimit is the time after which a request counts as hanging. Every wait in the servers has a
@@ -24,13 +24,11 @@ const answerLimit = 90 * time.Second
 // errNotSent means that there was no connection, so the request certainly had no effect.
 var errNotSent = errors.New("not sent")
 
-// client sends S3 requests to one gateway, without signatures and without retries, because it must know
-// the response to each request.
+// client is an anonymous client of one gateway.
 type client struct {
-	id       int
-	name     string // of the gateway
-	endpoint string
-	http     *http.Client
+	id   int
+	name string // of the gateway
+	s3raw.Client
 }
 
 // Dial connects to host:port, as rpc.Network does.
@@ -42,78 +40,57 @@ func newClient(id int, name, endpoint string, dial Dial) *client {
 		defer cancel()
 		return dial(ctx, address)
 	}
-	return &client{id: id, name: name, endpoint: endpoint, http: &http.Client{
+	return &client{id: id, name: name, Client: s3raw.Client{Endpoint: endpoint, HTTP: &http.Client{
 		Timeout:   answerLimit,
 		Transport: &http.Transport{DialContext: connect, MaxIdleConnsPerHost: 4},
-	}}
-}
-
-// answer is the response to a request.
-type answer struct {
-	status int
-	header http.Header
-	body   []byte
+	}}}
 }
 
 // do sends a request. With any error except errNotSent, the outcome is unknown.
-func (c *client) do(ctx context.Context, method, path string, header map[string]string, body []byte) (answer, error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.endpoint+path, bytes.NewReader(body))
-	if err != nil {
-		return answer{}, err
+func (c *client) do(ctx context.Context, method, path string, header map[string]string,
+	body []byte) (s3raw.Response, error) {
+	a := c.Do(ctx, method, path, body, s3raw.Pairs(header)...)
+	if a.NotSent() {
+		return a, errNotSent
 	}
-	for k, v := range header {
-		req.Header.Set(k, v)
-	}
-	resp, err := c.http.Do(req)
-	if dial := (*net.OpError)(nil); errors.As(err, &dial) && dial.Op == "dial" {
-		return answer{}, errNotSent
-	}
-	if err != nil {
-		return answer{}, err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	return answer{resp.StatusCode, resp.Header, text}, err
+	return a, a.Err
 }
 
-// outcome evaluates a response. It returns an error if S3 must never respond like this.
-func (a answer) outcome(absent ...string) (Outcome, error) {
+// outcomeOf evaluates a response. It returns an error if S3 must never respond like this.
+func outcomeOf(a s3raw.Response, absent ...string) (Outcome, error) {
 	switch {
-	case a.status/100 == 2:
+	case a.Status/100 == 2:
 		return Done, nil
-	case a.status == http.StatusPreconditionFailed:
+	case a.Status == http.StatusPreconditionFailed:
 		return Refused, nil
-	case a.status == http.StatusNotFound && len(a.body) == 0: // HEAD
+	case a.Status == http.StatusNotFound && len(a.Body) == 0: // HEAD
 		return Absent, nil
 	}
 	var e struct {
 		XMLName                  xml.Name `xml:"Error"`
 		Code, Message, RequestId string
 	}
-	if err := xml.Unmarshal(a.body, &e); err != nil || e.Code == "" {
-		if len(a.body) == 0 && a.status >= 500 {
+	if err := xml.Unmarshal(a.Body, &e); err != nil || e.Code == "" {
+		if len(a.Body) == 0 && a.Status >= 500 {
 			return Unknown, nil // HEAD
 		}
-		return Unknown, fmt.Errorf("status %d with a body that is no S3 error: %.200q", a.status, a.body)
+		return Unknown, fmt.Errorf("status %d with a body that is no S3 error: %.200q", a.Status, a.Body)
 	}
 	if e.RequestId == "" {
-		return Unknown, fmt.Errorf("status %d, %s: no request id", a.status, e.Code)
+		return Unknown, fmt.Errorf("status %d, %s: no request id", a.Status, e.Code)
 	}
 	switch {
-	case a.status >= 500:
+	case a.Status >= 500:
 		return Unknown, nil
-	case a.status == http.StatusNotFound:
+	case a.Status == http.StatusNotFound:
 		for _, code := range absent {
 			if e.Code == code {
 				return Absent, nil
 			}
 		}
 	}
-	return Unknown, fmt.Errorf("status %d, %s: %s", a.status, e.Code, e.Message)
+	return Unknown, fmt.Errorf("status %d, %s: %s", a.Status, e.Code, e.Message)
 }
-
-// etag returns the ETag without quotes.
-func (a answer) etag() string { return strings.Trim(a.header.Get("ETag"), `"`) }
 
 // payload returns unique content for a name, with a length of about size.
 func payload(name string, size int) []byte {
@@ -148,14 +125,10 @@ func (c *client) createUpload(ctx context.Context, path string) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	if outcome, err := a.outcome(); outcome != Done {
+	if outcome, err := outcomeOf(a); outcome != Done {
 		return "", errors.Join(errors.New("no upload"), err)
 	}
-	var result struct {
-		UploadID string `xml:"UploadId"`
-	}
-	err = xml.Unmarshal(a.body, &result)
-	return result.UploadID, err
+	return a.UploadID()
 }
 
 // putPart uploads a part.
@@ -164,50 +137,25 @@ func (c *client) putPart(ctx context.Context, path, upload string, number int, b
 	if err != nil {
 		return err
 	}
-	if a.status != http.StatusOK {
-		return fmt.Errorf("status %d", a.status)
+	if a.Status != http.StatusOK {
+		return fmt.Errorf("status %d", a.Status)
 	}
 	return nil
 }
 
-// page is one page of a listing.
-type page struct {
-	XMLName               xml.Name `xml:"ListBucketResult"`
-	IsTruncated           bool
-	NextContinuationToken string
-	Contents              []struct{ Key, ETag string }
-}
-
 // list gets a page with at most `most` keys.
-func (c *client) list(ctx context.Context, bucket, token string, most int) (page, error) {
+func (c *client) list(ctx context.Context, bucket, token string, most int) (s3raw.Page, error) {
 	path := fmt.Sprintf("/%s?list-type=2&max-keys=%d", bucket, most)
 	if token != "" {
 		path += "&continuation-token=" + url.QueryEscape(token)
 	}
-	var p page
+	var p s3raw.Page
 	a, err := c.do(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
 		return p, err
 	}
-	if outcome, err := a.outcome(); outcome != Done {
+	if outcome, err := outcomeOf(a); outcome != Done {
 		return p, errors.Join(errors.New("no listing"), err)
 	}
-	return a.page()
-}
-
-func (a answer) page() (p page, err error) {
-	err = xml.Unmarshal(a.body, &p)
-	return p, err
-}
-
-// code returns the code of an error response, or "" for other responses.
-func (a answer) code() string {
-	var e struct {
-		XMLName xml.Name `xml:"Error"`
-		Code    string
-	}
-	if err := xml.Unmarshal(a.body, &e); err != nil {
-		return ""
-	}
-	return e.Code
+	return a.Page()
 }

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 const (
@@ -88,7 +90,7 @@ func (l *Load) Run(ctx context.Context) {
 					l.Think(ctx, rng)
 				}
 			}
-			c.http.CloseIdleConnections()
+			c.HTTP.CloseIdleConnections()
 		})
 	}
 	for _, c := range l.clients {
@@ -155,7 +157,7 @@ func (l *Load) FinalReads(ctx context.Context) error {
 	keys := slices.Clone(l.keys)
 	l.mu.Unlock()
 	for _, c := range l.readers {
-		defer c.http.CloseIdleConnections()
+		defer c.HTTP.CloseIdleConnections()
 		for _, k := range keys {
 			for !l.get(ctx, c, k, http.MethodGet) {
 				if err := pause(ctx, 50*time.Millisecond); err != nil {
@@ -234,7 +236,7 @@ func (l *Load) request(ctx context.Context, c *client, k *key, o Op, method, pat
 		l.failed(c, o, err)
 		o.Outcome = Unknown
 	default:
-		if o.Outcome, err = a.outcome(absent...); err != nil {
+		if o.Outcome, err = outcomeOf(a, absent...); err != nil {
 			l.problem("%s: %v", o, err)
 		}
 		if o.Kind == Complete && o.Outcome == Done {
@@ -244,7 +246,7 @@ func (l *Load) request(ctx context.Context, c *client, k *key, o Op, method, pat
 	l.took(o)
 	l.count(string(o.Kind)+" "+string(o.Outcome), k, o.Outcome)
 	if o.Kind == Put && o.Outcome == Done {
-		if got := a.etag(); got != "" && got != o.Value {
+		if got := a.ETag(); got != "" && got != o.Value {
 			l.problem("%s: answered with the entity tag %s", o, got)
 		}
 		l.saw(k, o.Value)
@@ -254,12 +256,12 @@ func (l *Load) request(ctx context.Context, c *client, k *key, o Op, method, pat
 }
 
 // completed evaluates the body of a Complete with status 200, which may still be an error.
-func (l *Load) completed(o Op, a answer) Outcome {
+func (l *Load) completed(o Op, a s3raw.Response) Outcome {
 	var result struct {
 		XMLName xml.Name
 		ETag    string
 	}
-	if err := xml.Unmarshal(a.body, &result); err != nil {
+	if err := xml.Unmarshal(a.Body, &result); err != nil {
 		l.problem("%s: %v", o, err)
 		return Unknown
 	}
@@ -285,15 +287,15 @@ func (l *Load) get(ctx context.Context, c *client, k *key, method string) bool {
 		l.failed(c, o, err)
 		return false
 	}
-	if o.Outcome, err = a.outcome("NoSuchKey"); err != nil {
+	if o.Outcome, err = outcomeOf(a, "NoSuchKey"); err != nil {
 		l.problem("%s: %v", o, err)
 	}
 	l.took(o)
 	l.count(method+" "+string(o.Outcome), k, Done)
 	if o.Outcome == Done {
-		o.Value = a.etag()
-		if method == http.MethodGet && !whole(o.Value, a.body) {
-			l.problem("%s: %d bytes that are not what their entity tag says: %.100q", o, len(a.body), a.body)
+		o.Value = a.ETag()
+		if method == http.MethodGet && !whole(o.Value, a.Body) {
+			l.problem("%s: %d bytes that are not what their entity tag says: %.100q", o, len(a.Body), a.Body)
 		}
 		l.saw(k, o.Value)
 	}
@@ -317,7 +319,7 @@ func (l *Load) copy(ctx context.Context, c *client, to, from *key) {
 	o.Outcome = Unknown
 	if err != nil {
 		l.failed(c, o, err)
-	} else if o.Outcome, err = a.outcome("NoSuchKey"); err != nil {
+	} else if o.Outcome, err = outcomeOf(a, "NoSuchKey"); err != nil {
 		l.problem("%s: %v", o, err)
 	}
 	l.took(o)
@@ -326,7 +328,7 @@ func (l *Load) copy(ctx context.Context, c *client, to, from *key) {
 	switch o.Outcome {
 	case Done:
 		var result struct{ ETag string }
-		if err := xml.Unmarshal(a.body, &result); err != nil {
+		if err := xml.Unmarshal(a.Body, &result); err != nil {
 			l.problem("%s: %v", o, err)
 			return
 		}

@@ -238,11 +238,11 @@ func (r *run) acknowledged(ctx context.Context, c *client, path string, body []b
 		attempt, cancel := context.WithTimeout(ctx, 20*time.Second)
 		a, err := c.do(attempt, http.MethodPut, path, nil, body)
 		cancel()
-		if err == nil && (a.status == http.StatusOK || a.status == http.StatusConflict) { // a bucket that is there
+		if err == nil && (a.Status == http.StatusOK || a.Status == http.StatusConflict) { // a bucket that is there
 			return nil
 		}
 		if err == nil {
-			err = fmt.Errorf("status %d: %.200s", a.status, a.body)
+			err = fmt.Errorf("status %d: %.200s", a.Status, a.Body)
 		}
 		if pause(ctx, 20*time.Millisecond) != nil {
 			return err

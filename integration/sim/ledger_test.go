@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
@@ -51,24 +53,12 @@ func (r response) failed() bool {
 
 // send sends a request to any gateway. The headers are pairs of a name and a value.
 func (l *ledger) send(method, path string, body io.Reader, size int, headers ...string) response {
-	req, err := http.NewRequest(method, "http://"+gateways[rand.IntN(len(gateways))]+":9878"+path, body)
-	if err != nil {
-		panic(err)
-	}
-	req.ContentLength = int64(size)
-	for i := 0; i < len(headers); i += 2 {
-		req.Header.Set(headers[i], headers[i+1])
-	}
-	resp, err := l.http.Do(req)
-	if err != nil {
+	s3 := s3raw.Client{Endpoint: "http://" + gateways[rand.IntN(len(gateways))] + ":9878", HTTP: l.http}
+	r := s3raw.Read(s3.Open(context.Background(), method, path, body, int64(size), headers...))
+	if r.Err != nil {
 		return response{}
 	}
-	defer resp.Body.Close()
-	content := bytes.NewBuffer(make([]byte, 0, max(resp.ContentLength, 0)+bytes.MinRead))
-	if _, err := content.ReadFrom(resp.Body); err != nil {
-		return response{}
-	}
-	return response{resp.StatusCode, resp.Header, content.Bytes()}
+	return response{r.Status, r.Header, r.Body}
 }
 
 // change sends a request that the store has no reason to refuse.

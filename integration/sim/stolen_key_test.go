@@ -21,6 +21,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -98,21 +99,15 @@ func moment() string {
 func (s *smallStore) do(who conformance.Signer, op, body string, header ...string) (int, string) {
 	s.t.Helper()
 	method, path, _ := strings.Cut(op, " ")
-	req, err := http.NewRequest(method, "http://s3g1:9878"+path, strings.NewReader(body))
+	req, err := s3raw.NewRequest(context.Background(), method, "http://s3g1:9878"+path, strings.NewReader(body), header...)
 	s.must(err)
-	for i := 0; i < len(header); i += 2 {
-		req.Header.Set(header[i], header[i+1])
-	}
 	if len(body) < 1000 {
 		req.Header.Set("Content-MD5", base64MD5(body))
 	}
 	who.Header(req, "UNSIGNED-PAYLOAD")
-	resp, err := s.http.Do(req)
-	s.must(err)
-	defer resp.Body.Close()
-	content, err := io.ReadAll(resp.Body)
-	s.must(err)
-	return resp.StatusCode, string(content)
+	r := s3raw.Read(s.http.Do(req))
+	s.must(r.Err)
+	return r.Status, string(r.Body)
 }
 
 func (s *smallStore) ok(who conformance.Signer, op, body string, header ...string) string {

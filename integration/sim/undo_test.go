@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
@@ -95,18 +95,10 @@ func (u *undoClient) do(method, path, body string) (status int, response string)
 
 // send sends a request to a gateway. The status is 0 if there was no complete response. It is safe for concurrent use.
 func (u *undoClient) send(gateway, method, path, body string) (status int, response string) {
-	req, err := http.NewRequest(method, "http://"+gateway+":9878"+path, strings.NewReader(body))
-	if err != nil {
-		panic(err)
-	}
-	resp, err := u.http.Do(req)
-	if err != nil {
+	s3 := s3raw.Client{Endpoint: "http://" + gateway + ":9878", HTTP: u.http}
+	r := s3.Do(context.Background(), method, path, []byte(body))
+	if r.Err != nil {
 		return 0, ""
 	}
-	defer resp.Body.Close()
-	content, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return 0, ""
-	}
-	return resp.StatusCode, string(content)
+	return r.Status, string(r.Body)
 }
