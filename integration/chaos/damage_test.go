@@ -22,7 +22,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -105,7 +105,7 @@ func damageCluster(t *testing.T, seed, cluster uint64, cases int) {
 // damageWorld is a cluster and what is stored in it.
 type damageWorld struct {
 	t   *testing.T
-	c   *integration.Cluster
+	c   *harness.Store
 	s3  *s3
 	st  *storage
 	dir string
@@ -122,7 +122,7 @@ type damageWorld struct {
 
 func newDamageWorld(t *testing.T, rng *rand.Rand) *damageWorld {
 	w := &damageWorld{t: t, dir: keptDir(t), rng: rng, bodies: make([][]byte, damageObjects), outcomes: map[string]int{}}
-	w.c, w.s3 = start(t, integration.Options{Dir: w.dir, OMs: 3, Datanodes: 3, Conf: map[string]string{
+	w.c, w.s3 = start(t, harness.Options{Dir: w.dir, OMs: 3, Datanodes: 3, Conf: map[string]string{
 		// Small files, so that there are many kinds of files and many containers.
 		"ozone.om.ratis.segment.size": "64KB", "mini.om.table.memtable.size": "1MB",
 		"ozone.om.ratis.snapshot.auto.trigger.threshold": "100", "mini.om.marker.period": "300ms",
@@ -245,7 +245,7 @@ func (w *damageWorld) read(object, off, n int) error {
 }
 
 // end stops or kills a server, and returns a description.
-func (w *damageWorld) end(p *integration.Process) string {
+func (w *damageWorld) end(p *harness.Process) string {
 	if w.rng.IntN(2) == 0 {
 		p.Kill()
 		return "killed"
@@ -287,7 +287,7 @@ func (w *damageWorld) damageIdentity() string {
 	return victim.Name + ": " + what
 }
 
-func (w *damageWorld) datanodeID(p *integration.Process) string {
+func (w *damageWorld) datanodeID(p *harness.Process) string {
 	id, err := os.ReadFile(filepath.Join(w.dir, p.Name, "datanode.id"))
 	w.must(err)
 	return strings.TrimSpace(string(id))

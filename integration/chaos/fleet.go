@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 )
 
 // role is the kind of a server.
@@ -23,7 +23,7 @@ const (
 
 // server is a process of the fleet, with its current fault.
 type server struct {
-	*integration.Process
+	*harness.Process
 	role  role
 	index int    // among the servers of its role
 	dir   string // its data; "" for a gateway
@@ -60,13 +60,13 @@ func (s *server) restart() error {
 
 // fleet has the servers of a run. Only the goroutine of the faults may call its methods.
 type fleet struct {
-	cluster *integration.Cluster
+	cluster *harness.Store
 	servers []*server
 }
 
-func newFleet(c *integration.Cluster, dir string) *fleet {
+func newFleet(c *harness.Store, dir string) *fleet {
 	f := &fleet{cluster: c}
-	add := func(r role, ps []*integration.Process) {
+	add := func(r role, ps []*harness.Process) {
 		for i, p := range ps {
 			s := &server{Process: p, role: r, index: i}
 			if r != gateway {

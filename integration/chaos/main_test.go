@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
@@ -39,7 +39,7 @@ var build = sync.OnceValue(func() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	return integration.Build(ctx, binDir, "-tags=failpoints")
+	return harness.Build(ctx, binDir, "-tags=failpoints")
 })
 
 // programs returns the directory with the programs.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -33,10 +33,11 @@ func bound(target, room time.Duration) time.Duration {
 }
 
 // start starts a cluster for a measurement.
-func start(t *testing.T, o integration.Options) (*integration.Cluster, *s3) {
+func start(t *testing.T, o harness.Options) (*harness.Store, *s3) {
 	t.Helper()
 	o.Bin = programs(t)
-	c := integration.Start(t, o)
+	o.Kind = harness.Separate
+	c := harness.Start(t, o)
 	s := newS3(c.Endpoints, 32)
 	t.Cleanup(s.http.CloseIdleConnections)
 	mustDo(t, s, request{method: http.MethodPut, path: "/" + bucket})
@@ -83,7 +84,7 @@ func (l *stalls) note(write bool, took time.Duration, a s3raw.Response) {
 // TestDatanodeStalls kills and freezes a datanode under load, and measures the longest read and the
 // longest write. No request may fail.
 func TestDatanodeStalls(t *testing.T) {
-	c, s := start(t, integration.Options{Datanodes: 5})
+	c, s := start(t, harness.Options{Datanodes: 5})
 	body := writer{1, 1}.content(1)
 	for len(body) < 1<<20 {
 		body = append(body, body...)
@@ -180,7 +181,7 @@ func TestDatanodeLost(t *testing.T) {
 		conf["hdds.scm.replication.thread.interval"], conf["mini.om.replication.settle"] = "1s", "1s"
 	}
 	dir := t.TempDir()
-	c, s := start(t, integration.Options{Dir: dir, Datanodes: 5, Conf: conf})
+	c, s := start(t, harness.Options{Dir: dir, Datanodes: 5, Conf: conf})
 	st, err := newStorage(c.OMAddresses, rpc.ClientOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -216,7 +217,7 @@ func TestDatanodeLost(t *testing.T) {
 }
 
 // fullest returns the datanode with the most container logs below dir.
-func fullest(t *testing.T, dir string, nodes []*integration.Process) *integration.Process {
+func fullest(t *testing.T, dir string, nodes []*harness.Process) *harness.Process {
 	t.Helper()
 	best, most := nodes[0], 0
 	for _, n := range nodes {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -26,7 +26,7 @@ const replacedWithin = time.Minute
 func TestBadReplicaIsReplaced(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c, s := start(t, integration.Options{Dir: dir, Datanodes: 3, Conf: map[string]string{"hdds.heartbeat.interval": "3s"}})
+	c, s := start(t, harness.Options{Dir: dir, Datanodes: 3, Conf: map[string]string{"hdds.heartbeat.interval": "3s"}})
 	st := behind(t, c)
 	body := noise(3_000_000)
 	mustDo(t, s, request{method: http.MethodPut, path: objectPath("damaged"), body: body})
@@ -110,7 +110,7 @@ func TestSlowReadersEndWhole(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	c, s := start(t, integration.Options{Dir: dir, Datanodes: 6, Conf: map[string]string{
+	c, s := start(t, harness.Options{Dir: dir, Datanodes: 6, Conf: map[string]string{
 		"ozone.scm.block.size": "4MB", "ozone.block.deleting.service.interval": "1s",
 		"mini.om.undo.window":                  "0s",
 		"hdds.scm.replication.thread.interval": "1s", "mini.om.replication.settle": "1s",
@@ -138,7 +138,7 @@ func TestSlowReadersEndWhole(t *testing.T) {
 
 // takeAway takes datanodes out of service like an operator: they are stopped when om no longer needs
 // them.
-func takeAway(t *testing.T, st *storage, dir string, nodes []*integration.Process) {
+func takeAway(t *testing.T, st *storage, dir string, nodes []*harness.Process) {
 	t.Helper()
 	setStates(t, st, dir, nodes, ompb.Decommissioning)
 	for _, p := range nodes {
@@ -147,7 +147,7 @@ func takeAway(t *testing.T, st *storage, dir string, nodes []*integration.Proces
 }
 
 // setStates changes the state of datanodes. If they are to leave, it waits until they have left.
-func setStates(t *testing.T, st *storage, dir string, nodes []*integration.Process, to ompb.NodeState) {
+func setStates(t *testing.T, st *storage, dir string, nodes []*harness.Process, to ompb.NodeState) {
 	t.Helper()
 	ids := map[string]bool{}
 	for _, p := range nodes {

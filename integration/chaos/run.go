@@ -16,7 +16,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
@@ -163,12 +163,13 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 			return nil, err
 		}
 	}
-	c, err := integration.Launch(ctx, integration.Options{
-		Bin: cfg.Bin, Dir: cfg.Dir, OMs: several(cfg.OMs), Datanodes: cfg.Datanodes, Gateways: several(cfg.Gateways), Conf: conf})
+	c, err := harness.Launch(ctx, harness.Options{
+		Kind: harness.Separate,
+		Bin:  cfg.Bin, Dir: cfg.Dir, OMs: several(cfg.OMs), Datanodes: cfg.Datanodes, Gateways: several(cfg.Gateways), Conf: conf})
 	if err != nil {
 		return nil, err
 	}
-	defer c.Kill()
+	defer c.Close()
 	r.fleet = newFleet(c, cfg.Dir)
 	r.s3 = newS3(c.Endpoints, cfg.Clients)
 	if cfg.Secure {
@@ -190,7 +191,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	return &r.report, err
 }
 
-// several returns n for integration.Options, where 0 means a single server without a number.
+// several returns n for harness.Options, where 0 means a single server without a number.
 func several(n int) int {
 	if n == 1 {
 		return 0

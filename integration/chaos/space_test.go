@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -27,7 +27,7 @@ func TestSpaceComesBack(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	c, s := start(t, integration.Options{Dir: dir, Datanodes: 3, Gateways: 2, Conf: map[string]string{
+	c, s := start(t, harness.Options{Dir: dir, Datanodes: 3, Gateways: 2, Conf: map[string]string{
 		"ozone.scm.block.size": "8MB",
 		// Usually these take days.
 		"mini.om.container.open.max": "5s", "ozone.om.open.key.expire.threshold": "5s", "mini.datanode.quarantine": "3s",
@@ -96,7 +96,7 @@ func TestSpaceComesBack(t *testing.T) {
 // deletions. Its container stays open, so nothing else can find it.
 func TestRefusedPutsTakeNoSpace(t *testing.T) {
 	t.Parallel()
-	c, s := start(t, integration.Options{Datanodes: 3, Conf: map[string]string{
+	c, s := start(t, harness.Options{Datanodes: 3, Conf: map[string]string{
 		"ozone.scm.block.size": "2MB", "ozone.om.block.deleting.grace": "0s", "ozone.block.deleting.service.interval": "1s",
 		"mini.om.undo.window": "0s",
 	}})
@@ -118,7 +118,7 @@ func TestRefusedPutsTakeNoSpace(t *testing.T) {
 }
 
 // behind returns a storage for a cluster, until the end of the test.
-func behind(t *testing.T, c *integration.Cluster) *storage {
+func behind(t *testing.T, c *harness.Store) *storage {
 	t.Helper()
 	st, err := newStorage(c.OMAddresses, rpc.ClientOptions{})
 	if err != nil {

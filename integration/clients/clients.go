@@ -203,3 +203,14 @@ func randomBytes(n int) []byte {
 	_, _ = rand.NewChaCha8(seed).Read(b)
 	return b
 }
+
+// RunAll runs every real client against an endpoint. They run at the same time, because most of
+// their time is the start of Python.
+func RunAll(t *testing.T, ep Endpoint) {
+	for _, c := range All() {
+		t.Run(c.Name, func(t *testing.T) {
+			t.Parallel()
+			c.Run(t, ep)
+		})
+	}
+}

@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,9 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mini-ozone/mini-ozone/integration"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
-	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 var (
@@ -33,46 +30,11 @@ var (
 	brief     = flag.Bool("faults.brief", false, "trials leave out the steps that their fault does not need")
 )
 
-// binDir is the directory for the compiled programs.
-var binDir string
-
-// TestMain provides a directory for the programs. MINI_OZONE_BIN can name a directory that already has them.
 func TestMain(m *testing.M) {
 	intercept.Launch()
 	flag.Parse()
 	runtime.GOMAXPROCS(2**atOnce + 4) // a supervisor keeps its processor while it waits for the next call
-	os.Exit(runTests(m))
-}
-
-func runTests(m *testing.M) int {
-	if binDir = os.Getenv("MINI_OZONE_BIN"); binDir == "" {
-		dir, err := os.MkdirTemp("", "mini-ozone-faults-bin")
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		defer os.RemoveAll(dir)
-		binDir = dir
-	}
-	return m.Run()
-}
-
-var build = sync.OnceValue(func() error {
-	if os.Getenv("MINI_OZONE_BIN") != "" {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-	defer cancel()
-	return integration.BuildAll(ctx, binDir)
-})
-
-func programs(t *testing.T) string {
-	t.Helper()
-	testenv.Slow(t)
-	if err := build(); err != nil {
-		t.Fatal(err)
-	}
-	return binDir
+	m.Run()
 }
 
 // TestEveryFault runs the workload of each layout without a fault, to see which calls it makes, and then once for each

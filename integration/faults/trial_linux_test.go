@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -33,7 +33,7 @@ type trial struct {
 	*testing.T
 	layout   layout
 	bin      string
-	cluster  *integration.Cluster
+	cluster  *harness.Store
 	injector *injector
 	client   *client
 	adminKey []byte // nil in open mode
@@ -51,17 +51,19 @@ func newTrial(t *testing.T, l layout, f fault) *trial {
 		}
 	}
 	root, err := filepath.EvalSymlinks(testenv.FastTempDir(t))
-	tr := &trial{T: t, layout: l, bin: programs(t), injector: newInjector(root, f)}
+	tr := &trial{T: t, layout: l, bin: harness.Programs(t), injector: newInjector(root, f)}
 	tr.must(err)
 	supervisor, err := intercept.Start(tr.injector.judge)
 	tr.must(err)
 	t.Cleanup(func() { tr.must(supervisor.Close()) })
-	tr.cluster, err = l.cluster(integration.Options{Bin: tr.bin, Dir: t.TempDir(), Conf: conf}, root)
+	tr.cluster, err = l.cluster(harness.Options{Bin: tr.bin, Dir: t.TempDir(), Conf: conf}, root)
 	tr.must(err)
-	tr.cluster.OM.RunThrough(supervisor.Command(f.concerns)...)
+	tr.cluster.OM.Wrapper = supervisor.Command(f.concerns)
 	tr.client = newClient(tr.cluster.Endpoint, !l.redundant)
 	t.Cleanup(func() {
-		tr.cluster.Kill()
+		if err := tr.cluster.Close(); err != nil {
+			t.Error(err)
+		}
 		if struck, _ := tr.injector.state(); t.Failed() {
 			t.Logf("the fault struck %q; the end of the log:\n%s", struck, tr.cluster.OM.Tail(12<<10))
 		}

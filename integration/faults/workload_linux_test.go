@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 )
 
-// layout is a kind of store, with its workload. The faults strike the process Cluster.OM.
+// layout is a kind of store, with its workload. The faults strike the process Store.OM.
 type layout struct {
 	name       string
-	cluster    func(o integration.Options, root string) (*integration.Cluster, error)
+	cluster    func(o harness.Options, root string) (*harness.Store, error)
 	victims    string // a pattern for the names of the folders of that process
 	files      string // a regular expression for the kinds of files that get faults; "": all
 	redundant  bool   // it must go on in spite of the fault
@@ -32,18 +32,19 @@ type step struct {
 func layouts() []layout {
 	create, fill, churn := step{"create", (*trial).create}, step{"fill", (*trial).fill}, step{"churn", (*trial).churn}
 	crash, restart := step{"crash", (*trial).crash}, step{"restart", (*trial).restart}
-	oneMachine := func(folders string) func(integration.Options, string) (*integration.Cluster, error) {
-		return func(o integration.Options, root string) (*integration.Cluster, error) {
-			return integration.NewOneMachine(o, filepath.Join(root, folders))
+	oneMachine := func(folders string) func(harness.Options, string) (*harness.Store, error) {
+		return func(o harness.Options, root string) (*harness.Store, error) {
+			o.Folders = filepath.Join(root, folders)
+			return harness.New(o)
 		}
 	}
-	threeOMs := func(o integration.Options, root string) (*integration.Cluster, error) {
-		o.Dir, o.OMs, o.Datanodes = root, 3, 1
+	threeOMs := func(o harness.Options, root string) (*harness.Store, error) {
+		o.Kind, o.Dir, o.OMs, o.Datanodes = harness.Separate, root, 3, 1
 		o.Conf["ozone.s3g.sse.keys"] = "key:" + strings.Repeat("A", 43) + "="
 		o.Conf["mini.datanode.om.backup.interval"] = "0s" // after a backup, the log stays whole for ten minutes
-		return integration.NewCluster(o)
+		return harness.New(o)
 	}
-	secure := func(o integration.Options, root string) (*integration.Cluster, error) {
+	secure := func(o harness.Options, root string) (*harness.Store, error) {
 		o.Conf["ozone.security.enabled"] = "true"
 		return oneMachine("disk{1...6}")(o, root)
 	}
@@ -185,7 +186,7 @@ func (t *trial) sendSnapshot() {
 	t.awaitRemoval(other) // the snapshot replaces its log
 }
 
-func (t *trial) newestLogFile(om *integration.Process) string {
+func (t *trial) newestLogFile(om *harness.Process) string {
 	files, _ := filepath.Glob(filepath.Join(t.injector.root, om.Name, "log", "*.wal")) // the pattern is valid
 	return files[len(files)-1]
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
@@ -39,7 +39,7 @@ var programs = sync.OnceValues(func() (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
-	return binDir, integration.BuildWithClocks(ctx, binDir)
+	return binDir, harness.BuildWithClocks(ctx, binDir)
 })
 
 var binDir string // removed by TestMain
@@ -81,15 +81,7 @@ func TestLinearizable(t *testing.T) {
 }
 
 func linearizable(t *testing.T, s Scenario, seed uint64) {
-	network, err := integration.NewNetwork()
-	if err != nil {
-		testenv.Unavailable(t, "cannot make network namespaces: "+err.Error())
-	}
-	t.Cleanup(func() {
-		if err := network.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	network := harness.NetworkFor(t)
 	bin, err := programs()
 	if err != nil {
 		t.Fatal(err)

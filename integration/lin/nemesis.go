@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -20,9 +20,9 @@ import (
 // roles, such as "the leader", which it looks up at that moment. Its methods must not be called
 // concurrently.
 type Nemesis struct {
-	Cluster *integration.Cluster
-	Network *integration.Network
-	Clocks  string // directory with the clock file of each process, see integration.BuildWithClocks
+	Cluster *harness.Store
+	Network *harness.Network
+	Clocks  string // directory with the clock file of each process, see harness.BuildWithClocks
 	Rand    *rand.Rand
 	Log     func(format string, args ...any)
 }
@@ -40,7 +40,7 @@ func (n *Nemesis) hold(ctx context.Context, least, most time.Duration) {
 }
 
 // leader returns the leader and the other oms.
-func (n *Nemesis) leader(ctx context.Context) (*integration.Process, []*integration.Process, error) {
+func (n *Nemesis) leader(ctx context.Context) (*harness.Process, []*harness.Process, error) {
 	i, err := n.Cluster.WaitLeader(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -50,7 +50,7 @@ func (n *Nemesis) leader(ctx context.Context) (*integration.Process, []*integrat
 	return n.Cluster.OMs[i], others, nil
 }
 
-func (n *Nemesis) oneOf(list []*integration.Process) *integration.Process {
+func (n *Nemesis) oneOf(list []*harness.Process) *harness.Process {
 	return list[n.Rand.IntN(len(list))]
 }
 
@@ -131,12 +131,12 @@ var TransferLeader = Fault{"transfer of leadership", func(ctx context.Context, n
 var (
 	// IsolateLeader cuts off the leader, a gateway and a datanode from all others. There are clients
 	// on both sides.
-	IsolateLeader = Fault{"leader isolated with a gateway", split(integration.Drop)}
+	IsolateLeader = Fault{"leader isolated with a gateway", split(harness.Drop)}
 	// ResetLeader is the same with connections that break at once.
-	ResetLeader = Fault{"leader isolated with a gateway, by resets", split(integration.Reset)}
+	ResetLeader = Fault{"leader isolated with a gateway, by resets", split(harness.Reset)}
 	// DeafLeader receives nothing, but can send.
 	DeafLeader = Fault{"leader deaf", cut(func(n *Nemesis, leader string, others []string) error {
-		return n.Network.Cut(leader, integration.Drop, others...)
+		return n.Network.Cut(leader, harness.Drop, others...)
 	})}
 	// MuteLeader receives, but can send nothing.
 	MuteLeader = Fault{"leader mute", cut(func(n *Nemesis, leader string, others []string) error {
@@ -144,66 +144,66 @@ var (
 	})}
 	// DeafFollower and MuteFollower are the same for a follower: no reason for an election.
 	DeafFollower = Fault{"follower deaf", cut(func(n *Nemesis, leader string, oms []string) error {
-		return n.Network.Cut(oms[0], integration.Drop, leader, oms[1])
+		return n.Network.Cut(oms[0], harness.Drop, leader, oms[1])
 	})}
 	MuteFollower = Fault{"follower mute", cut(func(n *Nemesis, leader string, oms []string) error {
 		return n.muffle(oms[0], []string{leader, oms[1]})
 	})}
 	// PartialPartition cuts the leader from one follower; the other sees both.
 	PartialPartition = Fault{"leader and one follower cut, the other sees both", cut(func(n *Nemesis, leader string, oms []string) error {
-		return n.Network.Split(integration.Drop, []string{leader}, oms[:1])
+		return n.Network.Split(harness.Drop, []string{leader}, oms[:1])
 	})}
 	// GatewayFromLeader cuts a gateway from the leader only.
 	GatewayFromLeader = Fault{"gateway and leader cut", cut(func(n *Nemesis, leader string, _ []string) error {
-		return n.Network.Split(integration.Drop, []string{leader}, []string{n.oneOf(n.Cluster.S3Gs).Name})
+		return n.Network.Split(harness.Drop, []string{leader}, []string{n.oneOf(n.Cluster.S3Gs).Name})
 	})}
 	// DeafGateway gets no responses from the oms, but its requests arrive. It retries them, and they
 	// must not take effect twice.
 	DeafGateway = Fault{"gateway deaf for oms", cut(func(n *Nemesis, leader string, oms []string) error {
-		return n.Network.Cut(n.oneOf(n.Cluster.S3Gs).Name, integration.Drop, append([]string{leader}, oms...)...)
+		return n.Network.Cut(n.oneOf(n.Cluster.S3Gs).Name, harness.Drop, append([]string{leader}, oms...)...)
 	})}
 	// DatanodeFromOMs cuts a datanode from the oms; gateways reach it.
 	DatanodeFromOMs = Fault{"datanode and oms cut", cut(func(n *Nemesis, leader string, oms []string) error {
-		return n.Network.Split(integration.Drop, []string{n.oneOf(n.Cluster.Datanodes).Name}, append([]string{leader}, oms...))
+		return n.Network.Split(harness.Drop, []string{n.oneOf(n.Cluster.Datanodes).Name}, append([]string{leader}, oms...))
 	})}
 	// FlappingFollower loses and regains its links many times.
 	FlappingFollower = Fault{"follower's links flap", flap(func(n *Nemesis, leader string, oms []string) error {
-		return n.Network.Split(integration.Drop, []string{oms[0]}, []string{leader, oms[1]})
+		return n.Network.Split(harness.Drop, []string{oms[0]}, []string{leader, oms[1]})
 	})}
 	// FlappingLeader loses and regains its links many times.
 	FlappingLeader = Fault{"leader's links flap", flap(func(n *Nemesis, leader string, oms []string) error {
-		return n.Network.Split(integration.Drop, []string{leader}, oms)
+		return n.Network.Split(harness.Drop, []string{leader}, oms)
 	})}
 )
 
 // target returns the possible targets of a fault. Not all of them have to be hit.
-type target func(*Nemesis, context.Context) ([]*integration.Process, error)
+type target func(*Nemesis, context.Context) ([]*harness.Process, error)
 
-func toLeader(n *Nemesis, ctx context.Context) ([]*integration.Process, error) {
+func toLeader(n *Nemesis, ctx context.Context) ([]*harness.Process, error) {
 	leader, _, err := n.leader(ctx)
-	return []*integration.Process{leader}, err
+	return []*harness.Process{leader}, err
 }
 
-func toFollower(n *Nemesis, ctx context.Context) ([]*integration.Process, error) {
+func toFollower(n *Nemesis, ctx context.Context) ([]*harness.Process, error) {
 	_, others, err := n.leader(ctx)
 	return others, err
 }
 
 // toOMs returns the oms, the leader first.
-func toOMs(n *Nemesis, ctx context.Context) ([]*integration.Process, error) {
+func toOMs(n *Nemesis, ctx context.Context) ([]*harness.Process, error) {
 	leader, others, err := n.leader(ctx)
-	return append([]*integration.Process{leader}, others...), err
+	return append([]*harness.Process{leader}, others...), err
 }
 
-func toGateway(n *Nemesis, _ context.Context) ([]*integration.Process, error) {
-	return []*integration.Process{n.oneOf(n.Cluster.S3Gs)}, nil
+func toGateway(n *Nemesis, _ context.Context) ([]*harness.Process, error) {
+	return []*harness.Process{n.oneOf(n.Cluster.S3Gs)}, nil
 }
 
-func toDatanode(n *Nemesis, _ context.Context) ([]*integration.Process, error) {
-	return []*integration.Process{n.oneOf(n.Cluster.Datanodes)}, nil
+func toDatanode(n *Nemesis, _ context.Context) ([]*harness.Process, error) {
+	return []*harness.Process{n.oneOf(n.Cluster.Datanodes)}, nil
 }
 
-func toAll(n *Nemesis, _ context.Context) ([]*integration.Process, error) {
+func toAll(n *Nemesis, _ context.Context) ([]*harness.Process, error) {
 	return n.Cluster.All(), nil
 }
 
@@ -274,16 +274,16 @@ func jump(who target) func(context.Context, *Nemesis) error {
 }
 
 // clockFile returns the path of the file with the clock offset of a process.
-func (n *Nemesis) clockFile(p *integration.Process) string { return filepath.Join(n.Clocks, p.Name) }
+func (n *Nemesis) clockFile(p *harness.Process) string { return filepath.Join(n.Clocks, p.Name) }
 
 // setClock changes the clock of a process.
-func (n *Nemesis) setClock(p *integration.Process, by time.Duration) error {
-	return integration.SetClock(n.clockFile(p), by)
+func (n *Nemesis) setClock(p *harness.Process, by time.Duration) error {
+	return harness.SetClock(n.clockFile(p), by)
 }
 
 // checkClock checks the clock of a process. If the clocks of the programs cannot be set, the fault has
 // no effect.
-func (n *Nemesis) checkClock(ctx context.Context, p *integration.Process, by time.Duration) error {
+func (n *Nemesis) checkClock(ctx context.Context, p *harness.Process, by time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, settleLimit)
 	defer cancel()
 	for {
@@ -316,13 +316,13 @@ func dateOf(ctx context.Context, addr string) (time.Time, error) {
 func (n *Nemesis) muffle(node string, others []string) error {
 	var errs []error
 	for _, o := range others {
-		errs = append(errs, n.Network.Cut(o, integration.Drop, node))
+		errs = append(errs, n.Network.Cut(o, harness.Drop, node))
 	}
 	return errors.Join(errs...)
 }
 
 // split isolates the leader with one gateway and one datanode.
-func split(how integration.Fault) func(context.Context, *Nemesis) error {
+func split(how harness.Fault) func(context.Context, *Nemesis) error {
 	return func(ctx context.Context, n *Nemesis) error {
 		leader, _, err := n.leader(ctx)
 		if err != nil {
@@ -382,7 +382,7 @@ func flap(links func(n *Nemesis, leader string, followers []string) error) func(
 	}
 }
 
-func namesOf(list []*integration.Process) []string {
+func namesOf(list []*harness.Process) []string {
 	out := make([]string, len(list))
 	for i, p := range list {
 		out[i] = p.Name
@@ -390,4 +390,4 @@ func namesOf(list []*integration.Process) []string {
 	return out
 }
 
-func names(list []*integration.Process) string { return strings.Join(namesOf(list), " ") }
+func names(list []*harness.Process) string { return strings.Join(namesOf(list), " ") }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
@@ -43,7 +43,7 @@ type Options struct {
 	Seed     uint64
 	Duration time.Duration // of the faults
 	Bin, Dir string        // programs built with BuildWithClocks; data, logs and the history
-	Network  *integration.Network
+	Network  *harness.Network
 	// Before is the number of requests that must be acknowledged before the first fault, and Floor the
 	// number in the whole run. The run waits for them for up to Patience, and is invalid without them.
 	Before, Floor int
@@ -83,7 +83,7 @@ func Run(ctx context.Context, o Options) (r Report, err error) {
 	if err := r0.start(ctx); err != nil {
 		return r, err
 	}
-	defer r0.cluster.Kill()
+	defer r0.cluster.Close()
 	if err := r0.strike(ctx); err != nil {
 		return r, errors.Join(err, r0.dump())
 	}
@@ -100,7 +100,7 @@ func Run(ctx context.Context, o Options) (r Report, err error) {
 type run struct {
 	Options
 	began   time.Time
-	cluster *integration.Cluster
+	cluster *harness.Store
 	nemesis *Nemesis
 	load    *Load
 	report  Report
@@ -112,12 +112,13 @@ func (r *run) start(ctx context.Context) error {
 		return err
 	}
 	var clockErr error
-	cluster, err := integration.Launch(ctx, integration.Options{
-		Bin: r.Bin, Dir: r.Dir, OMs: 3, Gateways: 2, Network: r.Network,
+	cluster, err := harness.Launch(ctx, harness.Options{
+		Kind: harness.Separate,
+		Bin:  r.Bin, Dir: r.Dir, OMs: 3, Gateways: 2, Network: r.Network,
 		Env: func(process string) []string {
 			file := filepath.Join(clocks, process)
-			clockErr = errors.Join(clockErr, integration.SetClock(file, 0))
-			return []string{integration.ClockFile + "=" + file}
+			clockErr = errors.Join(clockErr, harness.SetClock(file, 0))
+			return []string{harness.ClockFile + "=" + file}
 		},
 	})
 	if err := errors.Join(clockErr, err); err != nil {
@@ -135,7 +136,7 @@ func (r *run) start(ctx context.Context) error {
 	r.load = NewLoad(r.Seed, bucket, gateways, clientsEach, rpc.TCP{}.Dial)
 	r.load.Races = r.Scenario.Races
 	if err := r.makeBuckets(ctx); err != nil {
-		cluster.Kill()
+		_ = cluster.Close() // the first error says more
 		return err
 	}
 	return nil

@@ -3,6 +3,7 @@ package s3raw
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strconv"
@@ -33,6 +34,14 @@ func Read(resp *http.Response, err error) Response {
 
 // OK reports whether there was a complete, successful response.
 func (r Response) OK() bool { return r.Err == nil && r.Status/100 == 2 }
+
+// Expect returns an error unless the response is complete and has this status.
+func (r Response) Expect(status int) error {
+	if r.Err == nil && r.Status != status {
+		return fmt.Errorf("status %d: %.400s", r.Status, r.Body)
+	}
+	return r.Err
+}
 
 // NotSent reports whether there was no connection, so that the request has certainly had no effect.
 func (r Response) NotSent() bool {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
@@ -20,13 +20,14 @@ type containers struct {
 
 func startContainers(t *testing.T, bin string) containers {
 	testenv.Need(t, "docker")
+	harness.ChangesInterfaces(t)
 	c := containers{
 		name: "mini-ozone-smoke-" + strings.ToLower(rand.Text()[:8]),
 		programs: map[string]string{
 			"om": "om", "datanode1": "datanode", "datanode2": "datanode", "datanode3": "datanode", "s3g": "s3g",
 		},
 	}
-	check(t, integration.BuildImage(t.Context(), c.name, bin))
+	check(t, harness.BuildImage(t.Context(), c.name, bin))
 	t.Cleanup(func() { run(t, "docker", "image", "rm", c.name) })
 	run(t, "docker", "network", "create", c.name)
 	t.Cleanup(func() { run(t, "docker", "network", "rm", c.name) })

@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 )
 
 // cluster is one om, three datanodes and a gateway.
@@ -31,11 +31,11 @@ type cluster interface {
 
 // TestServers stores objects, finds them with the command line, kills all servers, and reads the objects back.
 func TestServers(t *testing.T) {
-	bin := t.TempDir()
-	check(t, integration.BuildAll(t.Context(), bin))
+	bin, err := harness.BuildShared()
+	check(t, err)
 	t.Run("processes", func(t *testing.T) {
 		t.Parallel()
-		storeKillAndRead(t, processes{integration.Start(t, integration.Options{Bin: bin}), bin})
+		storeKillAndRead(t, processes{harness.Start(t, harness.Options{Kind: harness.Separate, Bin: bin}), bin})
 	})
 	t.Run("containers", func(t *testing.T) {
 		t.Parallel()
@@ -102,7 +102,7 @@ func get(t *testing.T, s3 *minio.Client, key string) []byte {
 
 // processes is a cluster on the loopback interface.
 type processes struct {
-	*integration.Cluster
+	*harness.Store
 	bin string
 }
 
@@ -113,13 +113,8 @@ func (p processes) ozone(t *testing.T, args ...string) string {
 }
 
 func (p processes) killAndRestart(t *testing.T) {
-	for _, server := range p.All() {
-		server.Kill()
-	}
-	for _, server := range p.All() {
-		check(t, server.Start())
-	}
-	check(t, p.WaitReady(t.Context()))
+	p.Kill()
+	check(t, p.Start(t.Context()))
 }
 
 // run returns the output of a program. It also works in a cleanup, when the context of the test has ended.

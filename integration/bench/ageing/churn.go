@@ -1,4 +1,4 @@
-package main
+package ageing
 
 import (
 	"bytes"
@@ -12,7 +12,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
-	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 )
 
 const (
@@ -32,11 +33,11 @@ type churn struct {
 	latencies []float64 // of small PUTs, in milliseconds
 }
 
-func newChurn(ctx context.Context, server *bench.Server) (*churn, error) {
-	if err := server.MakeBucket(ctx, bucket); err != nil {
+func newChurn(ctx context.Context, server *harness.Store) (*churn, error) {
+	if err := meter.MakeBucket(ctx, server.Endpoint, bucket); err != nil {
 		return nil, err
 	}
-	s3, err := minio.New(strings.TrimPrefix(server.URL, "http://"), &minio.Options{Region: "us-east-1", MaxRetries: 1})
+	s3, err := minio.New(strings.TrimPrefix(server.Endpoint, "http://"), &minio.Options{Region: "us-east-1", MaxRetries: 1})
 	if err != nil {
 		return nil, err
 	}

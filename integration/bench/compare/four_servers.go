@@ -1,4 +1,4 @@
-package main
+package compare
 
 import (
 	"context"
@@ -12,15 +12,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
-	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 )
 
 // machines are four network namespaces, on which a cluster of each store runs on equal terms: erasure coding 2+2,
 // signed requests, and TLS on every connection. The client uses the first machine.
 type machines struct {
-	network   *integration.Network
+	network   *harness.Network
 	addresses []string
 	dir       string // has the certificate, and the data of all stores
 	stores    int    // how many have been started
@@ -30,18 +30,18 @@ const machineCount = 4
 
 // machineJobs returns the rows of the comparison on four servers.
 func machineJobs() (jobs []job) {
-	for _, j := range []job{{size: bench.Small, callers: 1}, {size: bench.Small, callers: 32},
-		{size: 1 << 20, callers: 8}, {size: bench.Large, callers: 1}} {
+	for _, j := range []job{{size: meter.Small, callers: 1}, {size: meter.Small, callers: 32},
+		{size: 1 << 20, callers: 8}, {size: meter.Large, callers: 1}} {
 		jobs = append(jobs, j, job{get: true, size: j.size, callers: j.callers})
 	}
-	return append(jobs, job{parts: true, size: bench.Large, callers: 1})
+	return append(jobs, job{parts: true, size: meter.Large, callers: 1})
 }
 
 // runOnMachines compares stores whose machines are connected by links with a delay in each direction.
 func runOnMachines(ctx context.Context, paths []string, delay time.Duration, rounds int, length time.Duration,
 	jobs []job) (err error) {
 	var m machines
-	if m.network, err = integration.NewNetwork(); err != nil {
+	if m.network, err = harness.NewNetwork(); err != nil {
 		return err
 	}
 	defer m.network.Close()
@@ -98,60 +98,59 @@ func (m *machines) start(ctx context.Context, path string) (*store, error) {
 	if filepath.Base(path) == "minio" {
 		return m.startMinIO(ctx, path, dir, port)
 	}
-	c, err := integration.Launch(ctx, m.ozoneOptions(path, dir, port))
+	c, err := harness.Launch(ctx, m.ozoneOptions(path, dir, port))
 	if err != nil {
 		return nil, err
 	}
-	return newStore(ctx, path, m.endpoint(port), pidsOf(c), c.Kill)
+	return newStore(ctx, path, m.endpoint(port), c.All(), c.Close)
 }
 
-func (m *machines) endpoint(port int) *bench.Server {
-	return &bench.Server{URL: fmt.Sprintf("https://%s:%d", m.addresses[0], port)}
+func (m *machines) endpoint(port int) string {
+	return fmt.Sprintf("https://%s:%d", m.addresses[0], port)
 }
 
 // ozoneOptions puts a datanode on each machine, and the gateway on the first. The three oms are on the other machines,
 // so that the result does not depend on which om leads.
-func (m *machines) ozoneOptions(programs, dir string, port int) integration.Options {
+func (m *machines) ozoneOptions(programs, dir string, port int) harness.Options {
 	bin, settings := splitSettings(programs)
 	maps.Copy(settings, map[string]string{
 		"mini.om.encoding.default":    "rs-2-2-1024k",
 		"ozone.security.enabled":      "true",
 		"ozone.admin.key.file":        m.key("admin.key"),
 		"ozone.om.s3.secret.key.file": m.key("secret.key"),
-		"mini.s3g.root.access.key":    bench.AccessKey,
-		"mini.s3g.root.secret.key":    bench.SecretKey,
+		"mini.s3g.root.access.key":    harness.RootUser,
+		"mini.s3g.root.secret.key":    harness.RootPassword,
 		"mini.s3g.tls.cert.file":      m.key("public.crt"),
 		"mini.s3g.tls.key.file":       m.key("private.key"),
 		"ozone.s3g.https-address":     fmt.Sprintf("%s:%d", m.addresses[0], port),
 	})
-	return integration.Options{
-		Bin: bin, Dir: dir, Conf: settings, OMs: 3, Datanodes: machineCount, Network: m.network,
+	return harness.Options{
+		Kind: harness.Separate, Bin: bin, Dir: dir, Conf: settings, OMs: 3, Datanodes: machineCount, Network: m.network,
 		Nodes: map[string]string{"s3g": "0", "om1": "1", "om2": "2", "om3": "3",
 			"datanode0": "0", "datanode1": "1", "datanode2": "2", "datanode3": "3"},
 	}
 }
 
 func (m *machines) startMinIO(ctx context.Context, program, dir string, port int) (*store, error) {
-	args := []string{program, "server", "--quiet", "--certs-dir", m.key(""), "--address", fmt.Sprint(":", port)}
+	args := []string{"server", "--quiet", "--certs-dir", m.key(""), "--address", fmt.Sprint(":", port)}
 	for i, address := range m.addresses {
 		args = append(args, fmt.Sprintf("https://%s:%d%s/disk%d", address, port, dir, i))
 	}
-	var servers []*exec.Cmd
-	var pids []int
-	stop := func() {
-		for _, s := range servers {
-			_, _ = s.Process.Kill(), s.Wait()
+	var servers []*harness.Process
+	stop := func() (err error) {
+		for _, p := range servers {
+			err = errors.Join(err, p.Close())
 		}
+		return err
 	}
 	for i := range machineCount {
-		line := m.network.Command(strconv.Itoa(i), args...)
-		server := exec.CommandContext(ctx, line[0], line[1:]...)
-		server.Env = append(bench.ServerEnv(), "HOME="+dir, "MINIO_STORAGE_CLASS_STANDARD=EC:2")
-		if err := server.Start(); err != nil {
-			stop()
-			return nil, err
+		p := harness.NewProcess(fmt.Sprint("minio", i), dir, program, args...)
+		p.Wrapper = m.network.Command(strconv.Itoa(i))
+		p.Env = append(meter.ServerEnv(), "HOME="+dir, "MINIO_STORAGE_CLASS_STANDARD=EC:2")
+		servers = append(servers, p)
+		if err := p.Start(); err != nil {
+			return nil, errors.Join(err, stop())
 		}
-		servers, pids = append(servers, server), append(pids, server.Process.Pid)
 	}
-	return newStore(ctx, program, m.endpoint(port), pids, stop)
+	return newStore(ctx, program, m.endpoint(port), servers, stop)
 }

@@ -1,16 +1,18 @@
-package main
+package compare
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
-	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 // bucket has all the objects.
@@ -18,46 +20,44 @@ const bucket = "compare"
 
 // store is a running server, or a cluster of them.
 type store struct {
-	path   string
-	server *bench.Server
-	pids   []int // the measurements also count their descendants
-	stop   func()
-	next   map[int]int64 // by object size: the number of the next key
+	path     string
+	endpoint string
+	sdk      *minio.Client
+	pids     []int // the measurements also count their descendants
+	stop     func() error
+	next     map[int]int64 // by object size: the number of the next key
 }
 
 func startStore(ctx context.Context, binary string, folders int) (*store, error) {
-	server, err := bench.StartStore(ctx, binary, folders)
+	s, err := meter.StartStore(ctx, binary, meter.Folders(folders))
 	if err != nil {
 		return nil, err
 	}
-	return newStore(ctx, binary, server, []int{server.PID}, server.Stop)
+	return newStore(ctx, binary, s.Endpoint, s.All(), s.Close)
 }
 
-func newStore(ctx context.Context, path string, server *bench.Server, pids []int, stop func()) (*store, error) {
-	if err := server.MakeBucket(ctx, bucket); err != nil {
-		stop()
-		return nil, err
+func newStore(ctx context.Context, path, endpoint string, servers []*harness.Process,
+	stop func() error) (*store, error) {
+	sdk, err := meter.NewSDK(endpoint)
+	if err = errors.Join(err, meter.MakeBucket(ctx, endpoint, bucket)); err != nil {
+		return nil, errors.Join(err, stop())
 	}
-	return &store{path: path, server: server, pids: pids, stop: stop, next: map[int]int64{}}, nil
+	s := &store{path: path, endpoint: endpoint, sdk: sdk, stop: stop, next: map[int]int64{}}
+	for _, p := range servers {
+		s.pids = append(s.pids, p.PID())
+	}
+	return s, nil
 }
 
 // startCluster starts a cluster on a new directory, which stop removes. programs is the directory
 // with the programs, and may have settings behind it: DIR,KEY=VALUE,…
 func startCluster(ctx context.Context, programs string) (*store, error) {
 	bin, settings := splitSettings(programs)
-	dir, err := os.MkdirTemp("", "compare-*")
+	c, err := harness.Launch(ctx, harness.Options{Kind: harness.Separate, Bin: bin, Conf: settings})
 	if err != nil {
 		return nil, err
 	}
-	c, err := integration.Launch(ctx, integration.Options{Bin: bin, Dir: dir, Conf: settings})
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	stop := func() {
-		c.Kill()
-		_ = os.RemoveAll(dir)
-	}
-	return newStore(ctx, programs, &bench.Server{URL: c.Endpoint}, pidsOf(c), stop)
+	return newStore(ctx, programs, c.Endpoint, c.All(), c.Close)
 }
 
 // splitSettings splits DIR,KEY=VALUE,…
@@ -71,24 +71,17 @@ func splitSettings(programs string) (dir string, settings map[string]string) {
 	return fields[0], settings
 }
 
-func pidsOf(c *integration.Cluster) (pids []int) {
-	for _, p := range c.All() {
-		pids = append(pids, p.PID())
-	}
-	return pids
-}
-
 // keysOf returns how many keys of a size are read. With large objects it is also the number of keys
 // that are written, so that they do not fill the disk.
 func keysOf(size int) int64 {
-	return int64(min(2000, 4*bench.Large/size))
+	return int64(min(2000, 4*meter.Large/size))
 }
 
 func (s *store) key(size int, n int64) string { return fmt.Sprintf("%d/%d", size, n) }
 
-func (s *store) load(callers int) *bench.Load {
-	load := bench.NewLoad(s.server.URL+"/"+bucket+"/", callers)
-	load.Signed = true
+func (s *store) load(callers int) *meter.Load {
+	load := meter.NewLoad(s.endpoint+"/"+bucket+"/", callers)
+	load.Sign = s3raw.SignAs(harness.RootUser, harness.RootPassword)
 	return load
 }
 
@@ -98,7 +91,7 @@ func (s *store) prepare(ctx context.Context, j job) error {
 		return nil
 	}
 	load, body := s.load(1), make([]byte, j.size)
-	defer load.Client.CloseIdleConnections()
+	defer load.HTTP.CloseIdleConnections()
 	for n := range keysOf(j.size) {
 		if err := load.Put(ctx, s.key(j.size, n), body); err != nil {
 			return err
@@ -111,10 +104,10 @@ func (s *store) prepare(ctx context.Context, j job) error {
 // measure does a job for a while and adds the result to r.
 func (s *store) measure(ctx context.Context, length time.Duration, j job, r *result) error {
 	load, body, keys := s.load(j.callers), make([]byte, j.size), keysOf(j.size)
-	defer load.Client.CloseIdleConnections()
+	defer load.HTTP.CloseIdleConnections()
 	do := func(ctx context.Context, n int64) error {
 		n += s.next[j.size]
-		if j.size == bench.Large {
+		if j.size == meter.Large {
 			n %= keys
 		}
 		return load.Put(ctx, s.key(j.size, n), body)
@@ -122,7 +115,7 @@ func (s *store) measure(ctx context.Context, length time.Duration, j job, r *res
 	switch {
 	case j.parts:
 		do = func(ctx context.Context, n int64) error {
-			return s.server.PutInParts(ctx, bucket, s.key(j.size, n%keys), body)
+			return meter.PutInParts(ctx, s.sdk, bucket, s.key(j.size, n%keys), body)
 		}
 	case j.delete:
 		do = func(ctx context.Context, n int64) error {
@@ -136,18 +129,18 @@ func (s *store) measure(ctx context.Context, length time.Duration, j job, r *res
 	case j.get:
 		do = func(ctx context.Context, n int64) error { return load.Get(ctx, s.key(j.size, n%keys), int64(j.size)) }
 	}
-	user, system, err := bench.ProcessorTime(s.pids...)
+	user, system, err := meter.ProcessorTime(s.pids...)
 	if err != nil {
 		return err
 	}
-	peak, began := bench.WatchMemory(s.pids...), time.Now()
+	peak, began := meter.WatchMemory(s.pids...), time.Now()
 	rate, err := load.Rate(ctx, length, do)
 	r.peak = max(r.peak, peak())
 	if err != nil {
 		return err
 	}
 	n := rate * time.Since(began).Seconds()
-	user2, system2, err := bench.ProcessorTime(s.pids...)
+	user2, system2, err := meter.ProcessorTime(s.pids...)
 	s.next[j.size] += int64(n) + int64(j.callers)
 	u, v := float64((user2-user).Microseconds())/n, float64((system2-system).Microseconds())/n
 	r.rate, r.user, r.system, r.total = append(r.rate, rate), append(r.user, u), append(r.system, v), append(r.total, u+v)

@@ -1,4 +1,4 @@
-package main
+package erasure
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
@@ -19,8 +19,7 @@ import (
 
 // cluster is a running cluster and its administrator.
 type cluster struct {
-	*integration.Cluster
-	dir  string
+	*harness.Store
 	raw  *omclient.Client
 	om   *client.Client
 	keys map[int][]string // of the objects in each bucket, by size
@@ -32,10 +31,7 @@ func launch(ctx context.Context, bin string, datanodes int) (*cluster, error) {
 		return nil, err
 	}
 	c := &cluster{}
-	if c.dir, err = os.MkdirTemp("", "erasure-*"); err != nil {
-		return nil, err
-	}
-	c.Cluster, err = integration.Launch(ctx, integration.Options{Bin: bin, Dir: c.dir, Datanodes: datanodes,
+	c.Store, err = harness.Launch(ctx, harness.Options{Kind: harness.Separate, Bin: bin, Datanodes: datanodes,
 		Conf: map[string]string{
 			"mini.om.encoding.after": "0s", "mini.om.encoding.min.size": "0", "mini.datanode.copy.bytes.per.second": "0",
 			"hdds.heartbeat.interval": "50ms", "hdds.scm.replication.thread.interval": "50ms",
@@ -43,11 +39,10 @@ func launch(ctx context.Context, bin string, datanodes int) (*cluster, error) {
 			"ozone.scm.stale.node.interval": "2s", "ozone.scm.dead.node.interval": "3s",
 		}})
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(c.dir))
+		return nil, err
 	}
 	if c.raw, err = omclient.New(c.OMAddresses, omclient.Options{}); err != nil {
-		c.Kill()
-		return nil, errors.Join(err, os.RemoveAll(c.dir))
+		return nil, errors.Join(err, c.Close())
 	}
 	c.om = client.New(c.raw, dnclient.NewPool(dnclient.Options{}), client.DefaultConfig())
 	return c, nil
@@ -55,8 +50,7 @@ func launch(ctx context.Context, bin string, datanodes int) (*cluster, error) {
 
 func (c *cluster) stop() {
 	_, _ = c.om.Close(), c.raw.Close() // the results are printed
-	c.Kill()
-	_ = os.RemoveAll(c.dir)
+	_ = c.Close()
 }
 
 // await waits until the report about containers is as wanted.
@@ -109,7 +103,7 @@ func (c *cluster) replaceDatanode(ctx context.Context) (bytes uint64, took time.
 	return bytes, took, errors.Join(err, c.restart(ctx, victim))
 }
 
-func (c *cluster) restart(ctx context.Context, p *integration.Process) error {
+func (c *cluster) restart(ctx context.Context, p *harness.Process) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
@@ -117,7 +111,7 @@ func (c *cluster) restart(ctx context.Context, p *integration.Process) error {
 }
 
 // process returns the process of a datanode.
-func (c *cluster) process(ctx context.Context, id string) (*integration.Process, error) {
+func (c *cluster) process(ctx context.Context, id string) (*harness.Process, error) {
 	nodes, err := c.om.ListNodes(ctx)
 	for _, n := range nodes {
 		for _, p := range c.Datanodes {
@@ -131,7 +125,7 @@ func (c *cluster) process(ctx context.Context, id string) (*integration.Process,
 
 // spaceOfShards returns the size of all files of encoded containers.
 func (c *cluster) spaceOfShards() (bytes int64, err error) {
-	paths, err := filepath.Glob(filepath.Join(c.dir, "*", "containers", "*-*"))
+	paths, err := filepath.Glob(filepath.Join(c.Dir, "*", "containers", "*-*"))
 	for _, path := range paths {
 		info, err := os.Stat(path)
 		if err != nil {

@@ -1,4 +1,4 @@
-package main
+package erasure
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration"
-	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -24,13 +24,13 @@ func (c *cluster) fill(ctx context.Context, bucket, scheme string, bytes uint64)
 	if err = errors.Join(err, c.om.RunReplication(ctx, false)); err != nil {
 		return err
 	}
-	load, body := bench.NewLoad(c.Endpoint+"/"+bucket+"/", 1), make([]byte, bench.Large)
-	defer load.Client.CloseIdleConnections()
+	load, body := meter.NewLoad(c.Endpoint+"/"+bucket+"/", 1), make([]byte, meter.Large)
+	defer load.HTTP.CloseIdleConnections()
 	c.keys = map[int][]string{}
-	for i := range max(bytes/bench.Large, 1) * (smallPerLarge + 1) {
-		key, size := fmt.Sprint(i), bench.Small
+	for i := range max(bytes/meter.Large, 1) * (smallPerLarge + 1) {
+		key, size := fmt.Sprint(i), meter.Small
 		if i%(smallPerLarge+1) == 0 {
-			size = bench.Large
+			size = meter.Large
 		}
 		if err := load.Put(ctx, key, body[:size]); err != nil {
 			return err
@@ -57,9 +57,9 @@ type speed struct {
 
 // read reads objects in turn: large ones with one caller, small ones with eight.
 func (c *cluster) read(ctx context.Context, bucket string, keys []string, size int, d time.Duration) (speed, error) {
-	load := bench.NewLoad(c.Endpoint+"/"+bucket+"/", 8)
-	defer load.Client.CloseIdleConnections()
-	if size == bench.Large {
+	load := meter.NewLoad(c.Endpoint+"/"+bucket+"/", 8)
+	defer load.HTTP.CloseIdleConnections()
+	if size == meter.Large {
 		load.Callers = 1
 	}
 	var mu sync.Mutex
@@ -86,8 +86,8 @@ type group struct {
 }
 
 // firstShard returns the datanode with the first data shard of an encoded object.
-func (c *cluster) firstShard(ctx context.Context) (*integration.Process, error) {
-	o, err := c.om.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(encoded), Key: c.keys[bench.Large][0]}, "")
+func (c *cluster) firstShard(ctx context.Context) (*harness.Process, error) {
+	o, err := c.om.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(encoded), Key: c.keys[meter.Large][0]}, "")
 	if err != nil {
 		return nil, err
 	}

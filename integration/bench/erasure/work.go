@@ -1,4 +1,4 @@
-package main
+package erasure
 
 import (
 	"encoding/json"

@@ -1,10 +1,9 @@
-package main
+package growth
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -17,7 +16,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
 const (
@@ -36,7 +36,7 @@ type background struct {
 // measure fills a folder, empties it, and watches what follows.
 func (b *background) measure(ctx context.Context, s *store) error {
 	folder := fmt.Sprintf("%08x/deleted/", rand.Uint32())
-	url := s.URL + "/" + bucket + "/"
+	url := s.Endpoint + "/" + bucket + "/"
 	if err := writeAndDelete(ctx, s, folder); err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (b *background) measure(ctx context.Context, s *store) error {
 	if err != nil {
 		return err
 	}
-	list := bench.NewLoad(url, 1)
+	list := meter.NewLoad(url, 1)
 	b.firstKey, err = medianTime(func() error { return list.Get(ctx, "?list-type=2&max-keys=1&prefix="+folder, 0) })
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (b *background) measure(ctx context.Context, s *store) error {
 
 func writeAndDelete(ctx context.Context, s *store, folder string) error {
 	const callers = 64
-	load := bench.NewLoad(s.URL+"/"+bucket+"/", callers)
+	load := meter.NewLoad(s.Endpoint+"/"+bucket+"/", callers)
 	objects := make(chan minio.ObjectInfo, deletions)
 	var g errgroup.Group
 	g.SetLimit(callers)
@@ -67,7 +67,7 @@ func writeAndDelete(ctx context.Context, s *store, folder string) error {
 		g.Go(func() error { return load.Put(ctx, key, []byte{1}) })
 	}
 	close(objects)
-	c, err := minio.New(strings.TrimPrefix(s.URL, "http://"), &minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+	c, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"), &minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
 	if err = errors.Join(err, g.Wait()); err != nil {
 		return err
 	}
@@ -96,13 +96,13 @@ func (b *background) awaitBackup(ctx context.Context, s *store) error {
 // it does meanwhile, such as compactions and the backup.
 func (b *background) awaitFreeing(ctx context.Context, s *store) error {
 	due := time.Now().Add(grace + time.Second)
-	before, err := processorTime(s.PID)
+	before, err := processorTime(s.Server.PID())
 	if err != nil {
 		return err
 	}
 	return await(ctx, "the deletion of all blocks", 2*time.Second, func() (bool, error) {
 		backlog, err := metric(s.web, `ozone_om_task_backlog_seconds{task="delete freed blocks"}`)
-		after, failed := processorTime(s.PID)
+		after, failed := processorTime(s.Server.PID())
 		b.freed = (after - before) / deletions
 		return backlog == 0 && time.Now().After(due), errors.Join(err, failed)
 	})
@@ -110,32 +110,17 @@ func (b *background) awaitFreeing(ctx context.Context, s *store) error {
 
 // readRanges makes an object of many parts, by appends because those may be small, and reads single parts.
 func (b *background) readRanges(ctx context.Context, url string) (err error) {
+	s3 := s3raw.New(url)
 	for n := range parts {
-		if err := request(ctx, http.MethodPut, url, "x", "X-Amz-Write-Offset-Bytes", strconv.Itoa(n)); err != nil {
+		r := s3.Do(ctx, http.MethodPut, "", []byte("x"), "X-Amz-Write-Offset-Bytes", strconv.Itoa(n))
+		if err := r.Expect(http.StatusOK); err != nil {
 			return err
 		}
 	}
 	b.rangeGet, err = medianTime(func() error {
-		return request(ctx, http.MethodGet, url, "", "Range", fmt.Sprintf("bytes=%d-%[1]d", rand.IntN(parts)))
+		part := fmt.Sprintf("bytes=%d-%[1]d", rand.IntN(parts))
+		return s3.Do(ctx, http.MethodGet, "", nil, "Range", part).Expect(http.StatusPartialContent)
 	})
-	return err
-}
-
-func request(ctx context.Context, method, url, body, header, value string) error {
-	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header.Set(header, value)
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if resp.StatusCode >= http.StatusMultipleChoices {
-		return fmt.Errorf("%s %s: %s", method, url, text)
-	}
 	return err
 }
 
@@ -148,5 +133,5 @@ func medianTime(do func() error) (time.Duration, error) {
 		}
 		times = append(times, float64(time.Since(began)))
 	}
-	return time.Duration(bench.Median(times)), nil
+	return time.Duration(meter.Median(times)), nil
 }

@@ -1,4 +1,4 @@
-package main
+package growth
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
@@ -61,7 +61,7 @@ func fill(ctx context.Context, dir string, from, to int) error {
 		return err
 	}
 	if from == 0 {
-		if err := bench.NewLoad(c.Endpoint()+"/"+bucket, 1).Put(ctx, "", nil); err != nil {
+		if err := meter.NewLoad(c.Endpoint()+"/"+bucket, 1).Put(ctx, "", nil); err != nil {
 			return errors.Join(err, c.Close())
 		}
 	}

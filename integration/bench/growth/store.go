@@ -1,4 +1,4 @@
-package main
+package growth
 
 import (
 	"context"
@@ -13,35 +13,39 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // grace is the time for which the blocks of deleted objects are kept.
 const grace = 20 * time.Second
 
-// store is a running `ozone local run`.
+// store is a running `ozone server`.
 type store struct {
-	*bench.Server
+	*harness.Store
 	dir, web string // its data directory, and the address of its metrics
 }
 
 // coldStart starts a store of which nothing is in the page cache, and returns the time until it has answered a GET.
 // Deleted objects have no undo window and a short grace period there; all other settings are the defaults.
-func coldStart(ctx context.Context, ozone, dir string) (*store, time.Duration, error) {
-	web, err := bench.FreeAddress()
-	if err := errors.Join(err, evict(dir)); err != nil {
+func coldStart(ctx context.Context, bin, dir string) (*store, time.Duration, error) {
+	if err := evict(dir); err != nil {
 		return nil, 0, err
 	}
-	began := time.Now()
-	server, err := bench.Start(ctx, ozone, "local", "run", "--data-dir", dir, "--s3g-port", "0", "--om-port", "0",
-		"-D", "ozone.om.http-address="+web, "-D", "mini.om.undo.window=0s", "-D", "ozone.om.block.deleting.grace="+grace.String())
+	ports, release, err := harness.TakePorts(1)
 	if err != nil {
 		return nil, 0, err
 	}
-	if err := bench.NewLoad(server.URL+"/"+bucket+"/", 1).Get(ctx, keyName(1), 0); err != nil {
-		server.Stop()
+	defer release()
+	web, began := fmt.Sprint("127.0.0.1:", ports[0]), time.Now()
+	server, err := harness.Launch(ctx, harness.Options{Bin: bin, Folders: dir, Conf: map[string]string{
+		"ozone.om.http-address": web, "mini.om.undo.window": "0s", "ozone.om.block.deleting.grace": grace.String()}})
+	if err != nil {
 		return nil, 0, err
+	}
+	if err := meter.NewLoad(server.Endpoint+"/"+bucket+"/", 1).Get(ctx, keyName(1), 0); err != nil {
+		return nil, 0, errors.Join(err, server.Close())
 	}
 	return &store{server, dir, web}, time.Since(began), nil
 }
@@ -65,7 +69,7 @@ func evict(dir string) error {
 func (s *store) settle(ctx context.Context) error {
 	var before time.Duration
 	return await(ctx, "an idle store", time.Second, func() (bool, error) {
-		now, err := processorTime(s.PID)
+		now, err := processorTime(s.Server.PID())
 		idle := now-before < time.Second/20
 		before = now
 		return idle, err
@@ -104,6 +108,6 @@ func metric(address, name string) (float64, error) {
 }
 
 func processorTime(pid int) (time.Duration, error) {
-	user, system, err := bench.ProcessorTime(pid)
+	user, system, err := meter.ProcessorTime(pid)
 	return user + system, err
 }

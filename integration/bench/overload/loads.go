@@ -1,4 +1,4 @@
-package main
+package overload
 
 import (
 	"cmp"
@@ -12,13 +12,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/bench"
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // clients sends requests and counts their results.
 type clients struct {
-	*bench.Load
+	*meter.Load
 
 	mu                  sync.Mutex
 	done, failed, bytes int
@@ -85,11 +86,8 @@ func besideSlowDownloads(ctx context.Context, c *clients) {
 
 // listen reads the episode at 32 KiB/s until ctx ends.
 func (c *clients) listen(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL+"episode", nil)
-	if err != nil {
-		return err
-	}
-	resp, err := c.Client.Do(req)
+	anonymous := s3raw.Client{Endpoint: c.Endpoint, HTTP: c.HTTP}
+	resp, err := anonymous.Open(ctx, http.MethodGet, "episode", nil, 0)
 	if err != nil {
 		return err
 	}

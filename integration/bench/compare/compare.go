@@ -1,0 +1,173 @@
+// Package compare measures S3 servers side by side. The servers take turns, so that what else
+// the machine does affects all of them alike. For each it prints the median of the operations
+// per second and of the processor time of an operation, how both relate to the first server, and the peak memory.
+//
+//	bench compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone bin/minio bin/weed …
+//	bench compare -cluster old/bin bin
+//	bench compare -four-servers [-delay 1ms] path/to/minio bin
+//
+// In the first form each server is one process with one copy (see meter.StartStore), and the job
+// is 4 KiB objects by 32 callers, 64 MiB ones by one, or pages of 1,000 keys by four. With -cluster each argument is a
+// directory with the programs om, datanode and s3g, and may have settings behind it, as in
+// bin,mini.memory=256MB. An om, three datanodes and a gateway run as
+// processes, with three copies of all data, and do all the jobs of docs/performance.md.
+package compare
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+)
+
+// job is a kind of load to measure.
+type job struct {
+	get, list, parts, delete bool
+	size, callers            int
+}
+
+// listed is the number of keys in a page of a listing.
+const listed = 1000
+
+// String is like "PUT of 4 KiB, 32 at a time".
+func (j job) String() string {
+	if j.list {
+		return fmt.Sprintf("LIST of %d keys, %d at a time", listed, j.callers)
+	}
+	method := http.MethodPut
+	if j.get {
+		method = http.MethodGet
+	} else if j.parts {
+		method = "Multipart upload"
+	} else if j.delete {
+		method = "PUT and DELETE"
+	}
+	return fmt.Sprintf("%s of %s, %d at a time", method, humanize.IBytes(uint64(j.size)), j.callers)
+}
+
+// clusterJobs are the rows of docs/performance.md.
+var clusterJobs = []job{
+	{size: meter.Small, callers: 32}, {size: meter.Small, callers: 1},
+	{get: true, size: meter.Small, callers: 32}, {get: true, size: meter.Small, callers: 1},
+	{size: meter.Large, callers: 4}, {get: true, size: meter.Large, callers: 4},
+}
+
+// Run runs the benchmark with the arguments of its subcommand.
+func Run(ctx context.Context, args []string) error {
+	flags := flag.NewFlagSet("compare", flag.ExitOnError)
+	rounds := flags.Int("rounds", 7, "rounds; the medians count")
+	length := flags.Duration("time", 2*time.Second, "length of a measurement")
+	get := flags.Bool("get", false, "read objects instead of writing them")
+	large := flags.Bool("large", false, "objects of 64 MiB by one caller")
+	parts := flags.Bool("parts", false, "like -large, as multipart uploads")
+	remove := flags.Bool("delete", false, "delete each object after writing it")
+	list := flags.Bool("list", false, "list pages of 1,000 keys")
+	callers := flags.Int("callers", 0, "requests at a time; 0: the usual number for the job")
+	folders := flags.Int("folders", 1, "folders of each server, as for several disks")
+	cluster := flags.Bool("cluster", false, "compare clusters of processes; the arguments are directories with programs")
+	fourServers := flags.Bool("four-servers", false, "compare clusters on four network namespaces; needs root")
+	delay := flags.Duration("delay", 0, "with -four-servers: delay between the servers, in each direction")
+	only := flags.Int("job", 0, "with -cluster or -four-servers: only this job, from 1 on")
+	_ = flags.Parse(args) // exits after an error
+	jobs := []job{{get: *get, parts: *parts, delete: *remove, size: meter.Small, callers: 32}}
+	start := func(ctx context.Context, binary string) (*store, error) { return startStore(ctx, binary, *folders) }
+	if *large || *parts {
+		jobs[0].size, jobs[0].callers = meter.Large, 1
+	}
+	if *list {
+		jobs[0] = job{list: true, size: meter.Small, callers: 4}
+	}
+	if *callers > 0 {
+		jobs[0].callers = *callers
+	}
+	if *cluster {
+		jobs, start = clusterJobs, startCluster
+	} else if *fourServers {
+		jobs = machineJobs()
+	}
+	if *only > 0 && *only <= len(jobs) {
+		jobs = jobs[*only-1 : *only]
+	}
+	var err error
+	if *fourServers {
+		err = runOnMachines(ctx, flags.Args(), *delay, *rounds, *length, jobs)
+	} else {
+		err = run(ctx, flags.Args(), start, *rounds, *length, jobs)
+	}
+	return err
+}
+
+func run(ctx context.Context, paths []string, start func(context.Context, string) (*store, error), rounds int, length time.Duration, jobs []job) error {
+	var stores []*store
+	for _, path := range paths {
+		s, err := start(ctx, path)
+		if err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		defer s.stop()
+		stores = append(stores, s)
+	}
+	results := make([][]result, len(jobs)) // of each store
+	for i, j := range jobs {
+		results[i] = make([]result, len(stores))
+		for _, s := range stores {
+			if err := s.prepare(ctx, j); err != nil {
+				return fmt.Errorf("%s: %w", s.path, err)
+			}
+		}
+	}
+	for range rounds {
+		for i, j := range jobs {
+			for k, s := range stores {
+				if err := s.measure(ctx, length, j, &results[i][k]); err != nil {
+					return fmt.Errorf("%s: %s: %w", s.path, j, err)
+				}
+			}
+		}
+	}
+	for i, j := range jobs {
+		if err := report(j, stores, results[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// result has the values of all rounds.
+type result struct {
+	rate, user, system, total []float64
+	peak                      int64 // MiB of memory
+}
+
+// relativeTo returns the median ratio to the values of the same round.
+func relativeTo(first, v []float64) float64 {
+	ratios := make([]float64, len(v))
+	for i := range v {
+		ratios[i] = v[i] / first[i]
+	}
+	return meter.Median(ratios)
+}
+
+func report(j job, stores []*store, results []result) error {
+	fmt.Println(j)
+	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
+	fmt.Fprintln(w, "server\top/s\tMB/s\tuser µs\tsystem µs\top/s ×\tCPU ×\tpeak MiB")
+	for k, s := range stores {
+		r := results[k]
+		rate := meter.Median(r.rate)
+		fmt.Fprintf(w, "%s\t%.1f\t%.0f\t%.1f\t%.1f\t%.2f\t%.2f\t%d\n", s.path, rate, rate*float64(j.size)/1e6,
+			meter.Median(r.user), meter.Median(r.system),
+			relativeTo(results[0].rate, r.rate), relativeTo(results[0].total, r.total), r.peak)
+	}
+	if j.size == meter.Large && !j.get {
+		fmt.Fprintf(w, "MD5, one core\t\t%.0f\n", meter.MD5(make([]byte, meter.Large)))
+	}
+	return w.Flush()
+}

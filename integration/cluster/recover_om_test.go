@@ -1,0 +1,134 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+)
+
+// TestTwoOfThreeOMsAreLost recovers from the loss of two of three oms. The survivor never leads by
+// itself. After "ozone admin om recover" and "adopt" it leads and has everything that was acknowledged, and the
+// others join it with empty directories. If a lost om comes back, its old state has no effect.
+func TestTwoOfThreeOMsAreLost(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, OMs: 3})
+	s3 := s3raw.New(c.Endpoint)
+	body := bytes.Repeat([]byte("survives"), 5000)
+	s3.MustPut(t, "/recovered", nil)
+	s3.MustPut(t, "/recovered/before", body)
+	waitVoters(t, c, 3)
+	ozone := func(args ...string) (string, error) { return adminOM(t, c, args...) }
+	survivor, err := c.WaitLeader(t.Context()) // it has everything that was acknowledged
+	check(t, err)
+	own := filepath.Join(dir, c.OMs[survivor].Name)
+	if out, err := ozone("recover", "--dir", own, "--yes"); err == nil {
+		t.Fatalf("a running om was recovered:\n%s", out)
+	}
+	var lost []*harness.Process
+	for i, om := range c.OMs {
+		om.Kill()
+		if i != survivor {
+			lost = append(lost, om)
+			check(t, os.Rename(filepath.Join(dir, om.Name), filepath.Join(dir, "lost-"+om.Name)))
+		}
+	}
+	if out, err := ozone("recover", "--dir", own); err == nil { // its input has no "yes"
+		t.Fatalf("recovered without confirmation:\n%s", out)
+	}
+	if out, err := ozone("recover", "--dir", own, "--yes"); err != nil {
+		t.Fatalf("recover: %v\n%s", err, out)
+	}
+	c.OMs[survivor].MustStart(t)
+	adopt(t, c)
+	s3.MustGet(t, "/recovered/before", body)
+	s3.MustPut(t, "/recovered/alone", body)
+	for _, om := range lost {
+		om.MustStart(t)
+	}
+	waitVoters(t, c, 3)
+	s3.MustPut(t, "/recovered/three", body)
+	c.Admin(t).AwaitPassedCheck()
+
+	// One of the lost oms is found, and started with its old directory.
+	found := lost[0]
+	check(t, found.Stop())
+	check(t, os.RemoveAll(filepath.Join(dir, found.Name)))
+	check(t, os.Rename(filepath.Join(dir, "lost-"+found.Name), filepath.Join(dir, found.Name)))
+	check(t, found.Start())
+	s3.MustPut(t, "/recovered/beside", body)
+	for _, name := range []string{"before", "alone", "three", "beside"} {
+		s3.MustGet(t, "/recovered/"+name, body)
+	}
+}
+
+// TestEveryOMIsLost continues with a backup. One om is restored, and the others join it. The gateway is
+// not restarted, and has allocated blocks that the backup does not know.
+func TestEveryOMIsLost(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	dir, backups := t.TempDir(), filepath.Join(t.TempDir(), "backups")
+	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, OMs: 3})
+	s3 := s3raw.New(c.Endpoint)
+	body := bytes.Repeat([]byte("restored"), 5000)
+	s3.MustPut(t, "/restored", nil)
+	if out, err := adminOM(t, c, "backup", backups); err != nil || !strings.Contains(out, "verified") {
+		t.Fatalf("backup: %v\n%s", err, out)
+	}
+	s3.MustPut(t, "/restored/unknown", body) // in a container that the backup does not know
+	for _, om := range c.OMs {
+		om.Kill()
+		check(t, os.RemoveAll(filepath.Join(dir, om.Name)))
+	}
+	first := c.OMs[0]
+	if out, err := adminOM(t, c, "restore", backups, "--to", filepath.Join(dir, first.Name), "--id", "om7"); err == nil {
+		t.Errorf("restored for an om that does not exist:\n%s", out)
+	}
+	if out, err := adminOM(t, c, "restore", backups, "--to", filepath.Join(dir, first.Name), "--id", first.Name); err != nil {
+		t.Fatalf("restore: %v\n%s", err, out)
+	}
+	first.MustStart(t)
+	adopt(t, c)
+	for _, om := range c.OMs[1:] {
+		om.MustStart(t)
+	}
+	waitVoters(t, c, 3)
+	if status, err := s3.Put("/restored/new-0", body); err != nil || status != http.StatusOK && status != http.StatusServiceUnavailable {
+		t.Errorf("the first PUT: status %d, %v", status, err) // 503 is repeated by every SDK
+	}
+	for i := range 20 {
+		s3.MustPut(t, fmt.Sprintf("/restored/new-%d", i), body)
+	}
+	for i := range 20 {
+		s3.MustGet(t, fmt.Sprintf("/restored/new-%d", i), body)
+	}
+	if status, _, err := s3.Get("/restored/unknown"); err != nil || status != http.StatusNotFound {
+		t.Errorf("an object that the backup does not know: status %d, %v", status, err)
+	}
+	c.Admin(t).AwaitPassedCheck()
+}
+
+// adopt runs "ozone admin om adopt" as soon as the recovered om leads.
+func adopt(t *testing.T, c *harness.Store) {
+	t.Helper()
+	_, err := c.WaitLeader(t.Context())
+	check(t, err)
+	if out, err := adminOM(t, c, "adopt", "--discard-newer"); err != nil || !strings.Contains(out, "Adopted 3 datanodes") {
+		t.Fatalf("adopt: %v\n%s", err, out)
+	}
+}
+
+// adminOM runs ozone admin om.
+func adminOM(t *testing.T, c *harness.Store, args ...string) (string, error) {
+	t.Helper()
+	return c.Admin(t).Output("admin om " + strings.Join(args, " "))
+}

@@ -1,0 +1,17 @@
+// Package guides runs the commands in the README and in the documentation.
+package guides
+
+import (
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/integration/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
