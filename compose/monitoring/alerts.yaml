@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. docs/monitoring.md says how to use them. The test
-# integration.TestMonitoring checks each expression against the metrics of a real cluster.
+# integration/programs.TestMonitoring checks each expression against the metrics of a real cluster.
 groups:
   - name: ozone
     rules:

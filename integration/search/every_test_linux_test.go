@@ -66,11 +66,30 @@ func TestSearchRunsEveryTest(t *testing.T) {
 // The go command succeeds if -run names a test that does not exist, so a renamed test would silently leave the gate.
 func TestNamedTestsExist(t *testing.T) {
 	tests := sourceTests(t)
-	for _, file := range []string{"Makefile", failedSeedsFile, "integration/search/long_suites.go"} {
+	for _, file := range []string{"Makefile", ".ci/arm64", ".ci/beside-minio", ".ci/upgrade",
+		failedSeedsFile, "integration/search/long_suites.go"} {
 		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(readText(t, file), -1) {
 			if !slices.ContainsFunc(tests, func(test sourceTest) bool { return test.name == name }) {
 				t.Errorf("%s names %s, which does not exist", file, name)
 			}
+		}
+	}
+}
+
+// A test that moves to another package would silently leave the gate, too.
+func TestEndToEndTestsAreInItsPackages(t *testing.T) {
+	tests := sourceTests(t)
+	recipe := regexp.MustCompile(`(?s)\nend-to-end:.*?\n\n`).FindString(readText(t, "Makefile"))
+	names := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(recipe, -1)
+	if len(names) == 0 {
+		t.Fatal("make end-to-end names no test")
+	}
+	for _, name := range names {
+		runs := func(test sourceTest) bool {
+			return test.name == name && slices.Contains(strings.Fields(recipe), test.folder)
+		}
+		if !slices.ContainsFunc(tests, runs) {
+			t.Errorf("make end-to-end lacks the package of %s", name)
 		}
 	}
 }

@@ -40,9 +40,11 @@ func fullSuites(packages []string) []suite {
 	for _, folder := range packages {
 		name, args := path.Base(folder), []string{"-parallel=3", folder}
 		switch folder {
-		case "./release", "./internal/coderules", "./integration/search": // these check files
+		case "./release", "./internal/coderules", "./integration/search", "./integration/harness": // no stores
 			all = append(all, full(name, args))
-		case "./integration": // its stores are separate programs, which the race detector would not see
+		case "./integration/backup", "./integration/cluster", "./integration/console", "./integration/containers",
+			"./integration/disks", "./integration/guides", "./integration/programs":
+			// Their stores are separate programs, which the race detector would not see.
 			all = append(all, full(name, args), late(name, args))
 		case "./integration/sim", "./integration/chaos", "./integration/lin", "./integration/faults":
 			all = append(all, full(name, args), withRace(late(name, args)))
