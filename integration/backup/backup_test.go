@@ -128,7 +128,8 @@ func TestFireOnOneMachine(t *testing.T) {
 	offline.Refuses("backup verify "+usb, "depend on the other key file")
 	check(t, exec.Command("cp", usb+"/key", usb+"/key.copy").Run())
 	offline.Run("backup verify "+usb, "can be restored")
-	harness.NewOperator(t, "-D", backupPassword+"x").Refuses("backup restore "+usb+" "+dir+"/new", "the password is wrong")
+	harness.NewOperator(t, "-D", backupPassword+"x").Refuses("backup restore "+usb+" "+dir+"/new",
+		"the password is wrong")
 	offline.Refuses("backup restore "+usb+" "+dir+"/old{1...6}", "only into empty folders")
 	offline.Refuses("backup restore "+usb+" "+dir+"/new --at 2001-01-01T00:00", "the oldest restore point is from")
 	check(t, os.Rename(usb+"/packs", dir+"/packs"))
@@ -200,11 +201,12 @@ func TestFireInACluster(t *testing.T) {
 	place := "http://vault:vault-secret@" + startVault(t) + "/vault/store"
 	options := func(name, omDir string) harness.Options {
 		check(t, os.MkdirAll(filepath.Join(dir, name), 0o700))
-		return harness.Options{Kind: harness.Separate, Dir: filepath.Join(dir, name), OMs: 3, Gateways: 2, Conf: map[string]string{
-			"ozone.security.enabled": "true", "ozone.admin.key.file": omDir + "/admin.key",
-			"ozone.om.s3.secret.key.file": omDir + "/secret.key", "ozone.s3g.sse.key.file": omDir + "/sse.key",
-			"mini.backup.to": place, "mini.backup.password": "correct-horse", "mini.backup.interval": "1s",
-			"mini.backup.address": "127.0.0.1:0", "hdds.scm.replication.thread.interval": "1s"}}
+		return harness.Options{Kind: harness.Separate, Dir: filepath.Join(dir, name), OMs: 3, Gateways: 2,
+			Conf: map[string]string{
+				"ozone.security.enabled": "true", "ozone.admin.key.file": omDir + "/admin.key",
+				"ozone.om.s3.secret.key.file": omDir + "/secret.key", "ozone.s3g.sse.key.file": omDir + "/sse.key",
+				"mini.backup.to": place, "mini.backup.password": "correct-horse", "mini.backup.interval": "1s",
+				"mini.backup.address": "127.0.0.1:0", "hdds.scm.replication.thread.interval": "1s"}}
 	}
 	keys := t.TempDir()
 	for _, name := range []string{"admin.key", "secret.key"} {
@@ -474,7 +476,8 @@ func TestResumeLooksAtBothPlaces(t *testing.T) {
 	original.Run("backup run " + live)
 	original.Run("backup restore " + copied + " " + dir + "/new")
 	for to, objection := range map[string]string{live: "has added restore points", dir + "/empty": "cannot show whether"} {
-		store := harness.StartServer(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+copied, "-D", "mini.backup.to="+to)
+		store := harness.StartServer(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+copied, "-D",
+			"mini.backup.to="+to)
 		store.Admin(t).Refuses("backup resume", objection)
 		check(t, store.Stop())
 	}
@@ -498,7 +501,8 @@ func TestOneBucketIsBroughtBack(t *testing.T) {
 	command := "-D " + backupPassword + " backup restore " + dir + "/usb --endpoint " + store.Endpoint + " --bucket "
 	admin.Refuses(command+"unknown", "in the restore point of")
 	restore := func() ([]byte, error) {
-		cmd := exec.CommandContext(t.Context(), filepath.Join(harness.Programs(t), "ozone"), strings.Fields(command+"photos")...)
+		cmd := exec.CommandContext(t.Context(), filepath.Join(harness.Programs(t), "ozone"),
+			strings.Fields(command+"photos")...)
 		cmd.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID=alice", "AWS_SECRET_ACCESS_KEY="+p.secret)
 		return cmd.CombinedOutput()
 	}
@@ -558,7 +562,8 @@ func TestRestoreNeedsTheKeysOfItsObjects(t *testing.T) {
 	admin.Refuses(restore+"/wrong -D "+namesake, id)
 	admin.Run(restore + "/right -D " + right)
 	admin.Run(restore+"/new --incomplete -D "+namesake, id)
-	store = harness.StartServer(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+dir+"/usb", "-D", namesake)
+	store = harness.StartServer(t, dir+"/new", "-D", backupPassword, "-D", "mini.backup.from="+dir+"/usb", "-D",
+		namesake)
 	store.Admin(t).Refuses("backup wait", id)
 }
 

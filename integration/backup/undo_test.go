@@ -28,7 +28,8 @@ func TestUndoWithAWSCLI(t *testing.T) {
 	l := harness.StartServer(t, dir, "-D", "ozone.security.enabled=true")
 	m := l.Admin(t)
 	m.Env = []string{"OZONE_ADMIN_KEY_FILE=" + filepath.Join(dir, "admin.key")}
-	m.Env = append(m.Env, "AWS_ACCESS_KEY_ID=carol", "AWS_SECRET_ACCESS_KEY="+harness.SecretOf(t, m.Says("s3 getsecret -u carol")),
+	m.Env = append(m.Env, "AWS_ACCESS_KEY_ID=carol",
+		"AWS_SECRET_ACCESS_KEY="+harness.SecretOf(t, m.Says("s3 getsecret -u carol")),
 		"AWS_DEFAULT_REGION=us-east-1", "AWS_CONFIG_FILE="+os.DevNull, "AWS_EC2_METADATA_DISABLED=true")
 	aws := "aws --endpoint-url " + l.Endpoint + " s3 "
 	contents := map[string]string{"beach.jpg": "sand", "film.mp4": strings.Repeat("in parts ", 1<<20)}
@@ -64,7 +65,8 @@ func TestUndoWithAWSCLI(t *testing.T) {
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	dir, backups := t.TempDir(), filepath.Join(t.TempDir(), "backups")
-	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, Conf: map[string]string{"ozone.lifecycle.debug.day": "200ms"}})
+	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir,
+		Conf: map[string]string{"ozone.lifecycle.debug.day": "200ms"}})
 	s3 := s3raw.New(c.Endpoint)
 	m := c.Admin(t)
 	gone := func(name string) bool {
@@ -164,7 +166,8 @@ func TestKilledUndoIsCompleted(t *testing.T) {
 	before := harness.NextSecond()
 	m.Says("fs -rm -r /s3v/photos/all")
 
-	undo := exec.CommandContext(t.Context(), filepath.Join(harness.Programs(t), "ozone"), "undo", "photos", "-y", "--om", l.OMAddress)
+	undo := exec.CommandContext(t.Context(), filepath.Join(harness.Programs(t), "ozone"), "undo", "photos", "-y",
+		"--om", l.OMAddress)
 	undo.Stdin = strings.NewReader("1\n")
 	check(t, undo.Start())
 	for end := time.Now().Add(harness.ReadyTimeout); objects() == 0 && time.Now().Before(end); { // each call waits for om
@@ -190,7 +193,8 @@ func TestUndoOfResticPrune(t *testing.T) {
 	testenv.Need(t, "restic")
 	l, files := harness.StartServer(t, t.TempDir()), t.TempDir()
 	restic := func(args ...string) string {
-		cmd := exec.CommandContext(t.Context(), "restic", append(args, "--no-cache", "-r", "s3:"+l.Endpoint+"/backups")...)
+		cmd := exec.CommandContext(t.Context(), "restic",
+			append(args, "--no-cache", "-r", "s3:"+l.Endpoint+"/backups")...)
 		cmd.Env = append(os.Environ(), "RESTIC_PASSWORD=p", "AWS_ACCESS_KEY_ID=any", "AWS_SECRET_ACCESS_KEY=any-secret")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -204,7 +208,8 @@ func TestUndoOfResticPrune(t *testing.T) {
 		restic("backup", files)
 	}
 	restic("forget", "--keep-last", "1", "--prune")
-	undo := exec.CommandContext(t.Context(), filepath.Join(harness.Programs(t), "ozone"), "undo", "backups", "-y", "--om", l.OMAddress)
+	undo := exec.CommandContext(t.Context(), filepath.Join(harness.Programs(t), "ozone"), "undo", "backups", "-y",
+		"--om", l.OMAddress)
 	undo.Stdin = strings.NewReader("1\n")
 	if out, err := undo.CombinedOutput(); err != nil || !strings.Contains(string(out), "Restored") {
 		t.Fatalf("%v\n%s", err, out)

@@ -188,7 +188,8 @@ func readSlowly(t *testing.T, s *s3, key string, want []byte) *slowReader {
 	}
 	t.Cleanup(func() { _ = resp.Body.Close() })
 	first := make([]byte, 1<<20)
-	if _, err := io.ReadFull(resp.Body, first); err != nil || resp.StatusCode != http.StatusOK || !bytes.Equal(first, want[:len(first)]) {
+	if _, err := io.ReadFull(resp.Body, first); err != nil || resp.StatusCode != http.StatusOK ||
+		!bytes.Equal(first, want[:len(first)]) {
 		t.Fatalf("%s: %s %v", key, resp.Status, err)
 	}
 	return &slowReader{key, resp.Body, want[len(first):]}

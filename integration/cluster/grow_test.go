@@ -76,12 +76,13 @@ func withoutService(args []string, address string) []string {
 // waitLog waits until the log of a process contains text. The process must keep running.
 func waitLog(t *testing.T, p *harness.Process, text string) {
 	t.Helper()
-	testenv.EventuallyWithin(t, harness.ReadyTimeout, fmt.Sprintf("the log of %s has %q", p.Name, text), func() (any, bool) {
-		how, ended := p.Ended()
-		found := strings.Contains(p.Tail(1<<20), text)
-		if ended && !found {
-			t.Fatalf("%s ended (%v), its log has no %q", p.Name, how, text)
-		}
-		return nil, found
-	})
+	testenv.EventuallyWithin(t, harness.ReadyTimeout, fmt.Sprintf("the log of %s has %q", p.Name, text),
+		func() (any, bool) {
+			how, ended := p.Ended()
+			found := strings.Contains(p.Tail(1<<20), text)
+			if ended && !found {
+				t.Fatalf("%s ended (%v), its log has no %q", p.Name, how, text)
+			}
+			return nil, found
+		})
 }

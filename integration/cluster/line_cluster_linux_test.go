@@ -81,7 +81,7 @@ func (m *lineMachine) start(words string, variables ...string) {
 
 func (m *lineMachine) hasExited() bool {
 	_, ended := m.Ended()
-	return ended
+	return ended || !m.Running()
 }
 
 // serves waits until the server has started or exited, and reports which.

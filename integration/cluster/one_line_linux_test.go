@@ -204,7 +204,8 @@ func TestServerGrowsWithItsAddedDisks(t *testing.T) {
 	}
 	c := newLineCluster(t, 2, 1, 1)
 	server, other := c.all[0], c.all[1]
-	added := []string{harness.MountPowerDisk(t, server.Path("added1")).Dir(), harness.MountPowerDisk(t, server.Path("added2")).Dir()}
+	added := []string{harness.MountPowerDisk(t, server.Path("added1")).Dir(),
+		harness.MountPowerDisk(t, server.Path("added2")).Dir()}
 	defer server.Crash() // before those disks are unmounted
 	server.start(server.Folders())
 	c.wantServing(server)

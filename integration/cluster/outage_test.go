@@ -21,7 +21,8 @@ const outageBound = 25 * time.Second
 func TestOutage(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Kind: harness.Separate, Conf: map[string]string{"ozone.scm.stale.node.interval": "3s"}})
+	c := harness.Start(t, harness.Options{Kind: harness.Separate,
+		Conf: map[string]string{"ozone.scm.stale.node.interval": "3s"}})
 	s3 := s3raw.New(c.Endpoint)
 	body := bytes.Repeat([]byte("outage"), 50_000)
 	s3.MustPut(t, "/outage", nil)

@@ -17,7 +17,8 @@ func TestOMIsReplaced(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const nodes = "ozone.om.nodes." + harness.Service
-	c := harness.Prepare(t, harness.Options{Kind: harness.Separate, OMs: 4, Conf: map[string]string{nodes: "om1,om2,om3"}})
+	c := harness.Prepare(t, harness.Options{Kind: harness.Separate, OMs: 4,
+		Conf: map[string]string{nodes: "om1,om2,om3"}})
 	fourth := c.OMs[3]
 	c.OMs = c.OMs[:3]
 	for _, p := range c.All() {

@@ -26,10 +26,11 @@ func TestUpgradeUnderLoad(t *testing.T) {
 	bin, adminKey := filepath.Join(t.TempDir(), "bin"), filepath.Join(t.TempDir(), "admin.key")
 	check(t, os.Symlink(*upgradeFrom, bin))
 	check(t, os.WriteFile(adminKey, []byte(strings.Repeat("a", 64)), 0o600))
-	c := harness.Start(t, harness.Options{Kind: harness.Separate, Bin: bin, OMs: 3, Gateways: 2, Datanodes: 4, Conf: map[string]string{
-		"ozone.security.enabled": "true", "ozone.admin.key.file": adminKey, "ozone.om.s3.secret.key": strings.Repeat("b", 64),
-		"mini.s3g.root.access.key": "admin", "mini.s3g.root.secret.key": "admin-password",
-	}})
+	c := harness.Start(t, harness.Options{Kind: harness.Separate, Bin: bin, OMs: 3, Gateways: 2, Datanodes: 4,
+		Conf: map[string]string{
+			"ozone.security.enabled": "true", "ozone.admin.key.file": adminKey, "ozone.om.s3.secret.key": strings.Repeat("b", 64),
+			"mini.s3g.root.access.key": "admin", "mini.s3g.root.secret.key": "admin-password",
+		}})
 	admin := c.Admin(t)
 	user := s3raw.SignAs("alice", harness.SecretOf(t, admin.Run("s3 getsecret -u alice")))
 	l := &rollingLoad{t: t, endpoints: c.Endpoints, http: &http.Client{Timeout: s3raw.Timeout}, sign: user}

@@ -243,7 +243,8 @@ func findObjects(b *tab, s3 *s3raw.Client) {
 	see(b.t, b.ctx, chromedp.Evaluate[chromedp.Void]("navigator.clipboard.writeText = async text => { document.body.dataset.copied = text; }"))
 	b.click("Copy link to notes.txt")
 	b.sees("Anyone with the link can download the object at any time.")
-	s3raw.New("").MustGet(b.t, see(b.t, b.ctx, chromedp.Evaluate[string]("document.body.dataset.copied")), []byte("First version\n"))
+	s3raw.New("").MustGet(b.t, see(b.t, b.ctx, chromedp.Evaluate[string]("document.body.dataset.copied")),
+		[]byte("First version\n"))
 }
 
 // renameObjects moves an object to a new folder, and renames the folder.
@@ -339,7 +340,8 @@ func objectDetails(b *tab, s3 *s3raw.Client) {
 	b.sees("The metadata was saved.")
 	resp := s3.Do(b.t.Context(), http.MethodHead, "/photos/sunset.png", nil)
 	check(b.t, resp.Err)
-	if resp.Header.Get("Cache-Control") != "max-age=60" || resp.Header.Get("X-Amz-Meta-Camera") != "X100" || resp.Header.Get("Content-Type") != "image/png" {
+	if resp.Header.Get("Cache-Control") != "max-age=60" || resp.Header.Get("X-Amz-Meta-Camera") != "X100" ||
+		resp.Header.Get("Content-Type") != "image/png" {
 		b.t.Errorf("metadata: %v", resp.Header)
 	}
 	closeChangedObject(b)
@@ -388,7 +390,8 @@ func closeChangedObject(b *tab) {
 // protection sets a legal hold on an object, which then cannot be deleted for good.
 func protection(b *tab, s3 *s3raw.Client) {
 	b.t.Helper()
-	if resp := s3.Do(b.t.Context(), http.MethodPut, "/records", nil, "X-Amz-Bucket-Object-Lock-Enabled", "true"); resp.Err != nil || resp.Status != http.StatusOK {
+	if resp := s3.Do(b.t.Context(), http.MethodPut, "/records", nil, "X-Amz-Bucket-Object-Lock-Enabled",
+		"true"); resp.Err != nil || resp.Status != http.StatusOK {
 		b.t.Fatalf("status %d, %v", resp.Status, resp.Err)
 	}
 	s3.MustPut(b.t, "/records/contract.txt", []byte("We agree."))
@@ -681,7 +684,8 @@ func settings(b *tab, anonymous *s3raw.Client) {
 	in("CORS").fill("Origins", "https://www.example.com")
 	in("CORS").click("PUT")
 	in("CORS").save()
-	sender{t: b.t, endpoint: anonymous.Endpoint}.expects(true, "OPTIONS /reports/new", "", "Origin", "https://www.example.com",
+	sender{t: b.t, endpoint: anonymous.Endpoint}.expects(true, "OPTIONS /reports/new", "", "Origin",
+		"https://www.example.com",
 		"Access-Control-Request-Method", "PUT", "Access-Control-Request-Headers", "content-type")
 	in("CORS").click("Edit as XML")
 	in("CORS").waits("document.querySelector('textarea')?.value.includes(%s)", "<AllowedOrigin>https://www.example.com</AllowedOrigin>")

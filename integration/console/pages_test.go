@@ -14,7 +14,8 @@ import (
 // a datanode has stopped.
 func TestServerPages(t *testing.T) {
 	b := newTab(t, startBrowser(t))
-	c := harness.Start(t, harness.Options{Kind: harness.Separate, Conf: map[string]string{"ozone.scm.stale.node.interval": "2s"}})
+	c := harness.Start(t, harness.Options{Kind: harness.Separate,
+		Conf: map[string]string{"ozone.scm.stale.node.interval": "2s"}})
 	s3 := s3raw.New(c.Endpoint)
 	s3.MustPut(t, "/photos", nil)
 	for i := range 20 {

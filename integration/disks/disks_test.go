@@ -29,7 +29,8 @@ func TestSeveralDisks(t *testing.T) {
 			check(t, store.Stop())
 		}
 		change()
-		store = harness.StartServer(t, dir+"/disk{1...4}", "-D", "hdds.heartbeat.interval=1s", "-D", "ozone.scm.stale.node.interval=3s", "-D", "ozone.scm.dead.node.interval=5s",
+		store = harness.StartServer(t, dir+"/disk{1...4}", "-D", "hdds.heartbeat.interval=1s", "-D",
+			"ozone.scm.stale.node.interval=3s", "-D", "ozone.scm.dead.node.interval=5s",
 			"-D", "hdds.scm.replication.thread.interval=1s", "-D", "mini.om.replication.settle=1s")
 		if s3.Endpoint == "" {
 			s3raw.New(store.Endpoint).MustPut(t, "/bucket", nil)
@@ -123,7 +124,8 @@ func TestDiskMountedOverADatanode(t *testing.T) {
 	node.MustStart(t)
 	check(t, os.Rename(place, place+".below"))
 	check(t, os.Rename(disk, place))
-	if err := node.Wait(); harness.ExitCode(err) != 1 || !strings.Contains(node.Tail(2<<10), place+" is another directory now") {
+	if err := node.Wait(); harness.ExitCode(err) != 1 ||
+		!strings.Contains(node.Tail(2<<10), place+" is another directory now") {
 		t.Errorf("it ended with %v:\n%s", err, node.Tail(2<<10))
 	}
 	node.MustStart(t)

@@ -159,7 +159,8 @@ func refusedWithHalfOfTheDisks(t *testing.T, dirs string) string {
 func TestStripesAtOnce(t *testing.T) {
 	t.Parallel()
 	dir, stored := t.TempDir(), s3raw.Objects{}
-	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, Datanodes: 6, Conf: map[string]string{"mini.om.encoding.default": "auto"}})
+	c := harness.Start(t, harness.Options{Kind: harness.Separate, Dir: dir, Datanodes: 6,
+		Conf: map[string]string{"mini.om.encoding.default": "auto"}})
 	s3 := s3raw.New(c.Endpoint)
 	admin := c.Admin(t)
 	admin.AwaitOutput("admin container report", "auto stands for rs-4-2-1024k")

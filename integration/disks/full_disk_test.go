@@ -52,14 +52,15 @@ func TestFullDisk(t *testing.T) {
 	if !strings.Contains(string(resp.Body), "<Code>InsufficientStorage</Code>") {
 		t.Errorf("the answer: %s", resp.Body)
 	}
-	if resp := s3.Do(t.Context(), http.MethodGet, "/full/before-1", nil); resp.Err != nil || resp.Status != http.StatusOK || string(resp.Body) != "/full/before-1" {
+	if resp := s3.Do(t.Context(), http.MethodGet, "/full/before-1", nil); resp.Expect(http.StatusOK) != nil ||
+		string(resp.Body) != "/full/before-1" {
 		t.Errorf("read: %d %v", resp.Status, resp.Err)
 	}
-	if resp := s3.Do(t.Context(), http.MethodDelete, "/full/before-0", nil); resp.Err != nil || resp.Status != http.StatusInsufficientStorage {
+	if resp := s3.Do(t.Context(), http.MethodDelete, "/full/before-0", nil); resp.Expect(http.StatusInsufficientStorage) != nil {
 		t.Errorf("a deletion that could not be undone: %d %v", resp.Status, resp.Err)
 	}
 	c.Admin(t).Says("sh bucket update /s3v/full --undo-window off -y")
-	if resp := s3.Do(t.Context(), http.MethodDelete, "/full/before-0", nil); resp.Err != nil || resp.Status != http.StatusNoContent {
+	if resp := s3.Do(t.Context(), http.MethodDelete, "/full/before-0", nil); resp.Expect(http.StatusNoContent) != nil {
 		t.Errorf("delete: %d %v", resp.Status, resp.Err)
 	}
 	delete(acked, "/full/before-0")
@@ -78,11 +79,12 @@ func TestFullDisk(t *testing.T) {
 		return resp.Err == nil && resp.Status == http.StatusOK
 	})
 	for path := range acked {
-		if resp := s3.Do(t.Context(), http.MethodGet, path, nil); resp.Err != nil || resp.Status != http.StatusOK || string(resp.Body) != path {
+		if resp := s3.Do(t.Context(), http.MethodGet, path, nil); resp.Expect(http.StatusOK) != nil ||
+			string(resp.Body) != path {
 			t.Errorf("GET %s: %d %q %v", path, resp.Status, resp.Body, resp.Err)
 		}
 	}
-	if resp := s3.Do(t.Context(), http.MethodGet, "/full/before-0", nil); resp.Err != nil || resp.Status != http.StatusNotFound {
+	if resp := s3.Do(t.Context(), http.MethodGet, "/full/before-0", nil); resp.Expect(http.StatusNotFound) != nil {
 		t.Errorf("the deleted key: %d %v", resp.Status, resp.Err)
 	}
 }

@@ -29,7 +29,8 @@ func TestPauses(t *testing.T) {
 	dir := t.TempDir()
 	var disks []*harness.PowerDisk
 	for i := range 4 {
-		d, err := harness.NewPowerDisk(t.Context(), fmt.Sprintf("%s/disk%d", dir, i+1), fmt.Sprintf("%s/image%d", dir, i+1), 4<<30)
+		d, err := harness.NewPowerDisk(t.Context(), fmt.Sprintf("%s/disk%d", dir, i+1),
+			fmt.Sprintf("%s/image%d", dir, i+1), 4<<30)
 		check(t, err)
 		t.Cleanup(func() { check(t, d.Close()) })
 		disks = append(disks, d)

@@ -96,7 +96,8 @@ func (app application) example(t *testing.T) string {
 func (s *applicationSite) createStore() (httpsPort int) {
 	t, data := s.t, s.t.TempDir()
 	cert, key := filepath.Join(s.dir, "public.crt"), filepath.Join(s.dir, "private.key")
-	check(t, harness.RunProgram(t.Context(), "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost",
+	check(t, harness.RunProgram(t.Context(), "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj",
+		"/CN=localhost",
 		"-addext", "subjectAltName=DNS:localhost", "-keyout", key, "-out", cert))
 	ports := harness.Ports(t, 1)
 	c := harness.Start(t, harness.Options{Folders: data, Conf: map[string]string{

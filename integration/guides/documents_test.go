@@ -46,7 +46,8 @@ func TestDocuments(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(conf, "ozone-site.xml"), []byte(site), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			script := strings.NewReplacer("$PWD/bin", bin, "http://localhost:9878", store.Endpoint(), "http://localhost:9000", store.Endpoint(),
+			script := strings.NewReplacer("$PWD/bin", bin, "http://localhost:9878", store.Endpoint(),
+				"http://localhost:9000", store.Endpoint(),
 				".localhost:9878", ".localhost"+strings.TrimPrefix(store.Endpoint(), "http://127.0.0.1"),
 				"ofs://localhost/", "ofs://"+store.OMAddress()+"/").Replace("set -eux\n" + before + shellCode(t, "../../"+page))
 			cmd := exec.CommandContext(t.Context(), "bash", "-c", script)

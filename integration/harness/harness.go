@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Main runs the tests of a package that uses real clients or containers. It sets their environment, which parallel tests
-// cannot do for themselves.
+// Main runs the tests of a package that uses real clients or containers. It sets their environment, which parallel
+// tests cannot do for themselves.
 func Main(m *testing.M) {
 	err := errors.Join(os.Unsetenv("AWS_CA_BUNDLE"), // SDKs would look for certificates on http endpoints
 		os.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true"), os.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "127.0.0.1"))

@@ -23,7 +23,7 @@ type Operator struct {
 // NewOperator returns the operator of the store that the flags lead to.
 func NewOperator(t *testing.T, flags ...string) Operator { return Operator{T: t, Flags: flags} }
 
-// Admin returns the operator of the store, with further flags.
+// Admin returns the Operator of the store, with further flags.
 func (s *Store) Admin(t *testing.T, flags ...string) Operator {
 	return NewOperator(t, append(flagsOf(s.Settings), flags...)...)
 }

@@ -164,7 +164,8 @@ var (
 	})}
 	// DatanodeFromOMs cuts a datanode from the oms; gateways reach it.
 	DatanodeFromOMs = Fault{"datanode and oms cut", cut(func(n *Nemesis, leader string, oms []string) error {
-		return n.Network.Split(harness.Drop, []string{n.oneOf(n.Cluster.Datanodes).Name}, append([]string{leader}, oms...))
+		return n.Network.Split(harness.Drop, []string{n.oneOf(n.Cluster.Datanodes).Name},
+			append([]string{leader}, oms...))
 	})}
 	// FlappingFollower loses and regains its links many times.
 	FlappingFollower = Fault{"follower's links flap", flap(func(n *Nemesis, leader string, oms []string) error {

@@ -34,7 +34,8 @@ const memoryOfOneIdle = 40 << 10
 // work. Each idle connection has received a response. Then many clients work at once, and none may get an error.
 func TestManyConnections(t *testing.T) {
 	testenv.Slow(t)
-	c := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: 1, Conf: map[string]string{"mini.memory": "2GB"}})
+	c := harness.Start(t, harness.Options{Kind: harness.Separate, Datanodes: 1,
+		Conf: map[string]string{"mini.memory": "2GB"}})
 	s3 := s3raw.New(c.Endpoint)
 	s3.MustPut(t, "/many", nil)
 	s3.MustPut(t, "/many/k", []byte("value"))
@@ -167,7 +168,8 @@ func ask(conn net.Conn, r *bufio.Reader) (int, error) {
 	switch {
 	case err != nil:
 		return 0, err
-	case resp.StatusCode == http.StatusServiceUnavailable && (!strings.Contains(string(body), "<Code>SlowDown</Code>") || resp.Header.Get("Retry-After") == ""):
+	case resp.StatusCode == http.StatusServiceUnavailable &&
+		(!strings.Contains(string(body), "<Code>SlowDown</Code>") || resp.Header.Get("Retry-After") == ""):
 		return 0, fmt.Errorf("a 503 that is no SlowDown: %s", body)
 	case resp.StatusCode == http.StatusOK && string(body) != "value":
 		return 0, fmt.Errorf("other bytes: %q", body)

@@ -91,7 +91,8 @@ func TestWriteGoldenData(t *testing.T) {
 		encoded, err := json.MarshalIndent(responses, "", " ")
 		check(t, errors.Join(err, os.WriteFile(filepath.Join(s.dir, "responses.json"), encoded, 0o644)))
 	}
-	check(t, harness.RunProgram(t.Context(), "tar", "--sparse", "--hole-detection=raw", "-czf", archive, "-C", dir, "."))
+	check(t, harness.RunProgram(t.Context(), "tar", "--sparse", "--hole-detection=raw", "-czf", archive, "-C", dir,
+		"."))
 }
 
 // writeObjects writes objects of each layout. Like the next two methods, it returns the paths that show the result.

@@ -51,7 +51,8 @@ func shell(t *testing.T, om string) {
 	ozone := func(args ...string) (string, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		cmd := exec.CommandContext(ctx, filepath.Join(harness.Programs(t), "ozone"), append([]string{"-D", "ozone.om.address=" + om}, args...)...)
+		cmd := exec.CommandContext(ctx, filepath.Join(harness.Programs(t), "ozone"),
+			append([]string{"-D", "ozone.om.address=" + om}, args...)...)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
@@ -82,7 +83,8 @@ func shell(t *testing.T, om string) {
 	if want := "Volume name for S3Bucket is : shell\nOzone FileSystem Uri is : o3fs://shellbucket.shell\n"; path != want {
 		t.Fatalf("bucket path printed %q", path)
 	}
-	if out, err := ozone("sh", "bucket", "path", "nosuchbucket"); harness.ExitCode(err) != 255 || strings.Count(out, "\n") != 1 {
+	if out, err := ozone("sh", "bucket", "path", "nosuchbucket"); harness.ExitCode(err) != 255 ||
+		strings.Count(out, "\n") != 1 {
 		t.Fatalf("bucket path of a missing bucket: %v\n%s", err, out)
 	}
 	must("sh", "key", "delete", "/shell/shellbucket/a/key")
@@ -106,7 +108,8 @@ func TestStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK || !bytes.Contains(body, []byte("ListAllMyBucketsResult")) {
+	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK ||
+		!bytes.Contains(body, []byte("ListAllMyBucketsResult")) {
 		t.Errorf("GET /: %s\n%s", resp.Status, body)
 	}
 }
@@ -117,7 +120,8 @@ func TestSecureLocalRun(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
-	l := harness.Start(t, harness.Options{Kind: harness.LocalRun, Folders: dir, Conf: map[string]string{"ozone.security.enabled": "true"}})
+	l := harness.Start(t, harness.Options{Kind: harness.LocalRun, Folders: dir,
+		Conf: map[string]string{"ozone.security.enabled": "true"}})
 	admin := l.Admin(t)
 	admin.Env = []string{"OZONE_ADMIN_KEY_FILE=" + filepath.Join(dir, "admin.key")}
 	secret := harness.SecretOf(t, admin.Run("s3 getsecret -u carol"))

@@ -18,7 +18,7 @@
 // # What is not simulated
 //
 //   - The files of om are real, because badger and raft-wal use the operating system directly. An om can be killed,
-//     but it cannot lose power, and its disk cannot hang. integration/disks.TestPowerLoss and the tests of om/raftnode do that.
+//     but it cannot lose power, and its disk cannot hang. The tests of integration/disks and om/raftnode do that.
 //   - A paused server neither sends, receives nor uses its disk, but its timers go on. The tests of lin and chaos
 //     stop real processes.
 //   - All servers have the same clock.

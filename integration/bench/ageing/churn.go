@@ -37,7 +37,8 @@ func newChurn(ctx context.Context, server *harness.Store) (*churn, error) {
 	if err := meter.MakeBucket(ctx, server.Endpoint, bucket); err != nil {
 		return nil, err
 	}
-	s3, err := minio.New(strings.TrimPrefix(server.Endpoint, "http://"), &minio.Options{Region: "us-east-1", MaxRetries: 1})
+	s3, err := minio.New(strings.TrimPrefix(server.Endpoint, "http://"),
+		&minio.Options{Region: "us-east-1", MaxRetries: 1})
 	if err != nil {
 		return nil, err
 	}

@@ -111,7 +111,8 @@ func (r *run) steady(ctx context.Context, d time.Duration) error {
 	if err := meter.MakeBucket(ctx, store.Endpoint, "bench"); err != nil {
 		return err
 	}
-	before, body, pace, load := r.link.requests.Load(), make([]byte, 4<<10), rate.NewLimiter(500, 50), meter.NewLoad(store.Endpoint+"/bench/", 16)
+	before, body, pace, load := r.link.requests.Load(), make([]byte, 4<<10), rate.NewLimiter(500,
+		50), meter.NewLoad(store.Endpoint+"/bench/", 16)
 	var g errgroup.Group
 	var puts float64
 	g.Go(func() (err error) {

@@ -2,7 +2,7 @@
 // the machine does affects all of them alike. For each it prints the median of the operations
 // per second and of the processor time of an operation, how both relate to the first server, and the peak memory.
 //
-//	bench compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone bin/minio bin/weed …
+//	bench compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone minio weed
 //	bench compare -cluster old/bin bin
 //	bench compare -four-servers [-delay 1ms] path/to/minio bin
 //

@@ -67,7 +67,8 @@ func writeAndDelete(ctx context.Context, s *store, folder string) error {
 		g.Go(func() error { return load.Put(ctx, key, []byte{1}) })
 	}
 	close(objects)
-	c, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"), &minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
+	c, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4("any", "any", "")})
 	if err = errors.Join(err, g.Wait()); err != nil {
 		return err
 	}

@@ -58,7 +58,8 @@ func (j *join) measure(ctx context.Context, bin, store string) error {
 	if err != nil {
 		return err
 	}
-	j.took, j.rate, j.snapshots = time.Since(began), meter.Median(rates), strings.Count(second.Log(), "Installed remote snapshot")
+	j.took, j.rate, j.snapshots = time.Since(began), meter.Median(rates), strings.Count(second.Log(),
+		"Installed remote snapshot")
 	j.cpu, err = processorTime(second.PID())
 	return err
 }
