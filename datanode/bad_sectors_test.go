@@ -22,7 +22,7 @@ func (r *rig) restartWithBadSector(name string, off int) *vfstest.Fault {
 	r.t.Helper()
 	r.stop(0)
 	disk := vfstest.NewFault(vfs.Disk{}, vfstest.BadSector(name, int64(off)))
-	s, err := datanode.OpenOn(disk, r.cfg[0], []datanode.OM{r.ask[0]}, zerolog.Nop())
+	s, err := datanode.Open(withFiles(r.cfg[0], disk), []datanode.OM{r.ask[0]}, zerolog.Nop())
 	if err != nil {
 		r.t.Fatal(err)
 	}

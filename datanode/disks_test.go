@@ -30,7 +30,7 @@ import (
 // startOn is like start, but uses the file system fsys.
 func startOn(t *testing.T, fsys vfs.FS, cfg datanode.Config, oms ...datanode.OM) *datanode.Server {
 	t.Helper()
-	s, err := datanode.OpenOn(fsys, cfg, oms, zerolog.Nop())
+	s, err := datanode.Open(withFiles(cfg, fsys), oms, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -299,7 +299,7 @@ func TestOldDiskFailsBesideANewOne(t *testing.T) {
 		}
 		return nil
 	})
-	if s, err := datanode.OpenOn(fault, cfg, nil, zerolog.Nop()); err == nil {
+	if s, err := datanode.Open(withFiles(cfg, fault), nil, zerolog.Nop()); err == nil {
 		t.Errorf("it starts, as %s", s.ID())
 		_ = s.Close()
 	} else if !strings.Contains(err.Error(), "id of this datanode") {
@@ -447,4 +447,9 @@ func TestFailedWriteOfOMStateChecksTheDisk(t *testing.T) {
 	case <-time.After(40 * time.Second):
 		t.Error("the disk still counts as working")
 	}
+}
+
+func withFiles(cfg datanode.Config, files vfs.FS) datanode.Config {
+	cfg.Files = files
+	return cfg
 }

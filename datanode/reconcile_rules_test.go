@@ -25,7 +25,7 @@ func (r *rig) restartWithFile(suffix, content string) (string, *vfstest.Fault) {
 	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 		r.t.Fatal(err)
 	}
-	s, err := datanode.OpenOn(disk, r.cfg[0], []datanode.OM{r.ask[0]}, zerolog.Nop())
+	s, err := datanode.Open(withFiles(r.cfg[0], disk), []datanode.OM{r.ask[0]}, zerolog.Nop())
 	if err != nil {
 		r.t.Fatal(err)
 	}

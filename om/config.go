@@ -75,8 +75,8 @@ type Config struct {
 
 	// DiskSet describes the disks of a store on several disks of one machine; nil in other stores.
 	DiskSet func() (safety.DiskSet, error)
-	// SimulatedMachine replaces the boot id, in tests that run several machines in one process.
-	SimulatedMachine string
+	// BootID identifies the machine until its next start; "" is the id of the kernel.
+	BootID string
 
 	// Backups is a folder in which a datanode keeps backups of the metadata, for the advice after damage. Optional.
 	Backups string

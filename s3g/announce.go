@@ -1,6 +1,7 @@
 package s3g
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -10,35 +11,20 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/bootid"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
-	"github.com/mini-ozone/mini-ozone/s3g/iam"
-	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// Announcer tells om that a gateway takes requests, for "ozone admin ok-to-stop", and answers om's trials of encryption
-// keys. A Server has one. A program that uses Handler must run its own.
-type Announcer struct {
-	Store storage.Cluster
-	Keys  encryption.MasterKeys
-	Self  client.Announcement // Run adds what concerns the keys
-
-	encryption *encryption.Service // knows the problems of the keys; may be nil
-	waits      func() client.Waits // may be nil
-	iam        *iam.Service        // knows the root credentials; may be nil
-}
-
-func (s *Server) announcer() Announcer {
-	self := client.Announcement{Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: bootid.Read()}
-	return Announcer{s.store, s.cfg.MasterKeys, self, s.gateway.encryption, s.waits, s.gateway.access.IAM}
-}
-
-// Run announces the gateway regularly until ctx ends.
-func (a Announcer) Run(ctx context.Context) {
-	a.Self.Keys, a.Self.HasVault = a.Keys.ClusterKeys.Fingerprints(), a.Keys.KMS != nil
+// announce tells om regularly that the gateway takes requests, for "ozone admin ok-to-stop", and answers om's trials of
+// encryption keys, until ctx ends.
+func (s *Server) announce(ctx context.Context) {
+	self := client.Announcement{
+		Name: s.name(), IP: s.ip(), Machine: s.cfg.Machine, BootID: cmp.Or(s.cfg.BootID, bootid.Read()),
+		Keys: s.cfg.ClusterKeys.Fingerprints(), HasVault: s.cfg.KMS != nil,
+	}
 	var answering errgroup.Group // runs beside the announcements, which a slow Vault must not delay
 	answering.SetLimit(1)
 	announce := func() {
-		if trial := a.send(ctx, a.Self); trial.ID != "" {
-			answering.TryGo(func() error { a.answer(ctx, trial); return nil })
+		if trial := s.sendAnnouncement(ctx, self); trial.ID != "" {
+			answering.TryGo(func() error { s.answerTrial(ctx, self, trial); return nil })
 		}
 	}
 	announce()
@@ -48,42 +34,36 @@ func (a Announcer) Run(ctx context.Context) {
 	_ = answering.Wait() // never fails
 }
 
-// send ignores errors: om does not count on a gateway that it does not hear, and it repeats a trial until
-// it has the answer.
-func (a Announcer) send(ctx context.Context, announcement client.Announcement) client.KeyTrial {
+// sendAnnouncement ignores errors: om does not count on a gateway that it does not hear, and it repeats a trial
+// until it has the answer.
+func (s *Server) sendAnnouncement(ctx context.Context, announcement client.Announcement) client.KeyTrial {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if a.encryption != nil {
-		announcement.FailingKeys = a.encryption.MissingKeys()
-		announcement.KeyFileChanged = a.encryption.FileLacksKeys()
-	}
-	if a.iam != nil {
-		announcement.RootName, announcement.RootPasswordChanged = a.iam.RootPasswordChange()
-	}
-	if a.waits != nil {
-		announcement.Waits = a.waits()
-	}
-	trial, _ := a.Store.AnnounceGateway(ctx, announcement)
+	announcement.FailingKeys = s.gateway.encryption.MissingKeys()
+	announcement.KeyFileChanged = s.gateway.encryption.FileLacksKeys()
+	announcement.RootName, announcement.RootPasswordChanged = s.gateway.access.IAM.RootPasswordChange()
+	announcement.Waits = s.waits()
+	trial, _ := s.store.AnnounceGateway(ctx, announcement)
 	return trial
 }
 
-// answer tells om which data keys of a trial this gateway can unwrap, or makes a step of a rewrap.
-func (a Announcer) answer(ctx context.Context, trial client.KeyTrial) {
-	answer := a.Self
+// answerTrial tells om which data keys of a trial this gateway can unwrap, or makes a step of a rewrap.
+func (s *Server) answerTrial(ctx context.Context, self client.Announcement, trial client.KeyTrial) {
+	answer := self
 	answer.TrialID, answer.TrialErrors = trial.ID, make([]string, len(trial.Keys))
 	var trying sync.WaitGroup
 	for i, key := range trial.Keys {
 		trying.Go(func() {
-			if err := a.Keys.Try(ctx, key); err != nil {
+			if err := s.cfg.MasterKeys.Try(ctx, key); err != nil {
 				answer.TrialErrors[i] = encryption.Reason(err)
 			}
 		})
 	}
 	trying.Wait()
 	if trial.RewrapFrom != nil {
-		answer.Rewrap = a.Store.RewrapStep(ctx, trial.RewrapFrom, a.Keys.Rewrapper())
+		answer.Rewrap = s.store.RewrapStep(ctx, trial.RewrapFrom, s.cfg.MasterKeys.Rewrapper())
 	}
 	if ctx.Err() == nil {
-		a.send(ctx, answer)
+		s.sendAnnouncement(ctx, answer)
 	}
 }

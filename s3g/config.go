@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -12,13 +13,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/audit"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -38,6 +39,8 @@ type Config struct {
 
 	AdminAddress string `conf:"ozone.s3g.webadmin.http-address"`
 	Machine      string `conf:"mini.machine.name"`
+	// Hostname and BootID identify the machine; "" is what the kernel says.
+	Hostname, BootID string
 
 	access.Security
 	encryption.MasterKeys
@@ -58,6 +61,12 @@ type Config struct {
 	LogInterval time.Duration `conf:"mini.s3g.bucket.logging.interval"`
 
 	Audit audit.Config
+	// Backup is used by Start, which fills in the network, the memory and the admin key.
+	Backup backup.Config
+	// ClusterKeysText is ClusterKeys in the form of a key file, for the backup.
+	ClusterKeysText []byte
+	// Transport makes the requests to the targets of replication; nil: the default one.
+	Transport http.RoundTripper
 
 	Conf   func(io.Writer) error // writes the effective configuration, for /conf; may be nil
 	Pprof  bool                  `conf:"hdds.profiler.endpoint.enabled"`
@@ -135,14 +144,11 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	if err := cfg.encryption(c); err != nil {
 		return cfg, err
 	}
+	cfg.Backup = backup.FromConf(c)
+	if cfg.ClusterKeysText, err = backup.EncryptionKeys(c); err != nil {
+		return cfg, err
+	}
 	return cfg, cfg.Validate()
-}
-
-// ClientFromConf reads the settings of the client that a gateway uses.
-func ClientFromConf(c *conf.Config) client.Config {
-	cfg := client.DefaultConfig()
-	cfg.Memory = memory.FromConf(c)
-	return cfg
 }
 
 // ClusterKeysFromConf returns the configured keys of server-side encryption, or nil. It leaves a pipe unread.

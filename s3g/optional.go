@@ -48,6 +48,7 @@ func newOptional(g *gateway) optional {
 
 		replication: &replication.Service{
 			Store: g.history.Store, Encryption: g.encryption, Memory: g.cfg.Memory, Log: g.log,
+			Transport: g.cfg.Transport,
 		},
 		replicationAPI: replication.Operations{Store: g.store, Access: g.access},
 	}

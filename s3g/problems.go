@@ -47,7 +47,7 @@ func (s *Server) problemsChanged(ctx context.Context, now time.Time) bool {
 func (s *Server) name() string {
 	host, _ := os.Hostname() // "" is good enough
 	_, port, _ := net.SplitHostPort(cmp.Or(s.HTTPSAddr(), s.HTTPAddr()))
-	return net.JoinHostPort(host, port)
+	return net.JoinHostPort(cmp.Or(s.cfg.Hostname, host), port)
 }
 
 // ip tells apart gateways with the same name. It is "" if the gateway listens on all addresses, or on 127.0.0.1.

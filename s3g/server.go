@@ -52,8 +52,8 @@ type Server struct {
 	stopAnnouncing func() // nil until the gateway has started
 }
 
-// Open starts a gateway over store: the S3 listeners, the admin pages and the regular checks.
-// Close stops it.
+// Open starts the S3 listeners, the admin pages and the regular checks over any store. Close stops them. Start adds
+// the backup.
 func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	}
 	m.observe(reg, s.front)
 	reg.MustRegister(prometheus.CollectorFunc(s.gateway.collectQueues))
-	if s.admin, err = daemon.ListenHTTP(cfg.AdminAddress, s.adminMux(reg), log); err != nil {
+	if s.admin, err = daemon.ListenHTTP(cfg.Network, cfg.AdminAddress, s.adminMux(reg), log); err != nil {
 		return nil, errors.Join(fmt.Errorf("s3g: %w", err), s.Close())
 	}
 	s.gateway.health.check(ctx, store) // so that a store that responds is ready on return
@@ -95,7 +95,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	s.watcher.Go(func() { s.gateway.accessLogs.Run(ctx) })
 	s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
 	s.watcher.Go(func() { s.gateway.encryption.Watch(ctx) })
-	s.stopAnnouncing = ticks.Go(ctx, s.announcer().Run)
+	s.stopAnnouncing = ticks.Go(ctx, s.announce)
 	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).
 		Str("console", s.ConsoleAddr()).Bool("secure", cfg.Secure).Msg("s3g started")
 	s.warnOpen()

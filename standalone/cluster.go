@@ -57,7 +57,7 @@ type Cluster struct {
 	disks  *diskStore // nil with one folder
 	member *member    // nil unless this process is one machine of a cluster
 	client *client.Client
-	s3g    *s3g.Server
+	s3g    *s3g.Service
 
 	failed  chan error
 	omRuns  atomic.Bool
@@ -136,7 +136,7 @@ func (c *Cluster) several() bool { return len(c.opts.DataDirs) > 0 }
 
 // openClient makes the gateway's client.
 func (c *Cluster) openClient() {
-	cfg := s3g.ClientFromConf(c.opts.Conf)
+	cfg := client.DefaultConfig()
 	cfg.Memory = c.memory.Budget.Gateway()
 	cfg.LocalOM, cfg.OwnsOM = !c.several(), c.member == nil
 	cfg.OMProgress = c.om.progress

@@ -41,7 +41,8 @@ func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, rea
 	}
 	cfg.Leader, cfg.Nodes = c.om, c.nodes
 	cfg.Memory = c.memory.Budget.Datanode(max(len(c.Folders()), c.opts.Datanodes))
-	d, err := datanode.OpenOn(files, cfg, c.om.heartbeats, c.log(name))
+	cfg.Files = files
+	d, err := datanode.Open(cfg, c.om.heartbeats, c.log(name))
 	if err == nil {
 		c.nodes.byID.Store(d.ID(), namedNode{d, name})
 	}

@@ -2,10 +2,14 @@ package standalone
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/s3g"
+	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
 // gatewaySettings returns the settings of the gateway, with the key files in dir.
@@ -39,19 +43,20 @@ func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error
 		c.noteSSEKey()
 	}
 	cfg.Memory = c.memory.Budget.Gateway()
-	backups, err := c.startBackup(settings, cfg)
-	if err != nil {
-		return err
-	}
+	peers := s3g.Peers{Client: c.client, OMs: []ombackup.Source{c.om}, OMAddresses: []string{c.OMAddress()},
+		UseBackup: func(b client.Blocks) { c.nodes.backup.Store(&b) }}
 	cfg.Traces, cfg.Metrics, cfg.Process = c.opts.Traces, c.metrics(), c.memory
 	if c.member != nil {
 		cfg.MayStop = c.member.mayStop
+		isOwn := func(address string) bool { return address == c.member.Self.Address(machines.OMPort) }
+		peers.OMAddresses = slices.DeleteFunc(c.member.role.OMAddresses(c.member.Line), isOwn)
+		peers.OMs, peers.UseBackup = ombackup.AsSources(c.disks.leader.OMs()), nil
 	} else if c.disks != nil {
 		cfg.Metrics = append(cfg.Metrics, named("om", c.disks.om.restarts.metrics()))
 		cfg.ReadOnly = func() bool { _, stuck := c.disks.set.Limits(); return stuck != nil }
 	}
-	if c.s3g, err = s3g.Open(cfg, c.client, c.log("s3g")); err == nil {
-		c.parts = append(c.parts, func() error { return backups.WhileDraining(c.s3g.Close) })
+	if c.s3g, err = s3g.Start(cfg, peers, c.log("s3g")); err == nil {
+		c.parts = append(c.parts, c.s3g.Close)
 	}
 	return err
 }

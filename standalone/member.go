@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -171,7 +172,7 @@ func (m *member) startServers() (err error) {
 	remote := dnclient.NewPool(dnclient.Options{RPC: network})
 	c.nodes.remote, c.parts = remote, append(c.parts, s.leader.Close, remote.Close)
 	m.om = &memberOM{m: m, id: m.role.OMOn(m.Self.Host), log: c.log("om")}
-	c.om = metadata{Submitter: s.leader, heartbeats: heartbeatsOf(s.leader), progress: s.leader.SlowProgress,
+	c.om = metadata{Submitter: s.leader, heartbeats: datanode.OMsOf(s.leader), progress: s.leader.SlowProgress,
 		address: m.Self.Address(machines.GreetingPort), pages: m.om.pagesAddress,
 		metrics: remoteMetrics(m.om.pagesAddress, adminkey.PagesToken(m.AdminKey))}
 	c.openClient()

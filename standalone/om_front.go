@@ -7,7 +7,6 @@ import (
 	"net"
 
 	"github.com/mini-ozone/mini-ozone/datanode"
-	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
@@ -36,20 +35,13 @@ func (s *diskStore) startOM(ctx context.Context) error {
 	if s.om, err = startOMProcess(ctx, c, s.set, key); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	c.om = metadata{Submitter: s, heartbeats: heartbeatsOf(s.om.client), address: listener.Addr().String(),
+	c.om = metadata{Submitter: s, heartbeats: datanode.OMsOf(s.om.client), address: listener.Addr().String(),
 		pages: s.om.pagesAddress, metrics: remoteMetrics(s.om.pagesAddress, adminkey.PagesToken(key)),
 		progress: s.set.SlowProgress}
 	s.leader = s.om.client
 	c.openClient()
 	c.serve(listener, key, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
 	return nil
-}
-
-func heartbeatsOf(leader *omclient.Client) (oms []datanode.OM) {
-	for _, om := range leader.OMs() {
-		oms = append(oms, om)
-	}
-	return oms
 }
 
 // serve answers the calls that register adds, until the cluster closes.

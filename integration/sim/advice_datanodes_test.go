@@ -151,7 +151,7 @@ func TestAdviceForShards(t *testing.T) {
 	}, func(c *cluster) {
 		c.changeDatanode = func(cfg *datanode.Config) {
 			cfg.Machine = strings.TrimRight(cfg.Hostname, "12345")
-			cfg.SimulatedMachine = cfg.Machine
+			cfg.BootID = cfg.Machine
 		}
 	})
 }

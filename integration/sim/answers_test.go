@@ -29,8 +29,8 @@ func machineOf(server string) string { return "machine" + min(server[2:], "4") }
 
 func newBeliever(t *testing.T, seed uint64) *believer {
 	b := &believer{cluster: newCluster(t, seed, func(c *cluster) {
-		c.changeOM = func(cfg *om.Config) { cfg.SimulatedMachine = machineOf(cfg.ID) }
-		c.changeDatanode = func(cfg *datanode.Config) { cfg.SimulatedMachine = machineOf(cfg.Hostname) }
+		c.changeOM = func(cfg *om.Config) { cfg.BootID = machineOf(cfg.ID) }
+		c.changeDatanode = func(cfg *datanode.Config) { cfg.BootID = machineOf(cfg.Hostname) }
 	})}
 	b.ledger = &ledger{t: t, http: newUndoClient(t, seed, b.net.Process("users")).http}
 	b.createBucket("copies", "none", 0)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
@@ -111,7 +112,7 @@ func TestBackupRemembersHowLongItKeepsPoints(t *testing.T) {
 		p := &process{network: c.net.Process("command")}
 		defer p.parts.Close()
 		leader, _ := c.connect(p, "command", c.oms, false)
-		store := backup.Store{Client: c.admin, OMs: backup.Sources(leader.OMs())}
+		store := backup.Store{Client: c.admin, OMs: ombackup.AsSources(leader.OMs())}
 		for range 3 {
 			w, err := backup.NewWriter(c.ctx(), store, at, backup.Config{Keep: time.Minute, KeepIsDefault: true})
 			c.must(err)

@@ -22,6 +22,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -523,7 +524,7 @@ func TestTwoWriters(t *testing.T) {
 		p := &process{network: c.net.Process("frozen")}
 		defer p.parts.Close()
 		leader, _ := c.connect(p, "frozen", c.oms, false)
-		frozen, err := backup.NewWriter(c.ctx(), backup.Store{Client: c.admin, OMs: backup.Sources(leader.OMs())}, at, c.backup)
+		frozen, err := backup.NewWriter(c.ctx(), backup.Store{Client: c.admin, OMs: ombackup.AsSources(leader.OMs())}, at, c.backup)
 		c.must(err)
 		for i := range 4 {
 			want[fmt.Sprint(i)] = c.store(fmt.Sprint(i), 1<<20)

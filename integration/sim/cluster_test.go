@@ -31,9 +31,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
-	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
-	"github.com/mini-ozone/mini-ozone/s3g/replication"
 )
 
 var showLogs = flag.Bool("sim.log", false, "print the logs of the servers")
@@ -67,7 +65,6 @@ type cluster struct {
 	changeOM       func(*om.Config)       // nil: none
 	changeDatanode func(*datanode.Config) // likewise
 	changeGateway  func(*s3g.Config)      // likewise
-	replicates     bool                   // gateways that start send changes to targets
 	longLeases     bool                   // see the type
 	backup         backup.Config          // of the gateways
 
@@ -84,7 +81,7 @@ type process struct {
 	failed   <-chan error     // sends the reason why the server ends by itself; nil for a gateway
 	om       *om.Server       // nil for other servers
 	datanode *datanode.Server // likewise
-	killed   bool
+	gateway  *s3g.Service     // likewise
 }
 
 // newCluster starts all servers, and waits until they work. The changes are applied before.
@@ -205,81 +202,40 @@ func (c *cluster) startDatanode(name string, p *process) {
 	if c.disks[name] == nil {
 		c.disks[name] = newDisk()
 	}
-	leader, nodes := c.connect(p, name, c.oms, true)
-	var all []datanode.OM
-	for _, o := range leader.OMs() {
-		all = append(all, o)
-	}
 	cfg := datanode.DefaultConfig()
 	cfg.Dirs = []string{filepath.Join(c.root, name)} // only the backups of om are real files in it
 	cfg.Network, cfg.Hostname, cfg.HTTPAddress = p.network, name, ""
-	cfg.Cluster, cfg.Leader, cfg.Nodes, cfg.Quarantine = leader, leader, nodes, retention
+	cfg.Files, cfg.OMAddresses, cfg.Quarantine = c.disks[name].fs(), addresses(c.oms, "9862"), retention
 	cfg.AdminKey = c.adminKey
 	if c.changeDatanode != nil {
 		c.changeDatanode(&cfg)
 	}
-	s, err := datanode.OpenOn(c.disks[name].fs(), cfg, all, c.log(name))
+	s, err := datanode.OpenSeparate(cfg, c.log(name))
 	c.must(err)
-	p.datanode, p.failed = s, s.Failed()
-	p.parts = append(p.parts, func() error {
-		if !p.killed {
-			s.Drain()
-		}
-		return s.Close()
-	})
+	p.datanode, p.failed, p.parts = s.Server, s.Failed(), daemon.Closers{s.Close}
 }
 
 func (c *cluster) startGateway(name string, p *process) {
-	leader, nodes := c.connect(p, name, c.oms, true)
 	keys, err := sse.ParseKeyring([]byte(clusterKey))
 	c.must(err)
-	cfg := s3g.DefaultConfig()
-	cfg.ClusterKeys = keys
-	if c.changeGateway != nil {
-		c.changeGateway(&cfg)
-	}
-	transfers := client.DefaultConfig()
-	transfers.Memory = cfg.Memory
-	var metadata client.Submitter = leader
-	if c.longLeases {
-		metadata = longLeases{leader}
-	}
-	store := client.New(metadata, nodes, transfers)
-	handler, err := s3g.Handler(cfg, store, c.log(name))
-	c.must(err)
-	l, err := p.network.Listen(":9878")
-	c.must(err)
-	server := &http.Server{Handler: handler}
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.Serve(l) }) // always ErrServerClosed
-	ctx, cancel := context.WithCancel(context.Background())
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return p.network.Dial(ctx, address)
 	}, ResponseHeaderTimeout: 2 * time.Minute}
-	announcer := s3g.Announcer{Store: store, Keys: cfg.MasterKeys,
-		Self: client.Announcement{Name: name + ":9878", BootID: name}}
-	serving.Go(func() { announcer.Run(ctx) })
-	if c.replicates {
-		sender := &replication.Service{Store: store, Encryption: encryption.New(cfg.MasterKeys, store, nil), Transport: transport}
-		serving.Go(func() { sender.Run(ctx) })
+	cfg := s3g.DefaultConfig()
+	cfg.Network, cfg.Transport, cfg.Hostname, cfg.BootID = p.network, transport, name, name
+	cfg.ClusterKeys, cfg.AdminKey, cfg.ChosenMode = keys, c.adminKey, true
+	cfg.Backup = c.backup
+	cfg.Backup.Address = ":9860"
+	if c.changeGateway != nil {
+		c.changeGateway(&cfg)
 	}
-	p.parts = append(p.parts, store.Close, func() error {
-		defer transport.CloseIdleConnections()
-		defer serving.Wait()
-		cancel()
-		return server.Shutdown(context.Background())
-	})
-	settings := c.backup
-	settings.Network, settings.Address, settings.AdminKey = p.network, ":9860", c.adminKey
-	source := backup.Store{Client: store, OMs: backup.Sources(leader.OMs()), Keyring: keys}
-	b, err := backup.Start(settings, source, c.log(name))
+	if c.longLeases {
+		c.startGatewayWithLongLeases(name, p, cfg)
+		return
+	}
+	s, err := s3g.OpenSeparate(cfg, addresses(c.oms, "9862"), c.log(name))
 	c.must(err)
-	p.parts = append(p.parts, func() error {
-		if p.killed {
-			return b.Close()
-		}
-		return b.Shutdown()
-	})
+	p.gateway, p.parts = s.Service, daemon.Closers{s.Close}
 }
 
 // newClient returns a client like that of the command line, on a machine of its own.
@@ -343,12 +299,14 @@ func (c *cluster) end(name string, then func()) {
 	p := c.running[name]
 	delete(c.running, name)
 	p.network.Kill()
-	p.killed = true
 	c.ending.Go(func() {
 		defer time.AfterFunc(5*time.Minute, func() {
 			debug.SetTraceback("all")
 			panic(name + " cannot be closed")
 		}).Stop()
+		if p.gateway != nil {
+			_ = p.gateway.Backup.Close() // the repository is outside of the network
+		}
 		_ = p.parts.Close() // it cannot say goodbye to anybody
 		if then != nil {
 			then()

@@ -41,9 +41,9 @@ func withGrownServer(t *testing.T, machines int, test func(*cluster)) {
 		c.start(slices.Concat(growingMachines[:machines]...)...)
 		test(c)
 	}, func(c *cluster) {
-		c.alsoChangeOM(func(cfg *om.Config) { cfg.Machine, cfg.SimulatedMachine = machineOf(cfg.ID), machineOf(cfg.ID) })
+		c.alsoChangeOM(func(cfg *om.Config) { cfg.Machine, cfg.BootID = machineOf(cfg.ID), machineOf(cfg.ID) })
 		c.changeDatanode = func(cfg *datanode.Config) {
-			cfg.Machine, cfg.SimulatedMachine = machineOf(cfg.Hostname), machineOf(cfg.Hostname)
+			cfg.Machine, cfg.BootID = machineOf(cfg.Hostname), machineOf(cfg.Hostname)
 		}
 	})
 }

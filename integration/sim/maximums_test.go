@@ -32,7 +32,7 @@ func withMaximums(t *testing.T, test func(*smallStore, *vault)) {
 	withStoreOf(t, 1<<30, func(s *smallStore) {
 		v, secure := newVault(s.t, false), s.changeOM
 		s.switchOff()
-		s.backup, s.replicates = v.config(), true
+		s.backup = v.config()
 		s.changeOM = func(cfg *om.Config) {
 			secure(cfg)
 			cfg.Blocks.BlockSize, cfg.Blocks.ContainerSize = largestBlock, 2*largestBlock

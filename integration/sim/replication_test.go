@@ -29,9 +29,6 @@ func TestReplicationUnderFaults(t *testing.T) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		e := newEpisode(t, testenv.Seed(t))
-		e.stop(gateways...)
-		e.replicates = true
-		e.start(gateways...)
 		e.replicate("versions", true)
 		e.replicate("objects", false)
 		for round, i := range e.rng.Perm(len(faults)) {
@@ -61,7 +58,6 @@ func TestTargetIsGoneForLong(t *testing.T) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T) {
 		e := &episode{cluster: newSite(t, 1, 1<<30)}
-		e.replicates = true
 		e.startSite()
 		e.replicate(bucket.Bucket, true)
 		s3 := e.s3()

@@ -15,10 +15,13 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 const day = 24 * time.Hour
@@ -71,12 +74,12 @@ func newSiteWithDefaults(t *testing.T, l layout) *cluster {
 		cfg.Repair.FenceAfter, cfg.Lifecycle = defaults.Repair.FenceAfter, defaults.Lifecycle
 		cfg.Blocks.ContainerSize, cfg.Blocks.BlockSize, cfg.Repair.MinFree = 1<<20, 1<<20, cfg.Blocks.MinFree
 		cfg.Repair.Scheme, cfg.Repair.BalancerMaxBytes = cmp.Or(l.scheme, defaults.Repair.Scheme), 4<<20
-		cfg.Machine, cfg.SimulatedMachine, cfg.ChosenMode = machine(cfg.ID), machine(cfg.ID), true
+		cfg.Machine, cfg.BootID, cfg.ChosenMode = machine(cfg.ID), machine(cfg.ID), true
 	}
 	c.changeDatanode = func(cfg *datanode.Config) {
 		cfg.MinFree = 2 << 20
 		cfg.Quarantine, cfg.Heartbeat = datanode.DefaultConfig().Quarantine, heartbeatInterval
-		cfg.Machine, cfg.SimulatedMachine = machine(cfg.Hostname), machine(cfg.Hostname)
+		cfg.Machine, cfg.BootID = machine(cfg.Hostname), machine(cfg.Hostname)
 	}
 	for _, d := range c.disks {
 		d.instant = true
@@ -130,6 +133,14 @@ func (s *unattendedStore) disconnectDatanodes() {
 
 // longLeases lets the job leases of a gateway outlast a skip, which is safe only if there is no other gateway.
 type longLeases struct{ *omclient.Client }
+
+func (c *cluster) startGatewayWithLongLeases(name string, p *process, cfg s3g.Config) {
+	leader, nodes := c.connect(p, name, c.oms, true)
+	store := client.New(longLeases{leader}, nodes, client.DefaultConfig())
+	s, err := s3g.Start(cfg, s3g.Peers{Client: store, OMs: ombackup.AsSources(leader.OMs())}, c.log(name))
+	c.must(err)
+	p.gateway, p.parts = s, append(p.parts, store.Close, s.Close)
+}
 
 func (l longLeases) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	resp, err := l.Client.Submit(ctx, req)

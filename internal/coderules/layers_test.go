@@ -67,7 +67,7 @@ var rules = []rule{
 // optionalParts has the folder of each optional part, and the only files outside of optional parts that import it.
 // docs/design.md has the same list.
 var optionalParts = map[string][]string{
-	"s3g/backup":                {"cmd/s3g/main.go", "standalone/backup.go"},
+	"s3g/backup":                {"s3g/start.go", "s3g/config.go"},
 	"cmd/ozone/internal/backup": {"cmd/ozone/internal/root/root.go"},
 	"cmd/ozone/internal/minio":  {"cmd/ozone/main.go", "cmd/ozone/internal/root/root.go"},
 	"s3g/minio":                 {"s3g/optional.go"},

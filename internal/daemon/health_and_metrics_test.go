@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -67,7 +68,7 @@ func TestDebugPages(t *testing.T) {
 
 func TestProbe(t *testing.T) {
 	var ready atomic.Bool
-	s, err := ListenHTTP("127.0.0.1:0", DebugMux(DebugOptions{Ready: func() error {
+	s, err := ListenHTTP(rpc.TCP{}, "127.0.0.1:0", DebugMux(DebugOptions{Ready: func() error {
 		if !ready.Load() {
 			return errors.New("still starting")
 		}

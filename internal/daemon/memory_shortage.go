@@ -43,3 +43,11 @@ func reportShortage(ctx context.Context, to Reporter, server string, shortage fu
 		cleared = err == nil && report.Problems == nil
 	}
 }
+
+// ReporterFunc is a function that serves as a Reporter.
+type ReporterFunc func(context.Context, *ompb.Request) (*ompb.Response, error)
+
+// SubmitToLeader implements Reporter.
+func (f ReporterFunc) SubmitToLeader(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	return f(ctx, req)
+}

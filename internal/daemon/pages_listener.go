@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
 )
 
@@ -38,11 +39,11 @@ type HTTP struct {
 }
 
 // ListenHTTP serves h on addr until Close. Port 0 picks a free port. If addr is empty, it returns nil.
-func ListenHTTP(addr string, h http.Handler, log zerolog.Logger) (*HTTP, error) {
+func ListenHTTP(network rpc.Network, addr string, h http.Handler, log zerolog.Logger) (*HTTP, error) {
 	if addr == "" {
 		return nil, nil
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := network.Listen(addr)
 	if err != nil {
 		return nil, err
 	}

@@ -190,3 +190,11 @@ func request(ctx context.Context, om Source, want *ompb.GetBackup, timeout time.
 	}
 	return nil, last
 }
+
+// AsSources converts a list of oms.
+func AsSources[OM Source](oms []OM) (all []Source) {
+	for _, om := range oms {
+		all = append(all, om)
+	}
+	return all
+}

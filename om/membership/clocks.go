@@ -32,7 +32,7 @@ func (c *Clocks) open(cfg *Config) {
 	if c.wall == nil {
 		c.wall = time.Now
 	}
-	c.bootID = cmp.Or(cfg.SimulatedMachine, bootid.Read())
+	c.bootID = cmp.Or(cfg.BootID, bootid.Read())
 	c.Clock = truetime.New(truetime.Config{MaxOffset: cfg.MaxClockOffset, Peers: len(cfg.Peers) > 1, Wall: c.wall})
 	c.check()
 }

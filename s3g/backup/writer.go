@@ -44,14 +44,6 @@ type Store struct {
 	Keyring        Keyring           // has those keys
 }
 
-// Sources returns the oms for a Store.
-func Sources[OM ombackup.Source](oms []OM) (all []ombackup.Source) {
-	for _, om := range oms {
-		all = append(all, om)
-	}
-	return all
-}
-
 // Writer adds restore points to a backup. Only Progress may be called while another method runs.
 type Writer struct {
 	store    Store

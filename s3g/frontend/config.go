@@ -6,11 +6,14 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/system/openfiles"
 )
 
 // Config holds the settings of the front end. internal/conf/settings.go describes those that have a key.
 type Config struct {
+	Network rpc.Network // on which the gateway listens, and connects to the other servers
+
 	HTTPAddress string `conf:"ozone.s3g.http-address"` // port 0: any free port
 
 	// HTTPSAddress is the address of S3 over TLS. There is a listener only with a certificate.
@@ -34,6 +37,7 @@ type Config struct {
 // DefaultConfig returns the default settings without those that have a key.
 func DefaultConfig() Config {
 	return Config{
+		Network:           rpc.TCP{},
 		Memory:            memory.Ample,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,

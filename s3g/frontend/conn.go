@@ -18,23 +18,31 @@ import (
 // disconnected.
 const minRate = 1 << 10
 
+// socket is a connection whose sending half can be closed alone, as with TCP.
+type socket interface {
+	net.Conn
+	CloseWrite() error
+}
+
 // listener returns connections that disconnect slow clients.
 type listener struct {
-	*net.TCPListener
-	unsent  int // see limitUnsent; 0: the kernel's default
-	stall   time.Duration
-	plain   bool // HTTP/1 without TLS: responses of net/http itself become S3 XML
-	linger  *linger
-	buffers sync.Pool // of *bytes.Buffer, for conn.held
+	net.Listener     // of sockets
+	unsent       int // see limitUnsent; 0: the kernel's default
+	stall        time.Duration
+	plain        bool // HTTP/1 without TLS: responses of net/http itself become S3 XML
+	linger       *linger
+	buffers      sync.Pool // of *bytes.Buffer, for conn.held
 }
 
 func (l *listener) Accept() (net.Conn, error) {
-	c, err := l.AcceptTCP()
+	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	limitUnsent(c, l.unsent)
-	out := &conn{TCPConn: c, stall: l.stall, plain: l.plain, linger: l.linger, buffers: &l.buffers}
+	if tcp, ok := c.(*net.TCPConn); ok {
+		limitUnsent(tcp, l.unsent)
+	}
+	out := &conn{socket: c.(socket), stall: l.stall, plain: l.plain, linger: l.linger, buffers: &l.buffers}
 	out.expectRequest()
 	return out, nil
 }
@@ -53,7 +61,7 @@ func limitUnsent(c *net.TCPConn, n int) {
 // conn is a connection whose Write fails if the client receives nothing for the stall time, or
 // less than minRate.
 type conn struct {
-	*net.TCPConn
+	socket
 	stall   time.Duration
 	plain   bool // as in listener
 	linger  *linger
@@ -116,7 +124,7 @@ func startRequest(next http.Handler) http.Handler {
 
 // Read reads from the client.
 func (c *conn) Read(p []byte) (int, error) {
-	n, err := c.TCPConn.Read(p)
+	n, err := c.socket.Read(p)
 	if c.unhandled.Load() {
 		c.framing.scan(p[:n])
 	}
@@ -128,7 +136,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	if c.unhandled.Load() {
 		if early := earlyResponse(p); early != nil {
 			_, err := c.write(early)
-			c.linger.conn(c.TCPConn) // net/http closes the connection next
+			c.linger.conn(c.socket) // net/http closes the connection next
 			return len(p), err
 		}
 	}
@@ -160,7 +168,7 @@ func (c *conn) write(p []byte) (int, error) {
 		if err := c.SetWriteDeadline(time.Now().Add(round)); err != nil {
 			return done, err
 		}
-		n, err := c.TCPConn.Write(p[done:])
+		n, err := c.socket.Write(p[done:])
 		done += n
 		slow := n == 0 || n < int(round.Seconds()*minRate)
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || (slow && !first) {

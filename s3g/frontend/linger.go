@@ -2,7 +2,6 @@ package frontend
 
 import (
 	"io"
-	"net"
 	"time"
 )
 
@@ -33,7 +32,7 @@ func newLinger(cfg Config) *linger {
 }
 
 // conn ends the sending half of a connection and reads until the client closes its half.
-func (l *linger) conn(c *net.TCPConn) {
+func (l *linger) conn(c socket) {
 	_ = c.CloseWrite() // fails only if the client has gone
 	l.drain(c, c.SetReadDeadline)
 }

@@ -147,12 +147,12 @@ func (s *Server) listen(h *http.Server, addr string, ofConsole bool) (string, er
 	if addr == "" {
 		return "", nil
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := s.cfg.Network.Listen(addr)
 	if err != nil {
 		return "", fmt.Errorf("s3g: %w", err)
 	}
 	l = &listener{
-		TCPListener: l.(*net.TCPListener), stall: s.cfg.StallTimeout, plain: h == s.plain, linger: s.linger,
+		Listener: l, stall: s.cfg.StallTimeout, plain: h == s.plain, linger: s.linger,
 		unsent: s.cfg.Memory.Unsent(),
 	}
 	if h == s.tls {

@@ -127,6 +127,15 @@ func (c *conn) Close() error {
 	return nil
 }
 
+// CloseWrite ends the sending half of the connection.
+func (c *conn) CloseWrite() error {
+	c.network.mu.Lock()
+	defer c.network.mu.Unlock()
+	c.out.writerClosed = true
+	c.out.changed.Broadcast()
+	return nil
+}
+
 func (c *conn) SetReadDeadline(t time.Time) error {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()

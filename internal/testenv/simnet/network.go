@@ -157,7 +157,10 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // connect returns neither a connection nor an error if the other machine cannot be reached.
 func (p *Process) connect(address string) (net.Conn, error) {
-	machine, _, _ := net.SplitHostPort(address)
+	machine, port, _ := net.SplitHostPort(address)
+	if net.ParseIP(machine).IsLoopback() {
+		machine, address = p.machine, net.JoinHostPort(p.machine, port)
+	}
 	n := p.network
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -21,6 +21,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -92,7 +93,7 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 	}
 	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
 	c := client.New(om, nodes, client.DefaultConfig())
-	return cmp.Or(f(backup.Store{Client: c, OMs: backup.Sources(om.OMs())}, addresses[0]),
+	return cmp.Or(f(backup.Store{Client: c, OMs: ombackup.AsSources(om.OMs())}, addresses[0]),
 		errors.Join(c.Close(), nodes.Close(), om.Close()))
 }
 

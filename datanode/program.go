@@ -1,0 +1,92 @@
+package datanode
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/rs/zerolog"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+)
+
+// Program describes the datanode program.
+func Program() daemon.Program {
+	return daemon.Program{
+		Name:    "datanode",
+		About:   "keeps blocks in containers on the disks of one machine",
+		HTTPKey: "hdds.datanode.http-address",
+		Open:    openService,
+	}
+}
+
+func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
+	log zerolog.Logger) (daemon.Service, error) {
+	var locks daemon.Closers
+	if c.Bool("mini.datanode.dir.slots") {
+		slot, err := claimSlot(c)
+		if err != nil {
+			return nil, err
+		}
+		locks = append(locks, slot.Release)
+		log.Info().Str("dir", slot.Dir).Msg("slot taken")
+	}
+	s, err := openConfigured(c, traces, log)
+	if err != nil {
+		return nil, errors.Join(err, locks.Close())
+	}
+	s.parts = append(locks, s.parts...)
+	return s, nil
+}
+
+func openConfigured(c *conf.Config, traces trace.TracerProvider, log zerolog.Logger) (*Separate, error) {
+	if err := nameHost(c); err != nil {
+		return nil, err
+	}
+	cfg, err := FromConf(c)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Traces = traces
+	return OpenSeparate(cfg, log)
+}
+
+// claimSlot locks a free slot of the first data directory and uses the slot of the same
+// name in the other directories.
+func claimSlot(c *conf.Config) (*dirlock.Lock, error) {
+	dirs := c.Strings("hdds.datanode.dir")
+	if len(dirs) == 0 {
+		return nil, errors.New("hdds.datanode.dir is not set")
+	}
+	if err := dataformat.CheckDir(dirs[0]); err != nil {
+		return nil, err
+	}
+	slot, err := dirlock.Claim(dirs[0])
+	if err != nil {
+		return nil, err
+	}
+	for i, dir := range dirs {
+		dirs[i] = filepath.Join(dir, filepath.Base(slot.Dir))
+	}
+	return slot, c.Set("hdds.datanode.dir", strings.Join(dirs, ","), "slot of "+c.Source("hdds.datanode.dir"))
+}
+
+// nameHost sets the name by which others reach this datanode to the name of the host if
+// hdds.datanode.use.datanode.hostname is set. Containers need it: their addresses change
+// when they are restarted, their names do not.
+func nameHost(c *conf.Config) error {
+	if !c.Bool("hdds.datanode.use.datanode.hostname") || c.String("hdds.datanode.hostname") != "" {
+		return nil
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		return err
+	}
+	return c.Set("hdds.datanode.hostname", host, "host name")
+}

@@ -1,0 +1,35 @@
+package s3g
+
+import (
+	"context"
+
+	"github.com/rs/zerolog"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+)
+
+// Program describes the s3g program.
+func Program() daemon.Program {
+	return daemon.Program{
+		Name:    "s3g",
+		About:   "the S3 gateway",
+		HTTPKey: "ozone.s3g.webadmin.http-address",
+		Open:    openService,
+	}
+}
+
+func openService(_ context.Context, c *conf.Config, traces trace.TracerProvider,
+	log zerolog.Logger) (daemon.Service, error) {
+	cfg, err := FromConf(c)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Traces = traces
+	oms, err := c.OMAddresses()
+	if err != nil {
+		return nil, err
+	}
+	return OpenSeparate(cfg, oms, log)
+}
