@@ -19,8 +19,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// newOneFolder starts an empty store on one disk.
-func newOneFolder(t *testing.T, o Options) *machine {
+// newMachineWithOneFolder starts an empty store on one disk.
+func newMachineWithOneFolder(t *testing.T, o Options) *machine {
 	o.DataDir = t.TempDir()
 	return &machine{Cluster: start(t, o), t: t, o: o}
 }
@@ -148,11 +148,11 @@ func useSmallDisks(t *testing.T, o *Options) {
 // fillWithOtherFile leaves 2 MiB free on a member of the store. The file has the folder's path and the suffix ".other".
 func (m *machine) fillWithOtherFile(member int) {
 	var st syscall.Statfs_t
-	path := m.disks.members()[member].Path
+	path := m.disks().members()[member].Path
 	m.must(syscall.Statfs(path, &st))
 	m.must(os.WriteFile(path+".other", make([]byte, st.Bavail*uint64(st.Bsize)-2<<20), 0o600))
 	testenv.Eventually(m.t, "the disk is known to be full", func() bool {
-		return m.disks.members()[member].Free < 3<<20
+		return m.disks().members()[member].Free < 3<<20
 	})
 }
 
@@ -164,7 +164,7 @@ func TestAdviceWithoutRoomForTheJournal(t *testing.T) {
 		useSmallDisks(t, o)
 	})
 	m.await("store:ok store:ok store:ok store:ok")
-	members := m.disks.members()
+	members := m.disks().members()
 	spare := slices.IndexFunc(members, func(d disks.Info) bool { return !d.Journal })
 	m.fillWithOtherFile(spare)
 	m.unplug(members[(spare+1)%len(members)].Path)
@@ -178,11 +178,11 @@ func TestAdviceForUnavailableMetadata(t *testing.T) {
 	testenv.Slow(t)
 	var starting sync.Mutex // the test holds it to make a start of om slow
 	m := newMachine(t, 2, func(o *Options) {
-		o.OM = func() *exec.Cmd {
+		o.Host.LaunchOM = OMCommand(func() *exec.Cmd {
 			starting.Lock()
 			defer starting.Unlock()
 			return omCommand()
-		}
+		})
 	})
 	starting.Lock()
 	resume := sync.OnceFunc(starting.Unlock)
@@ -200,12 +200,12 @@ func TestAdviceForUnavailableMetadataOnFullDisks(t *testing.T) {
 	var isFull atomic.Bool
 	m := newMachine(t, 2, func(o *Options) {
 		useSmallDisks(t, o)
-		o.OM = func() *exec.Cmd {
+		o.Host.LaunchOM = OMCommand(func() *exec.Cmd {
 			if isFull.Load() {
 				return exec.Command("false")
 			}
 			return omCommand()
-		}
+		})
 	})
 	m.await("store:ok store:ok")
 	isFull.Store(true)
@@ -227,7 +227,7 @@ func TestAdviceForADamagedJournal(t *testing.T) {
 	for len(logs) < 2 {
 		large := ompb.New(&ompb.ReleaseBlocks{}) // it has no effect
 		large.UserAgent = strings.Repeat("x", 200<<10)
-		_, err := m.disks.Submit(t.Context(), large)
+		_, err := m.disks().Submit(t.Context(), large)
 		m.must(err)
 		logs, err = filepath.Glob(m.disk(1) + "/journal/log-*")
 		m.must(err)
@@ -237,7 +237,7 @@ func TestAdviceForADamagedJournal(t *testing.T) {
 	for _, dir := range m.o.DataDirs {
 		m.must(os.Truncate(filepath.Join(dir, "journal", filepath.Base(logs[0])), 100))
 	}
-	_, _ = m.disks.set.Journal(t.Context()).Scrub() // the status shows the result
+	_, _ = m.disks().set.Journal(t.Context()).Scrub() // the status shows the result
 	m.follow(advice.Quotes{"journal-copying": "Wait"}, func() { m.must(syscall.Kill(pid, syscall.SIGCONT)) })
 	tables := m.tables()
 	m.restart(func() { m.must(os.RemoveAll(tables)) })
@@ -245,7 +245,7 @@ func TestAdviceForADamagedJournal(t *testing.T) {
 
 // The test is not parallel, because the store sets the memory limit of the process.
 func TestAdviceForTooLittleMemory(t *testing.T) {
-	m := newOneFolder(t, Options{OwnsProcess: true, Conf: set(t, map[string]string{"mini.memory": "150MB"})})
+	m := newMachineWithOneFolder(t, Options{OwnsProcess: true, Conf: set(t, map[string]string{"mini.memory": "150MB"})})
 	m.follow(advice.Quotes{"memory-too-small": "Restart the server with more memory"}, func() {
 		_, enough, _ := strings.Cut(m.itemsOf("memory-too-small")[0], "set mini.memory to ")
 		m.restartWith("mini.memory", enough)

@@ -149,7 +149,7 @@ func machineLeaves(members []disks.Info, nodes []client.NodeInfo) bool {
 }
 
 // removeEmptied removes the disks whose datanodes are decommissioned.
-func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo) {
+func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo, owner diskOwner) {
 	needed := func(n client.NodeInfo) bool { return n.OpState != string(ompb.Decommissioned) }
 	members := s.members()
 	if machineLeaves(members, nodes) {
@@ -157,7 +157,7 @@ func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo) 
 	}
 	for _, d := range members {
 		isEmptied := leaving(d, nodes) && !slices.ContainsFunc(nodesOf(d, nodes), needed)
-		if isEmptied && (s.c.member == nil || s.c.member.om.vacate(d.Path)) {
+		if isEmptied && owner.vacate(d.Path) {
 			s.c.opts.Log.Warn().AnErr("error", s.set.Remove(ctx, d.ID)).Str("folder", d.Path).
 				Msg("the store no longer needs the data of this disk, and removes it")
 		}
@@ -166,13 +166,15 @@ func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo) 
 
 // retireNodes takes the datanodes of removed and replaced disks out of service, so that they do not affect
 // the choice of the erasure coding scheme, and asks om to forget them.
-func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo) {
+func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo, owner diskOwner) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
 	members := s.members()
 	if slices.ContainsFunc(members, func(d disks.Info) bool { return d.Nodes == nil }) { // any node may be on it
 		return
 	}
 	for _, n := range nodes {
-		if s.c.member != nil && !s.c.member.mayRetire(n) {
+		if !owner.mayRetire(n) {
 			continue
 		}
 		_, runs := s.c.nodes.byID.Load(n.ID)

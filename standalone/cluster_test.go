@@ -102,7 +102,7 @@ func TestSurvivesRestart(t *testing.T) {
 func TestRelativeDirectory(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	if o, err := (Options{DataDir: "data"}).complete(); err != nil || o.DataDir != filepath.Join(dir, "data") {
+	if o, err := (Options{DataDir: "data"}).withDefaults().completeForOneFolder(); err != nil || o.DataDir != filepath.Join(dir, "data") {
 		t.Errorf("%q, %v", o.DataDir, err)
 	}
 }

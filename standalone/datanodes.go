@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode"
-	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -19,29 +18,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// openDatanode starts datanode number i of a folder, counted from 1. name is for logs and metrics.
-func (c *Cluster) openDatanode(files vfs.FS, dir string, i int, name string, readOnly bool,
-	own map[string]string) (*datanode.Server, error) {
+// datanodeConfig returns the configuration of datanode number i of a folder, counted from 1.
+func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (datanode.Config, error) {
 	own["hdds.datanode.dir"], own["hdds.datanode.http-address"] = filepath.Join(dir, datanodeName(i)), ""
-	if c.opts.Ephemeral {
-		own["mini.datanode.om.backup.interval"] = "0s"
-	}
 	settings, err := c.settings(dir, own)
 	if err != nil {
-		return nil, err
+		return datanode.Config{}, err
 	}
 	cfg, err := datanode.FromConf(settings)
-	if err != nil {
-		return nil, err
-	}
 	cfg.Dirs = []string{own["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
-	cfg.Address, cfg.ReadOnly = c.freePort(), readOnly
-	if c.member != nil {
-		cfg.Address, cfg.Cluster = c.member.datanodeAddress(cfg.Dirs[0]), c.disks.leader
-	}
-	cfg.Leader, cfg.Nodes = c.om, c.nodes
+	cfg.Network, cfg.Files, cfg.BootID = c.opts.Host.Network, c.opts.Host.Files, c.opts.Host.BootID
+	cfg.Address, cfg.Leader, cfg.Nodes = c.freePort(), c.om, c.nodes
 	cfg.Memory = c.memory.Budget.Datanode(max(len(c.Folders()), c.opts.Datanodes))
-	cfg.Files = files
+	return cfg, err
+}
+
+// openDatanode starts a datanode, which the servers of this process then call directly. name is for logs and metrics.
+func (c *Cluster) openDatanode(cfg datanode.Config, name string) (*datanode.Server, error) {
 	d, err := datanode.Open(cfg, c.om.heartbeats, c.log(name))
 	if err == nil {
 		c.nodes.byID.Store(d.ID(), namedNode{d, name})
@@ -104,9 +97,9 @@ func (c *Cluster) waitDatanodes(ctx context.Context) error {
 
 // nodes finds the datanodes of this process by id. It implements client.Nodes.
 type nodes struct {
-	byID   sync.Map                      // namedNode
-	backup atomic.Pointer[client.Blocks] // ompb.BackupNode
-	remote client.Nodes                  // those of the other machines of a cluster; nil on one machine
+	byID      sync.Map                      // namedNode
+	backup    atomic.Pointer[client.Blocks] // ompb.BackupNode
+	elsewhere client.Nodes                  // finds all others
 }
 
 type namedNode struct {
@@ -125,14 +118,16 @@ func (n *nodes) Node(node *commonpb.Node) client.Blocks {
 	if b, ok := n.byID.Load(node.GetId()); ok {
 		return b.(namedNode).Server
 	}
-	if n.remote != nil {
-		return n.remote.Node(node)
-	}
 	if b := n.backup.Load(); b != nil && node.GetId() == ompb.BackupNode {
 		return *b
 	}
-	return missing(node.GetId())
+	return n.elsewhere.Node(node)
 }
+
+// nowhere implements client.Nodes for a store without other machines.
+type nowhere struct{}
+
+func (nowhere) Node(node *commonpb.Node) client.Blocks { return missing(node.GetId()) }
 
 // missing is a datanode that om knows but that does not run in this process, for example
 // because its directory was removed.

@@ -18,7 +18,7 @@ import (
 )
 
 // status returns om's status, extended by the disks and their problems. It works even while om is down.
-func (s *diskStore) status(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+func (s *severalDisks) status(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	st, nodes, down := &ompb.ClusterStatus{Safety: safety.Unknown()}, []client.NodeInfo(nil), s.om.trouble()
 	if down == nil {
 		resp, err := s.om.Submit(ctx, req)
@@ -39,7 +39,8 @@ func (s *diskStore) status(ctx context.Context, req *ompb.Request) (*ompb.Respon
 		st.Disks = append(st.Disks, describeDisk(d, nodes))
 	}
 	// List the problems of the disks first, because they are the likely cause of the others.
-	st.Problems = append(s.problems(now, st.Disks, refilling(now, nodes), down), st.Problems...)
+	ofDisks := s.problems(now, st.Disks, refilling(now, nodes), omCondition{down: down, displaced: s.om.displaced()})
+	st.Problems = append(ofDisks, st.Problems...)
 	slices.SortStableFunc(st.Problems, func(a, b *ompb.Problem) int { return cmp.Compare(b.Severity, a.Severity) })
 	return &ompb.Response{Result: &ompb.Response_Status{Status: st}}, nil
 }
@@ -106,9 +107,15 @@ func withoutJournal(now disks.Status) (paths []string) {
 	return paths
 }
 
-// problems returns the problems of the disks. down says why om does not answer.
+// omCondition is what the problems of the disks say about the om on this machine.
+type omCondition struct {
+	down      error // why om does not answer, if the store depends on this om
+	displaced bool  // om works outside the folder that the user has chosen with Options.TablesDir
+}
+
+// problems returns the problems of the disks.
 func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling []string,
-	down error) (all []*ompb.Problem) {
+	om omCondition) (all []*ompb.Problem) {
 	items := map[string][]string{}
 	for i, d := range list {
 		if d.Reason == "" {
@@ -133,8 +140,8 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		"Mount the lost disks again, or make room on full ones; writing then goes on by itself. If the disks are lost "+
 			"for good, stop the server and run: ozone admin disk recover "+strings.Join(
 			slices.Concat(items[client.DiskOK], going), " "))
-	add(down != nil, "metadata-unavailable", ompb.Problem_ERROR, "The metadata is not available",
-		fmt.Sprintf("Requests fail for now: %v.", down), s.adviceWithoutOM(now))
+	add(om.down != nil, "metadata-unavailable", ompb.Problem_ERROR, "The metadata is not available",
+		fmt.Sprintf("Requests fail for now: %v.", om.down), s.adviceWithoutOM(now))
 	add(now.Damaged, "journal-copying", ompb.Problem_ERROR, "The copies of the metadata are incomplete",
 		"A file of the journal is deleted or damaged on all disks. "+
 			"It is being written again from the metadata database.",
@@ -174,7 +181,7 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		"journal-copying", ompb.Problem_WARNING, "The metadata is being copied",
 		"A disk with a copy was lost or slow, so another disk gets one.",
 		"Wait. If this lasts, the log of the server says why.")
-	add(s.isOMDisplaced(), "tables-displaced", ompb.Problem_WARNING,
+	add(om.displaced, "tables-displaced", ompb.Problem_WARNING,
 		"The metadata database is not in the folder for metadata",
 		"That folder could not be used, so the metadata server keeps its database on a disk for data, "+
 			"which may be slower.",
@@ -193,12 +200,4 @@ func (s *diskStore) adviceWithoutOM(now disks.Status) string {
 	return "Wait: a metadata server that fails is restarted, on another disk if necessary, " +
 		"and the log has the details. If it has not answered for minutes, restart the server, " +
 		"unless other advice says not to stop it."
-}
-
-// isOMDisplaced reports whether om works outside the folder that the user has chosen with Options.TablesDir.
-func (s *diskStore) isOMDisplaced() bool {
-	if s.c.member != nil {
-		return s.c.member.om.displaced()
-	}
-	return s.om.displaced()
 }

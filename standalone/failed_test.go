@@ -10,11 +10,11 @@ import (
 func TestFailed(t *testing.T) {
 	broken := errors.New("broken disk")
 	for name, breakIt := range map[string]func(c *Cluster){
-		"om": func(c *Cluster) { c.omFailed(broken) },
+		"om": func(c *Cluster) { c.layout.(*oneFolder).omFailed(broken) },
 		"datanode": func(c *Cluster) {
 			failed := make(chan error, 1)
 			failed <- broken
-			c.watch("datanode-9", failed)
+			c.layout.(*oneFolder).watch("datanode-9", failed)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

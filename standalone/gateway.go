@@ -2,63 +2,53 @@ package standalone
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/s3g"
-	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
-// gatewaySettings returns the settings of the gateway, with the key files in dir.
-func (c *Cluster) gatewaySettings(dir string) (*conf.Config, error) {
-	keyFile, err := c.encryptionKeys(dir)
-	if err != nil {
-		return nil, err
-	}
-	return c.settings(dir, map[string]string{"ozone.s3g.sse.key.file": keyFile})
-}
-
-// gatewayConfig reads the gateway's keys from any disk.
-func (c *Cluster) gatewayConfig() (settings *conf.Config, cfg s3g.Config, err error) {
-	err = c.fromAnyFolder(func(dir string) (err error) {
-		if settings, err = c.gatewaySettings(dir); err == nil {
-			cfg, err = s3g.FromConf(settings)
+// gatewayConfig returns the configuration of the gateway, with the key files of any of the folders.
+func (c *Cluster) gatewayConfig(keyFolders ...string) (s3g.Config, error) {
+	cfg, err := fromAnyFolder(keyFolders, func(dir string) (s3g.Config, error) {
+		settings, err := c.settings(dir, map[string]string{"ozone.s3g.sse.key.file": c.sseKeyIn(dir)})
+		if err != nil {
+			return s3g.Config{}, err
 		}
-		return err
+		return s3g.FromConf(settings)
 	})
-	if err == nil {
-		err = c.checkConfiguredSSEKeys(cfg.ClusterKeys)
+	if err != nil {
+		return cfg, err
 	}
 	if !c.sseKeyConfigured() { // the check of the store verifies its own key files, and the disks may sleep until then
 		cfg.ClusterKeysFile = ""
 	}
-	return settings, cfg, err
+	host := c.opts.Host
+	cfg.Network, cfg.Hostname, cfg.BootID = host.Network, host.Name, host.BootID
+	cfg.Transport, cfg.Backup.Transport = host.Transport, host.Transport
+	cfg.Memory, cfg.Process = c.memory.Budget.Gateway(), c.memory
+	cfg.Traces, cfg.Metrics = c.opts.Traces, c.metrics()
+	return cfg, c.checkConfiguredSSEKeys(cfg.ClusterKeys)
 }
 
-func (c *Cluster) startGateway(settings *conf.Config, cfg s3g.Config) (err error) {
-	if !c.several() {
-		c.noteSSEKey()
+// localPeers returns the peers of the gateway of a store on one machine.
+func (c *Cluster) localPeers() s3g.Peers {
+	return s3g.Peers{
+		Client: c.client, OMs: []ombackup.Source{c.om}, OMAddresses: []string{c.OMAddress()},
+		UseBackup: func(blocks client.Blocks) { c.nodes.backup.Store(&blocks) },
 	}
-	cfg.Memory = c.memory.Budget.Gateway()
-	peers := s3g.Peers{Client: c.client, OMs: []ombackup.Source{c.om}, OMAddresses: []string{c.OMAddress()},
-		UseBackup: func(b client.Blocks) { c.nodes.backup.Store(&b) }}
-	cfg.Traces, cfg.Metrics, cfg.Process = c.opts.Traces, c.metrics(), c.memory
-	if c.member != nil {
-		cfg.MayStop = c.member.mayStop
-		isOwn := func(address string) bool { return address == c.member.Self.Address(machines.OMPort) }
-		peers.OMAddresses = slices.DeleteFunc(c.member.role.OMAddresses(c.member.Line), isOwn)
-		peers.OMs, peers.UseBackup = ombackup.AsSources(c.disks.leader.OMs()), nil
-	} else if c.disks != nil {
-		cfg.Metrics = append(cfg.Metrics, named("om", c.disks.om.restarts.metrics()))
-		cfg.ReadOnly = func() bool { _, stuck := c.disks.set.Limits(); return stuck != nil }
+}
+
+// openGateway starts the backup and S3, and then announces the store.
+func (c *Cluster) openGateway(cfg s3g.Config, peers s3g.Peers) (err error) {
+	if c.s3g, err = s3g.Start(cfg, peers, c.log("s3g")); err != nil {
+		return err
 	}
-	if c.s3g, err = s3g.Start(cfg, peers, c.log("s3g")); err == nil {
-		c.parts = append(c.parts, c.s3g.Close)
-	}
-	return err
+	c.onClose(c.s3g.Close)
+	withdraw := c.announce(cfg.AdminKey, c.Endpoint())
+	c.onClose(withdraw)
+	return nil
 }
 
 // Endpoint returns the URL of S3: the one without TLS, if there are two.

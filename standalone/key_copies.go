@@ -25,31 +25,31 @@ func keyCopies(dir string) map[string]string {
 }
 
 // recoverKeyFiles replaces the key files whose content the disk has lost. A missing or edited file is left alone.
-func (c *Cluster) recoverKeyFiles() error {
-	for path, spare := range keyCopies(c.DataDir()) {
+func (f *oneFolder) recoverKeyFiles() error {
+	for path, spare := range keyCopies(f.c.DataDir()) {
 		content, err := keyfile.Read(spare)
 		if err != nil {
 			continue // the server that needs the key says what to do
 		}
 		if present, err := keyfile.Read(path); !errors.Is(err, keyfile.ErrLost) {
 			if err == nil && !keyfile.Keeps(present, content) {
-				c.opts.Log.Warn().Str("file", path).Str("copy", spare).Msg("a key file lacks a key that its copy has")
+				f.c.opts.Log.Warn().Str("file", path).Str("copy", spare).Msg("a key file lacks a key that its copy has")
 			}
 			continue
 		}
 		if err := atomicfile.ReplaceFile(path, content, atomicfile.Sync); err != nil {
 			return err
 		}
-		c.opts.Log.Warn().Str("file", path).Msg("replaced a damaged key file with its copy")
+		f.c.opts.Log.Warn().Str("file", path).Msg("replaced a damaged key file with its copy")
 	}
 	return nil
 }
 
 // updateKeyCopies makes the copies equal to the key files with which the store has started.
-func (c *Cluster) updateKeyCopies() {
-	for path, spare := range keyCopies(c.DataDir()) {
-		if err := c.updateKeyCopy(path, spare); err != nil { // if the disk is full, the next start tries again
-			c.opts.Log.Warn().Err(err).Str("file", spare).Msg("could not update the copy of a key file")
+func (f *oneFolder) updateKeyCopies() {
+	for path, spare := range keyCopies(f.c.DataDir()) {
+		if err := f.updateKeyCopy(path, spare); err != nil { // if the disk is full, the next start tries again
+			f.c.opts.Log.Warn().Err(err).Str("file", spare).Msg("could not update the copy of a key file")
 		}
 	}
 }
@@ -58,7 +58,7 @@ func (c *Cluster) updateKeyCopies() {
 //
 // A store also starts with a wrong master key, so master keys that the file has lost are set aside. om refuses a wrong
 // secret key, and no data depends on the admin key.
-func (c *Cluster) updateKeyCopy(path, spare string) error {
+func (f *oneFolder) updateKeyCopy(path, spare string) error {
 	if info, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || (err == nil && !info.Mode().IsRegular()) {
 		return os.RemoveAll(spare)
 	}
@@ -68,7 +68,7 @@ func (c *Cluster) updateKeyCopy(path, spare string) error {
 		return err
 	}
 	if filepath.Base(path) == disks.SSEKey && !keyfile.Keeps(content, old) {
-		if err := c.setAside(path, keyfile.Dropped(content, old)); err != nil {
+		if err := f.setAside(path, keyfile.Dropped(content, old)); err != nil {
 			return err
 		}
 	}
@@ -76,12 +76,12 @@ func (c *Cluster) updateKeyCopy(path, spare string) error {
 }
 
 // setAside saves the lines that a key file has lost, under a name that other lines do not get.
-func (c *Cluster) setAside(path string, lines []byte) error {
+func (f *oneFolder) setAside(path string, lines []byte) error {
 	saved := fmt.Sprintf("%s.removed-%.4x", path, sha256.Sum256(lines))
 	if _, err := atomicfile.CreateFile(saved, lines); err != nil {
 		return err
 	}
-	c.opts.Log.Warn().Str("file", saved).Msg("saved the keys that were removed from " + disks.SSEKey +
+	f.c.opts.Log.Warn().Str("file", saved).Msg("saved the keys that were removed from " + disks.SSEKey +
 		`; delete the file if "ozone admin check" passes, and otherwise append its lines to ` + disks.SSEKey)
 	return nil
 }

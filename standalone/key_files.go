@@ -1,13 +1,13 @@
 package standalone
 
 import (
+	"cmp"
 	"path/filepath"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
-	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
@@ -17,32 +17,26 @@ func (c *Cluster) sseKeyConfigured() bool {
 	return c.opts.Conf.String("ozone.s3g.sse.keys") != "" || c.opts.Conf.String("ozone.s3g.sse.key.file") != ""
 }
 
-// encryptionKeys returns the file of the cluster keys for SSE-S3 in a folder, or "" if the keys are configured. With
-// one folder, it creates the file at the first start. Production clusters should not store keys next to the data.
-func (c *Cluster) encryptionKeys(dir string) (string, error) {
+// sseKeyIn returns the file of the cluster keys for SSE-S3 in a folder, or "" if the keys are configured. Production
+// clusters should not store keys next to the data.
+func (c *Cluster) sseKeyIn(dir string) string {
 	if c.sseKeyConfigured() {
-		return "", nil
+		return ""
 	}
-	path := filepath.Join(dir, disks.SSEKey)
-	if c.several() { // see completeKeys
-		return path, nil
-	}
-	return path, sse.CreateKeyFile(path)
+	return filepath.Join(dir, disks.SSEKey)
 }
 
 // fromAnyFolder calls read, which reads key files, with one folder after the other until it succeeds. Every disk has
-// the keys, and any of them may fail at any time.
-func (c *Cluster) fromAnyFolder(read func(dir string) error) error {
-	err := read(c.DataDir())
-	if err == nil || c.disks == nil {
-		return err
-	}
-	for _, d := range c.disks.set.InUse() {
-		if d.Path != c.DataDir() && read(d.Path) == nil {
-			return nil
+// the keys, and any of them may fail at any time. The error is that of the first folder.
+func fromAnyFolder[T any](folders []string, read func(dir string) (T, error)) (none T, first error) {
+	for _, dir := range folders {
+		result, err := read(dir)
+		if err == nil {
+			return result, nil
 		}
+		first = cmp.Or(first, err)
 	}
-	return err
+	return none, first
 }
 
 // checkSSEKey returns an error if the store once had cluster keys for SSE-S3 but has none now. The function
@@ -79,13 +73,6 @@ func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
 			"If no object needs it, move %s out of every folder of the store", path, disks.SSEKey)
 	}
 	return nil
-}
-
-// noteSSEKey records that a store with one folder has cluster keys for SSE-S3.
-func (c *Cluster) noteSSEKey() {
-	if !c.has(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
-		_, _ = atomicfile.CreateFile(filepath.Join(c.DataDir(), disks.SSEKeyNeeded), nil)
-	}
 }
 
 // completeKeys adds the key files that a store on several disks needs and does not have yet.

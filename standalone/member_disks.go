@@ -19,14 +19,14 @@ func (m *member) submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		return nil, ozerr.New(ozerr.Unavailable, "%s waits for its cluster; its log says why", m.Self.Host)
 	}
 	if op := req.GetChangeDisks(); op != nil {
-		return &ompb.Response{}, m.c.disks.changeDisks(ctx, op)
+		return &ompb.Response{}, m.changeDisks(ctx, op)
 	}
 	resp, err := m.c.om.Submit(ctx, req)
 	if err != nil || resp.GetStatus() == nil {
 		return resp, err
 	}
 	nodes, err := m.c.client.ListNodes(ctx)
-	resp.GetStatus().Disks = m.describeDisks(m.c.disks.set.Status(), nodes)
+	resp.GetStatus().Disks = m.describeDisks(m.set.Status(), nodes)
 	return resp, err
 }
 
@@ -38,15 +38,27 @@ func (m *member) describeDisks(now disks.Status, nodes []client.NodeInfo) (list 
 	return list
 }
 
+func (m *member) beginRound(ctx context.Context, nodes []client.NodeInfo) bool {
+	if !m.keepsName(ctx, nodes) {
+		return false
+	}
+	m.reportDisks(ctx, nodes)
+	return true
+}
+
+func (m *member) vacate(path string) bool { return m.om.vacate(path) }
+
 // reportDisks adds the problems of this machine's disks to the status of the cluster. The disks of a machine that is
 // being decommissioned need no attention, and om reports the data that still have to move. But a machine with
 // an om cannot be removed, so its decommissioning is a problem itself.
 func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
-	s := m.c.disks
-	now := s.set.Status()
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	now := m.set.Status()
 	var problems []*ompb.Problem
-	if !machineLeaves(s.members(), nodes) {
-		problems = s.problems(now, m.describeDisks(now, nodes), refilling(now, nodes), nil)
+	if !machineLeaves(m.members(), nodes) {
+		om := omCondition{displaced: m.om.displaced()}
+		problems = m.problems(now, m.describeDisks(now, nodes), refilling(now, nodes), om)
 	}
 	for _, p := range problems {
 		p.Action = "On the machine with the folder: " + p.Action
@@ -54,7 +66,7 @@ func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 			p.Items[i] = m.Self.Host + ":" + item
 		}
 	}
-	if machineLeaves(s.members(), nodes) && m.om.id != "" {
+	if machineLeaves(m.members(), nodes) && m.om.id != "" {
 		problems = append(problems, &ompb.Problem{
 			Severity: ompb.Problem_WARNING, Kind: "machine-decommissioned", Count: 1, Items: []string{m.Self.Host},
 			Title:   "A machine with a metadata server is decommissioned",
@@ -63,7 +75,7 @@ func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 		})
 	}
 	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: problems}
-	_, _ = s.leader.Submit(ctx, ompb.New(report)) // the next round reports again
+	_, _ = m.leader.Submit(ctx, ompb.New(report)) // the next round reports again
 }
 
 // mayRetire reports whether this machine decides about a datanode that is on none of its disks: the datanode of a disk
@@ -79,7 +91,7 @@ func (m *member) isOfNamesake(n client.NodeInfo) bool {
 }
 
 func (m *member) owns(n client.NodeInfo) bool {
-	return slices.ContainsFunc(m.c.disks.members(), func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) })
+	return slices.ContainsFunc(m.members(), func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) })
 }
 
 // keepsName reports whether this machine may still manage the datanodes with its name. A machine that was replaced
@@ -96,7 +108,7 @@ func (m *member) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
 }
 
 func (m *member) wasRemoved(n client.NodeInfo) bool {
-	return slices.ContainsFunc(m.c.disks.set.Status().Former,
+	return slices.ContainsFunc(m.set.Status().Former,
 		func(f disks.Former) bool { return slices.Contains(f.Nodes, n.ID) })
 }
 

@@ -13,24 +13,79 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
-// found prepares the store in some folders, or else a new store, to become a cluster. The store runs alone for a
-// moment, without a gateway, which verifies or creates its keys and its metadata.
+// foundCluster makes this machine the first of a new cluster, and returns its role. The cluster begins with the store
+// that the disks already have, or else with a new store in the first folder. That store runs alone for a moment,
+// without a gateway, which verifies or creates its keys and its metadata.
 //
-// Invariant: until the labels have the role, the store can start with its old command line, and found begins anew.
-func (m *member) found(ctx context.Context, found disks.Findings) (_ *machines.Role, err error) {
-	if len(found.Absent) > 0 { // a start would change the labels, or take a single folder for the whole store
-		return nil, errLacksDisk(found.Absent[0])
+// Invariant: until the labels have the role, the store can start with its old command line, and the founding begins
+// anew.
+func (m *member) foundCluster(ctx context.Context, onDisks disks.Findings) (role *machines.Role, err error) {
+	if len(onDisks.Absent) > 0 { // a start would change the labels, or take a single folder for the whole store
+		return nil, errLacksDisk(onDisks.Absent[0])
 	}
-	o, err := m.optionsAlone(found.WithData)
+	own := m.c.opts
+	alone := newCluster(Options{Host: own.Host, Conf: m.given, Log: own.Log, fstab: own.fstab})
+	if err := alone.opts.Conf.Set(omAddressKey, m.c.freePort(), conf.SourceDefault); err != nil {
+		return nil, err
+	}
+	switch len(onDisks.WithData) {
+	case 0:
+		role, err = m.foundInFolder(ctx, alone, own.DataDirs[0])
+	case 1:
+		role, err = m.foundInFolder(ctx, alone, onDisks.WithData[0])
+	default:
+		role, err = m.foundOnDisks(ctx, alone, onDisks.WithData)
+	}
+	return role, errors.Join(err, alone.Close())
+}
+
+// foundInFolder runs the store in one folder. Its om has a raft log already, as an om in a cluster needs.
+func (m *member) foundInFolder(ctx context.Context, alone *Cluster, folder string) (_ *machines.Role, err error) {
+	alone.opts.DataDir = folder
+	if err := alone.opts.Conf.Set(replicationKey, "1", conf.SourceDefault); err != nil {
+		return nil, err
+	}
+	if alone.layout, err = newOneFolder(alone); err != nil {
+		return nil, err
+	}
+	return m.runAlone(ctx, alone)
+}
+
+// foundOnDisks runs the store on several disks, replaces its journal by a raft log, and writes the role to the labels.
+// The disks stay locked throughout.
+func (m *member) foundOnDisks(ctx context.Context, alone *Cluster, folders []string) (*machines.Role, error) {
+	alone.opts.DataDirs, alone.opts.TablesDir = folders, m.c.opts.TablesDir
+	store, err := newSeveralDisks(alone)
 	if err != nil {
 		return nil, err
 	}
-	alone := newCluster(o)
-	defer func() { err = errors.Join(err, alone.Close()) }()
-	if err := alone.startStore(ctx); err != nil {
+	alone.layout = store
+	// The labels lead to the disks that were added by a command, but forget such a disk once a start has named it.
+	isOutsideOfLine := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
+	alone.opts.DataDirs = slices.DeleteFunc(alone.opts.DataDirs, isOutsideOfLine)
+	role, err := m.runAlone(ctx, alone)
+	if err != nil {
 		return nil, err
 	}
-	if _, _, err := alone.gatewayConfig(); err != nil {
+	if lost := troubles(store.members()); len(lost) > 0 {
+		return nil, errLacksDisk(lost[0])
+	}
+	if err := alone.stopServers(); err != nil {
+		return nil, err
+	}
+	if err := store.convertJournalToRaftLog(ctx); err != nil {
+		return nil, err
+	}
+	return role, store.set.JoinCluster(ctx, role)
+}
+
+// runAlone starts a store, checks that a gateway would accept its keys, and returns the role that follows from the ids
+// of the store and its om.
+func (m *member) runAlone(ctx context.Context, alone *Cluster) (*machines.Role, error) {
+	if err := alone.layout.startStore(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := alone.gatewayConfig(alone.DataDir()); err != nil {
 		return nil, err
 	}
 	resp, err := alone.om.Submit(ctx, ompb.New(&ompb.GetRoles{}))
@@ -38,54 +93,25 @@ func (m *member) found(ctx context.Context, found disks.Findings) (_ *machines.R
 		return nil, err
 	}
 	roles := resp.GetRoles()
-	role := machines.FounderRole(m.Line, roles.ClusterId, machines.OM{ID: roles.Roles[0].Id, Host: m.Self.Host})
-	if alone.several() {
-		return role, alone.disks.leaveJournal(ctx, role)
-	}
-	return role, nil
+	return machines.FounderRole(m.Line, roles.ClusterId, machines.OM{ID: roles.Roles[0].Id, Host: m.Self.Host}), nil
 }
 
-// optionsAlone returns the options with which the founder runs its store on one machine.
-func (m *member) optionsAlone(folders []string) (Options, error) {
-	own := m.c.opts
-	o := Options{DataDir: own.DataDirs[0], OM: own.OM, Conf: m.given.Clone(), Log: own.Log, fstab: own.fstab}
-	err := o.Conf.Set(omAddressKey, m.c.freePort(), conf.SourceDefault)
-	if len(folders) > 1 {
-		o.DataDirs, o.TablesDir = folders, own.TablesDir
-	} else {
-		o.DataDir = append(folders, o.DataDir)[0]
-		err = errors.Join(err, o.Conf.Set(replicationKey, "1", conf.SourceDefault))
-	}
-	if err != nil {
-		return o, err
-	}
-	o, err = o.complete()
-	// The labels lead to the disks that were added by a command, but forget such a disk once a start has named it.
-	o.DataDirs = slices.DeleteFunc(o.DataDirs, func(dir string) bool { return !slices.Contains(own.DataDirs, dir) })
-	return o, err
-}
-
-// leaveJournal stops the servers, gives om a log of its own, and records the role. The disks stay locked throughout.
-func (s *diskStore) leaveJournal(ctx context.Context, role *machines.Role) error {
-	if lost := troubles(s.members()); len(lost) > 0 {
-		return errLacksDisk(lost[0])
-	}
-	servers := s.c.parts[s.firstServer:]
-	s.c.parts = s.c.parts[:s.firstServer]
-	if err := servers.Close(); err != nil {
-		return err
-	}
-	tables, budget := s.om.place, s.c.memory.Budget.OM()
-	for _, d := range s.set.InUse() { // also waits until DropOldOM has deleted the remains of an earlier attempt
+// convertJournalToRaftLog turns the tables and the journal of a stopped store into the directory of an om in a cluster,
+// on the disk that has the tables. The journal itself stays, so the store can still start as before.
+func (s *severalDisks) convertJournalToRaftLog(ctx context.Context) error {
+	// The operations of a disk run in order. So after this check, the remains of an earlier attempt are gone, which the
+	// start has been deleting in the background.
+	for _, d := range s.set.InUse() {
 		if err := checkDisk(ctx, s.set, d); err != nil {
 			return err
 		}
 	}
+	tables, budget := s.om.place, s.c.memory.Budget.OM()
 	if err := raftnode.LeaveJournal(s.set.Journal(ctx), tables.dir, omDir(tables.disk), budget); err != nil {
 		return err
 	}
 	removeUnlocked(tables.dir)
-	return s.set.JoinCluster(ctx, role)
+	return nil
 }
 
 func errLacksDisk(which string) error {

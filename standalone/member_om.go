@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -25,7 +25,7 @@ func InCluster(cfg om.Config) om.Config {
 	return cfg
 }
 
-// memberOM keeps the om of a machine in a cluster running, in a process of its own like omProcess. Its metadata is
+// memberOM keeps the om of a machine in a cluster running, in a process of its own. Its metadata is
 // never copied between disks: on another disk, the om begins with an empty directory and rejoins its group.
 type memberOM struct {
 	m   *member
@@ -42,20 +42,19 @@ func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
 
 // keepRunning restarts the om whenever it exits, until ctx is done.
 func (p *memberOM) keepRunning(ctx context.Context) {
-	p.preferred = p.m.c.metadataFolder(ctx)
+	p.preferred = p.m.c.metadataFolder(ctx, p.m.set)
 	var next *disks.Disk
-	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
+	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
 		began, err := time.Now(), errNoDisk
 		if disk := cmp.Or(next, p.lastJoined(ctx), p.forNewDirectory("")); disk != nil {
 			next, err = p.run(ctx, disk)
 		}
 		if time.Since(began) > longestPause || next != nil {
-			pause = 0
+			failures, pause = 0, 0
 		}
 		if next == nil && ctx.Err() == nil {
-			pause = min(max(2*pause, time.Second/4), longestPause)
-			p.log.Error().Err(err).Str("folder", p.folder()).Dur("again_in", pause).
-				Msg("the metadata server has failed")
+			failures++
+			pause = pauseAfterFailure(p.log, err, p.folder(), failures)
 		}
 	}
 }
@@ -63,24 +62,29 @@ func (p *memberOM) keepRunning(ctx context.Context) {
 // run runs the om on a disk until it fails, or until it is stopped to go on with the disk next.
 func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (next *disks.Disk, err error) {
 	p.disk.Store(disk)
-	cmd, err := p.command(disk)
+	settings, err := p.settings(disk)
 	if err != nil {
 		return nil, err
 	}
-	err = superviseOM(ctx, cmd, p.log, func(ctx context.Context) (err error) {
+	const noLinks = 0
+	process, err := p.m.c.launchOM(ctx, settings, noLinks)
+	if err != nil {
+		return nil, err
+	}
+	err = superviseOM(ctx, process, func(ctx context.Context) (err error) {
 		next, err = p.watch(ctx, disk)
 		return err
 	})
 	if ctx.Err() == nil {
-		_ = checkDisk(ctx, p.m.c.disks.set, disk) // takes a failed disk out of use
+		_ = checkDisk(ctx, p.m.set, disk) // takes a failed disk out of use
 	}
 	return next, err
 }
 
-func (p *memberOM) command(disk *disks.Disk) (*exec.Cmd, error) {
+func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
 	c, keys := p.m.c, disk
 	if disk == p.preferred {
-		if keys = c.disks.set.Roomiest(""); keys == nil {
+		if keys = p.m.set.Roomiest(""); keys == nil {
 			return nil, errNoDisk
 		}
 	}
@@ -91,12 +95,7 @@ func (p *memberOM) command(disk *disks.Disk) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := settings.Set("ozone.om.node.id", p.id, "local"); err != nil {
-		return nil, err
-	}
-	cmd := c.opts.OM()
-	cmd.Env = append(cmd.Env, settings.Environ()...)
-	return cmd, nil
+	return settings, settings.Set("ozone.om.node.id", p.id, "local")
 }
 
 // watch returns an error when the om's disk fails, and another disk when the om should go on there.
@@ -132,7 +131,7 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 
 // usable returns the disks on which the om can have its directory.
 func (p *memberOM) usable() []*disks.Disk {
-	list := p.m.c.disks.set.InUse()
+	list := p.m.set.InUse()
 	if p.preferred != nil && p.preferred.Trouble() == nil {
 		list = append(list, p.preferred)
 	}
@@ -144,7 +143,7 @@ func (p *memberOM) forNewDirectory(avoid string) *disks.Disk {
 	if slices.Contains(p.usable(), p.preferred) {
 		return p.preferred
 	}
-	return p.m.c.disks.set.Roomiest(avoid)
+	return p.m.set.Roomiest(avoid)
 }
 
 // target returns the disk to which the om should move, or its present disk.
@@ -168,7 +167,7 @@ func (p *memberOM) lastJoined(ctx context.Context) (last *disks.Disk) {
 
 func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 	var at time.Time
-	if p.m.c.disks.set.Do(ctx, d, func() error { at = raftnode.JoinedAt(omDir(d)); return nil }) != nil {
+	if p.m.set.Do(ctx, d, func() error { at = raftnode.JoinedAt(omDir(d)); return nil }) != nil {
 		return time.Time{}
 	}
 	return at
@@ -177,7 +176,7 @@ func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 // tidy deletes the journal from before the cluster, and the directories that the om has left. Metadata of another
 // cluster, or from before a recovery, is kept.
 func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.Disk) error {
-	set, own := p.m.c.disks.set, raftnode.Identity{}
+	set, own := p.m.set, raftnode.Identity{}
 	err := set.Do(ctx, current, func() error { own = raftnode.NotedIdentity(omDir(current)); return nil })
 	if err != nil {
 		return err

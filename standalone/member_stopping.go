@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -18,7 +19,7 @@ const (
 
 // stopCheck is om's answer whether this machine may stop.
 type stopCheck struct {
-	mu sync.Mutex
+	mu ticks.Mutex
 	at time.Time
 	ok bool
 }
@@ -61,4 +62,11 @@ func (m *member) drainDatanodes() error {
 	}
 	draining.Wait()
 	return nil
+}
+
+func (m *member) drainTime() time.Duration {
+	if nodes := m.c.nodes.all(); len(nodes) > 0 {
+		return finishWait + nodes[0].DrainTimeout()
+	}
+	return finishWait
 }

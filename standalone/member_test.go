@@ -4,8 +4,6 @@ import (
 	"context"
 	"os/exec"
 	"testing"
-
-	"github.com/rs/zerolog"
 )
 
 // Such an om would get an empty directory, which could take the place of the one with the metadata.
@@ -13,7 +11,8 @@ func TestStoppingServerStartsNoOM(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	cmd := exec.Command("true")
-	err := superviseOM(ctx, cmd, zerolog.Nop(), func(context.Context) error { return nil })
+	c := newCluster(Options{Host: Host{LaunchOM: OMCommand(func() *exec.Cmd { return cmd })}})
+	_, err := c.launchOM(ctx, c.opts.Conf, 0)
 	if err == nil || cmd.Process != nil {
 		t.Errorf("the process was started: %v", err)
 	}

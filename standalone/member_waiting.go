@@ -31,7 +31,8 @@ func (m *member) awaitCluster(ctx context.Context, isNew, nameChecked bool) erro
 	if err := m.await(ctx, m.reclaimDatanodes); err != nil {
 		return err
 	}
-	m.c.background(m.c.disks.watch)
+	// The interval grows with the number of machines, because each of them lists the datanodes of all.
+	m.watchDisks(m, watchInterval*time.Duration(1+len(m.Line)/5))
 	m.started.Store(true)
 	if err := m.await(ctx, m.checkMetadataCopied); err != nil {
 		return err
@@ -109,7 +110,7 @@ func (m *member) askOMs(ctx context.Context) []*ompb.GroupInfo {
 	defer cancel()
 	answers := make([]*ompb.GroupInfo, machines.OMs)
 	var asking sync.WaitGroup
-	for i, om := range m.c.disks.leader.OMs() {
+	for i, om := range m.leader.OMs() {
 		asking.Go(func() {
 			resp, _ := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
 			answers[i] = resp.GetGroup()

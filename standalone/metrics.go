@@ -3,6 +3,7 @@ package standalone
 import (
 	"context"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -27,7 +28,9 @@ func (c *Cluster) metrics() prometheus.Gatherers {
 
 // remoteMetrics returns the metrics that another process serves. The result is empty while that
 // process does not answer.
-func remoteMetrics(address func() string, token string) prometheus.Gatherer {
+func (c *Cluster) remoteMetrics(address func() string, token string) prometheus.Gatherer {
+	dial := func(ctx context.Context, _, to string) (net.Conn, error) { return c.opts.Host.Network.Dial(ctx, to) }
+	transport := &http.Transport{DialContext: dial, DisableKeepAlives: true}
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second) // om may wait for a silent disk
 		defer cancel()
@@ -36,7 +39,7 @@ func remoteMetrics(address func() string, token string) prometheus.Gatherer {
 			return nil, err
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := transport.RoundTrip(req)
 		if err != nil {
 			return nil, nil
 		}

@@ -1,15 +1,11 @@
 package standalone
 
 import (
-	"path/filepath"
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
-	"github.com/mini-ozone/mini-ozone/om"
 )
 
 // metadata is om, as the other parts of the cluster use it: a server in this process, or with several disks a process
@@ -20,7 +16,7 @@ type metadata struct {
 	address    string // for the command line
 	pages      func() string
 	metrics    prometheus.Gatherer
-	progress   func() time.Time // see client.Config.OMProgress
+	group      map[string]string // the settings that name all oms of a cluster; nil on one machine
 }
 
 // omSettings returns the settings of the only om, with its database in dir and its key files in keysDir.
@@ -28,37 +24,6 @@ func (c *Cluster) omSettings(dir, keysDir string, own map[string]string) (*conf.
 	own["ozone.om.db.dirs"] = dir
 	own["ozone.om.service.ids"], own["ozone.om.internal.service.id"] = "", ""
 	return c.settings(keysDir, own)
-}
-
-func (c *Cluster) startOM() error {
-	settings, err := c.omSettings(filepath.Join(c.opts.DataDir, "om"), c.opts.DataDir, map[string]string{})
-	if err != nil {
-		return err
-	}
-	cfg, err := om.FromConf(settings)
-	if err != nil {
-		return err
-	}
-	cfg.Raft.Memory = c.memory.Budget.OM()
-	cfg.Fatal, cfg.WallClock = c.omFailed, c.opts.WallClock
-	cfg.Backups = filepath.Join(c.opts.DataDir, datanodeName(1), "om-backup")
-	if cfg.SSEKeyFile, err = c.encryptionKeys(c.opts.DataDir); err != nil {
-		return err
-	}
-	s, err := om.Open(cfg, c.log("om"))
-	if err != nil {
-		return err
-	}
-	c.om = metadata{Submitter: s, heartbeats: []datanode.OM{s}, address: s.RPCAddr(), pages: s.HTTPAddr,
-		metrics: s.Metrics(), progress: s.SlowProgress}
-	c.omRuns.Store(true)
-	c.watch("om", s.Failed())
-	c.parts = append(c.parts, func() error {
-		close(c.ending)
-		c.watches.Wait()
-		return s.Close()
-	})
-	return nil
 }
 
 // OMAddress returns the address of om for the command line, as host:port.

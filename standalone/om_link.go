@@ -1,23 +1,15 @@
 package standalone
 
 import (
-	"context"
 	"encoding/gob"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"os"
-	"sync"
-	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
-	"go.opentelemetry.io/otel/trace"
 
-	"github.com/mini-ozone/mini-ozone/internal/conf"
-	"github.com/mini-ozone/mini-ozone/internal/daemon"
-	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/safety"
@@ -29,8 +21,8 @@ import (
 // entries, one for bases and reads, and one for the state of the disks, which must not wait behind the others. Once the
 // server closes the sockets, that om can no longer change anything, even if it hangs and cannot be killed.
 
-// exitRefused is om's exit code if it refuses to use its metadata. Rebuilding the tables elsewhere would not help.
-const exitRefused = 3
+// journalLinks is the number of those sockets.
+const journalLinks = 3
 
 // A call is a method of raftnode.Journal with its arguments, a question about the disks, or the message
 // that om is ready.
@@ -52,28 +44,6 @@ type reply struct {
 	Damage     []*ompb.Finding
 	Disks      safety.DiskSet
 	Error      string
-}
-
-// socketPair returns the server's end of a new connection, and the file for om.
-func socketPair() (net.Conn, *os.File, error) {
-	syscall.ForkLock.RLock() // no other child may inherit them
-	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
-	if err == nil {
-		syscall.CloseOnExec(fds[0])
-		syscall.CloseOnExec(fds[1])
-	}
-	syscall.ForkLock.RUnlock()
-	if err != nil {
-		return nil, nil, err
-	}
-	conn, err := connOf(fds[0])
-	return conn, os.NewFile(uintptr(fds[1]), "journal"), err
-}
-
-func connOf(fd int) (net.Conn, error) {
-	f := os.NewFile(uintptr(fd), "journal")
-	defer f.Close()
-	return net.FileConn(f)
 }
 
 // serveJournal answers the calls of an om until the connection ends.
@@ -113,7 +83,7 @@ func serveJournal(conn net.Conn, j raftnode.Journal, set *disks.Set, ready func(
 
 // link is om's end of a connection.
 type link struct {
-	mu  sync.Mutex
+	mu  ticks.Mutex
 	in  *gob.Decoder
 	out *gob.Encoder
 }
@@ -170,50 +140,11 @@ func (j linkedJournal) Scrub() ([]*ompb.Finding, error) {
 	return r.Damage, err
 }
 
-// RunOM is the main function of the process that Options.OM starts, and returns its exit code. The process exits when
-// its standard input is closed, not on a signal, because the server needs om until the last request is answered.
-func RunOM(environ []string, out, errout io.Writer) int {
-	ctx, stop := context.WithCancel(context.Background())
-	defer stop()
-	go func() { // ends with this process
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		stop()
-	}()
-	program, dir := om.Program(), ""
-	program.MemoryShare = memory.Budget.OM
-	program.Open = func(_ context.Context, c *conf.Config, traces trace.TracerProvider,
-		log zerolog.Logger) (daemon.Service, error) {
-		cfg, err := om.FromConf(c)
-		if err != nil {
-			return nil, err
-		}
-		cfg.Raft.Memory = memory.FromConf(c).OM()
-		cfg.Traces, dir = traces, cfg.Dir
-		// The level of the program hides warnings about the settings, which the server has already given.
-		// The warnings of om itself, such as those about damaged replicas, must reach the server's log.
-		log = log.Level(min(log.GetLevel(), zerolog.WarnLevel))
-		if len(cfg.Peers) > 1 {
-			return om.Open(InCluster(cfg), log)
-		}
-		return openLinkedOM(cfg, log)
-	}
-	code := program.Run(ctx, nil, environ, out, errout)
-	if ctx.Err() == nil && raftnode.Refused(dir) {
-		return exitRefused
-	}
-	return code
-}
-
-func openLinkedOM(cfg om.Config, log zerolog.Logger) (daemon.Service, error) {
-	logConn, err1 := connOf(3)
-	baseConn, err2 := connOf(4)
-	disksConn, err3 := connOf(5)
-	if err := errors.Join(err1, err2, err3); err != nil {
-		return nil, fmt.Errorf("only a store on several disks starts this command: %w", err)
-	}
-	journal := linkedJournal{newLink(logConn), newLink(baseConn)}
+// openLinkedOM opens an om on the journal, and tells the server where that om listens.
+func openLinkedOM(cfg om.Config, links []net.Conn, log zerolog.Logger) (*om.Server, error) {
+	journal := linkedJournal{log: newLink(links[0]), base: newLink(links[1])}
 	cfg.Raft.Journal, cfg.Raft.TrailingLogs, cfg.Placement.Mirror = journal, 1, true
-	cfg.DiskSet = newLink(disksConn).diskSet
+	cfg.DiskSet = newLink(links[2]).diskSet
 	// This om has no peers, so short election timeouts would only cause needless wake-ups.
 	cfg.Raft.ElectionTiming = raftnode.ElectionTiming{HeartbeatTimeout: 8 * time.Second,
 		ElectionTimeout: 8 * time.Second, LeaseTimeout: 5 * time.Second}

@@ -45,13 +45,13 @@ func reportReadyAndEnd() {
 func TestOMEndsWhenItIsReady(t *testing.T) {
 	t.Parallel()
 	o, oms := Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")}}, 0
-	o.OM = func() *exec.Cmd {
+	o.Host.LaunchOM = OMCommand(func() *exec.Cmd {
 		cmd := omCommand()
 		if oms++; oms == 1 {
 			cmd.Env = []string{asOM + "=" + shortLived}
 		}
 		return cmd
-	}
+	})
 	start(t, o)
 }
 
@@ -65,7 +65,7 @@ func TestWarningsOfOMReachTheLog(t *testing.T) {
 		}
 	}))
 	dirs := []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")}
-	c := start(t, Options{DataDirs: dirs, OM: omCommand, Log: log})
+	c := start(t, Options{DataDirs: dirs, Host: testHost(), Log: log})
 	if _, err := c.om.Submit(t.Context(), ompb.New(&ompb.ReportBadReplica{})); err != nil {
 		t.Fatal(err)
 	}

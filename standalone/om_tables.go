@@ -35,7 +35,7 @@ var (
 
 // choosePlace decides where the next om keeps its tables. failures counts the consecutive failures so
 // far, and last is the location that the previous om used.
-func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures int) (tablesPlace, error) {
+func (p *journalOM) choosePlace(ctx context.Context, last tablesPlace, failures int) (tablesPlace, error) {
 	works := func(d *disks.Disk) bool { return d != nil && d.Trouble() == nil && checkDisk(ctx, p.set, d) == nil }
 	if failures == 1 && works(last.disk) {
 		return last, nil
@@ -43,7 +43,7 @@ func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures 
 	p.dropOldTables(last) // those of a failed attempt
 	candidates, fresh := p.set.InUse(), (*disks.Disk)(nil)
 	if failures <= 2 {
-		if fresh = p.c.metadataFolder(ctx); fresh != nil {
+		if fresh = p.c.metadataFolder(ctx, p.set); fresh != nil {
 			candidates = []*disks.Disk{fresh}
 		}
 	}
@@ -61,7 +61,7 @@ func (p *omProcess) choosePlace(ctx context.Context, last tablesPlace, failures 
 }
 
 // metadataFolder returns Options.TablesDir, or nil if there is none or it cannot be used.
-func (c *Cluster) metadataFolder(ctx context.Context) *disks.Disk {
+func (c *Cluster) metadataFolder(ctx context.Context, set *disks.Set) *disks.Disk {
 	folder := disks.Folder(c.opts.TablesDir)
 	create := func() error {
 		if err := disks.CheckMounted(folder.Path, c.opts.fstab); err != nil {
@@ -69,7 +69,7 @@ func (c *Cluster) metadataFolder(ctx context.Context) *disks.Disk {
 		}
 		return atomicfile.MkdirAll(folder.Path, 0o750)
 	}
-	if folder.Path == "" || c.disks.set.Do(ctx, folder, create) != nil || checkDisk(ctx, c.disks.set, folder) != nil {
+	if folder.Path == "" || set.Do(ctx, folder, create) != nil || checkDisk(ctx, set, folder) != nil {
 		return nil
 	}
 	return folder
@@ -96,7 +96,7 @@ func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
 // move. It returns nil when ctx is done. It tests the disk rather than om, because om may merely be slow. While
 // om is idle and has room, the disk is not accessed, so it can spin down. While om makes changes, occasional
 // checks show that the disk is awake, so that a hang is detected without the extra time allowed for spinning up.
-func (p *omProcess) watchDisk(ctx context.Context, place tablesPlace) error {
+func (p *journalOM) watchDisk(ctx context.Context, place tablesPlace) error {
 	inUse := p.set.InUse()
 	for range ticks.Every(ctx, watchInterval) {
 		if now := p.set.InUse(); !slices.Equal(now, inUse) && p.trouble() == nil {
@@ -124,7 +124,7 @@ func (c *Cluster) omReserve(capacity uint64) uint64 {
 // shouldMove reports whether om refuses new objects for lack of space while another disk has room for twice the
 // size of the tables. After the move, the old disk has less room than that, so the tables do not move back. The
 // tables never move out of Options.TablesDir for lack of space, because that folder's free space is not tracked.
-func (p *omProcess) shouldMove(ctx context.Context, place tablesPlace) bool {
+func (p *journalOM) shouldMove(ctx context.Context, place tablesPlace) bool {
 	spare := func(d *disks.Disk) int64 {
 		capacity, free := d.Space()
 		reserve := p.c.omReserve(capacity)
@@ -146,7 +146,7 @@ func (p *omProcess) shouldMove(ctx context.Context, place tablesPlace) bool {
 }
 
 // dropOldTables deletes, in the background, the folders with tables that the labels do not name and no om uses.
-func (p *omProcess) dropOldTables(current tablesPlace) {
+func (p *journalOM) dropOldTables(current tablesPlace) {
 	if current.disk == nil {
 		return
 	}
@@ -176,7 +176,7 @@ func removeUnlocked(dir string) {
 }
 
 // displaced reports whether the tables are outside the folder that the user chose with Options.TablesDir.
-func (p *omProcess) displaced() bool {
+func (p *journalOM) displaced() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.c.opts.TablesDir != "" && p.address != "" && p.place.disk.Path != p.c.opts.TablesDir

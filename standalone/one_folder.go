@@ -6,107 +6,147 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
 
-	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// startInFolder starts om and the datanodes of a store with one folder.
-func (c *Cluster) startInFolder(ctx context.Context) error {
-	if err := c.lockFolder(); err != nil {
+// oneFolder is the layout of a store whose servers all run in this process, and share one folder.
+type oneFolder struct {
+	c  *Cluster
+	om *om.Server
+
+	omRuns  atomic.Bool
+	ending  chan struct{}  // closed before om closes
+	watches sync.WaitGroup // goroutines that wait for the failure of a server
+}
+
+func newOneFolder(c *Cluster) (_ *oneFolder, err error) {
+	if c.opts, err = c.opts.completeForOneFolder(); err != nil {
+		return nil, err
+	}
+	mostCopies := 1
+	if c.opts.Datanodes >= 3 {
+		mostCopies = 3
+	}
+	return &oneFolder{c: c, ending: make(chan struct{})}, c.setLocalDefaults(mostCopies)
+}
+
+func (f *oneFolder) startStore(ctx context.Context) error {
+	c := f.c
+	c.divideMemory(omInProcess)
+	if err := f.lockFolder(); err != nil {
 		return err
 	}
-	if err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), c.checkAlone(), c.checkSSEKey(c.has)); err != nil {
+	if err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), c.checkSSEKey(f.has)); err != nil {
 		return err
 	}
-	if err := c.recoverKeyFiles(); err != nil {
+	if err := f.recoverKeyFiles(); err != nil {
 		return err
 	}
-	if err := c.startOM(); err != nil {
+	if err := f.startOM(); err != nil {
 		return err
 	}
-	n, err := c.countDatanodes(c.DataDir(), c.opts.Datanodes)
-	if err != nil {
+	if err := f.startDatanodes(); err != nil {
 		return err
 	}
-	for i := 1; i <= n; i++ {
-		d, err := c.openDatanode(vfs.Disk{}, c.DataDir(), i, datanodeName(i), false, map[string]string{
-			"hdds.heartbeat.interval": "1s", // a Go call is cheap
-		})
-		if err != nil {
-			return err
-		}
-		c.watch(datanodeName(i), d.Failed())
-		c.parts = append(c.parts, d.Close)
-	}
-	c.openClient()
-	c.parts = append(c.parts, c.client.Close)
+	f.openClient()
 	return c.waitDatanodes(ctx)
 }
 
-// lockFolder creates the folder if necessary, and locks it.
-func (c *Cluster) lockFolder() error {
-	prepare := c.checkMounted
-	if c.opts.Ephemeral {
-		prepare = c.makeTemporary
-	}
-	if err := prepare(); err != nil {
-		return err
-	}
-	if err := dataformat.CheckDir(c.DataDir()); err != nil {
-		return err
-	}
-	lock, err := dirlock.Acquire(c.DataDir())
+func (f *oneFolder) startGateway() error {
+	c := f.c
+	cfg, err := c.gatewayConfig(c.DataDir())
 	if err != nil {
 		return err
 	}
-	lock.Watch(dirlock.End)
-	c.parts = append(c.parts, lock.Release)
-	if c.opts.Ephemeral {
-		c.parts = append(c.parts, func() error { return os.RemoveAll(c.opts.DataDir) })
+	f.noteSSEKey()
+	if err := c.openGateway(cfg, c.localPeers()); err != nil {
+		return err
+	}
+	if !c.opts.Ephemeral {
+		f.updateKeyCopies() // only now, when all servers have accepted the keys
 	}
 	return nil
 }
 
-func (c *Cluster) makeTemporary() error {
-	parent := c.opts.DataDir
+func (f *oneFolder) folders() []string        { return []string{f.c.DataDir()} }
+func (f *oneFolder) drainTime() time.Duration { return 0 }
+
+// lockFolder creates the folder if necessary, and locks it.
+func (f *oneFolder) lockFolder() error {
+	prepare := f.checkMounted
+	if f.c.opts.Ephemeral {
+		prepare = f.makeTemporary
+	}
+	if err := prepare(); err != nil {
+		return err
+	}
+	if err := dataformat.CheckDir(f.c.DataDir()); err != nil {
+		return err
+	}
+	lock, err := dirlock.Acquire(f.c.DataDir())
+	if err != nil {
+		return err
+	}
+	lock.Watch(dirlock.End)
+	f.c.locks = append(f.c.locks, lock.Release)
+	if f.c.opts.Ephemeral {
+		f.c.locks = append(f.c.locks, func() error { return os.RemoveAll(f.c.opts.DataDir) })
+	}
+	return nil
+}
+
+func (f *oneFolder) makeTemporary() error {
+	parent := f.c.opts.DataDir
 	if parent != "" {
 		if err := os.MkdirAll(parent, 0o750); err != nil {
 			return err
 		}
 	}
 	dir, err := os.MkdirTemp(parent, "mini-ozone-")
-	c.opts.DataDir = dir
+	f.c.opts.DataDir = dir
 	return err
 }
 
 // checkMounted returns an error if the folder has no trace of a store, and its file system is configured but not
 // mounted.
-func (c *Cluster) checkMounted() error {
-	if slices.ContainsFunc([]string{disks.NewFile, disks.ListFile, "om", datanodeName(1)}, c.has) {
+func (f *oneFolder) checkMounted() error {
+	if slices.ContainsFunc([]string{disks.NewFile, disks.ListFile, "om", datanodeName(1)}, f.has) {
 		return nil
 	}
-	if err := disks.CheckMounted(c.DataDir(), c.opts.fstab); err != nil {
+	if err := disks.CheckMounted(f.c.DataDir(), f.c.opts.fstab); err != nil {
 		return ozerr.New(ozerr.Unavailable, "%s has no data, and %v. Mount it, then start again. "+
-			"To use the folder as it is, create an empty file %q in it", c.DataDir(), err, disks.NewFile)
+			"To use the folder as it is, create an empty file %q in it", f.c.DataDir(), err, disks.NewFile)
 	}
 	return nil
 }
 
 // checkAlone returns an error if the folder belongs to a store on several disks.
-func (c *Cluster) checkAlone() error {
-	if !c.has(disks.ListFile) {
+func (f *oneFolder) checkAlone() error {
+	if !f.has(disks.ListFile) {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s belongs to a store on several disks; "+
-		"name the folders of all of them, also of those that are lost", c.DataDir())
+		"name the folders of all of them, also of those that are lost", f.c.DataDir())
 }
 
 // has reports whether the folder has a file.
-func (c *Cluster) has(name string) bool {
-	_, err := os.Stat(filepath.Join(c.DataDir(), name))
+func (f *oneFolder) has(name string) bool {
+	_, err := os.Stat(filepath.Join(f.c.DataDir(), name))
 	return err == nil
+}
+
+// noteSSEKey records that a store with one folder has cluster keys for SSE-S3.
+func (f *oneFolder) noteSSEKey() {
+	if !f.has(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
+		_, _ = atomicfile.CreateFile(filepath.Join(f.c.DataDir(), disks.SSEKeyNeeded), nil)
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -33,8 +32,8 @@ type Options struct {
 	// TablesDir is an optional folder on a fast disk for om's tables, and requires DataDirs. Losing it
 	// loses no data. If it is "", the tables are kept in one of DataDirs.
 	TablesDir string
-	// OM returns a command whose process calls RunOM with its environment. It is required with DataDirs.
-	OM func() *exec.Cmd
+	// Host is the machine on which the store runs.
+	Host Host
 	// Ephemeral stores the data in a new directory, which Close removes. It is in DataDir, or
 	// else in the system's directory for temporary files.
 	Ephemeral bool
@@ -58,16 +57,16 @@ type Options struct {
 	fstab string // path of the file, for tests
 }
 
-// complete sets defaults and checks the options.
-func (o Options) complete() (Options, error) {
+// withDefaults sets the defaults of all layouts.
+func (o Options) withDefaults() Options {
 	o.Datanodes = cmp.Or(o.Datanodes, 1)
 	o.Conf = cmp.Or(o.Conf, conf.Default()).Clone()
-	if o.Machine != nil {
-		o.DataDirs = o.Machine.Self.Folders
-	}
-	if len(o.DataDirs) > 0 {
-		return o.completeForDisks()
-	}
+	o.Host = o.Host.withDefaults()
+	return o
+}
+
+// completeForOneFolder checks the options, and makes the path absolute.
+func (o Options) completeForOneFolder() (Options, error) {
 	if o.TablesDir != "" {
 		return o, ozerr.New(ozerr.InvalidArgument, "a store with one folder keeps its metadata there")
 	}
@@ -87,8 +86,9 @@ func (o Options) complete() (Options, error) {
 	return o, nil
 }
 
-func (o Options) completeForDisks() (_ Options, err error) {
-	if n := len(o.DataDirs); (n < disks.Fewest && o.Machine == nil) || n > disks.Most {
+// completeForDisks checks that the options name at least fewest folders, and makes the paths absolute.
+func (o Options) completeForDisks(fewest int) (_ Options, err error) {
+	if n := len(o.DataDirs); n < fewest || n > disks.Most {
 		return o, ozerr.New(ozerr.InvalidArgument, "%d folders: name one, or %d to %d on different disks",
 			n, disks.Fewest, disks.Most)
 	}

@@ -34,37 +34,31 @@ func WhyUnused(key string) string {
 	return ""
 }
 
-// setDefaults adds the defaults that all servers of the store share.
-func (c *Cluster) setDefaults() error {
+// setLocalDefaults adds the defaults that all servers of a store on one machine share. The datanodes can hold
+// mostCopies of an object.
+func (c *Cluster) setLocalDefaults(mostCopies int) error {
 	settings := c.opts.Conf
-	if c.member != nil {
-		return c.member.setDefaults()
-	}
 	if err := settings.SetDefaults(map[string]string{omAddressKey: "127.0.0.1:0"}); err != nil {
 		return err
 	}
 	om, err := net.ResolveTCPAddr("tcp", cmp.Or(settings.String(omAddressKey), "127.0.0.1:0"))
 	var probe net.Listener
 	if err == nil {
-		probe, err = net.ListenTCP("tcp", &net.TCPAddr{IP: om.IP, Zone: om.Zone})
+		c.ip, _, _ = net.SplitHostPort(om.String())
+		probe, err = c.opts.Host.Network.Listen(c.freePort())
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %s must be an address of this machine, or not be set: %w",
 			settings.Source(omAddressKey), omAddressKey, err)
 	}
 	_ = probe.Close() // nothing was written
-	c.host, _, _ = net.SplitHostPort(om.String())
-	mostCopies := 1
-	if c.several() || c.opts.Datanodes >= 3 {
-		mostCopies = 3
-	}
 	err = settings.SetDefaults(map[string]string{
 		"ozone.om.http-address":           c.freePort(),
 		"ozone.s3g.http-address":          c.freePort(),
-		"ozone.s3g.https-address":         net.JoinHostPort(c.host, "9879"),
+		"ozone.s3g.https-address":         net.JoinHostPort(c.ip, "9879"),
 		"ozone.s3g.webadmin.http-address": c.freePort(),
 		"mini.backup.address":             c.freePort(),
-		"hdds.datanode.hostname":          c.host,
+		"hdds.datanode.hostname":          c.ip,
 		"mini.om.recovery.adopt":          "true",
 		replicationKey:                    strconv.Itoa(mostCopies),
 		// Check each disk only once a day, so that an idle disk can spin down. A busy disk is checked after any error.
@@ -78,7 +72,7 @@ func (c *Cluster) setDefaults() error {
 }
 
 // freePort returns the address of a listener on any port of om's interface. Whoever reaches om also needs the others.
-func (c *Cluster) freePort() string { return net.JoinHostPort(c.host, "0") }
+func (c *Cluster) freePort() string { return net.JoinHostPort(c.ip, "0") }
 
 // settings returns the settings of one server whose key files are in dir. The values in own replace a value of the
 // user only if WhyUnused gives a reason, so that no setting is dropped silently.

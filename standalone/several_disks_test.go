@@ -33,6 +33,8 @@ func omCommand() *exec.Cmd {
 	return cmd
 }
 
+func testHost() Host { return Host{LaunchOM: OMCommand(omCommand)} }
+
 // machine is a store on several disks, with the objects that it has acknowledged. Disks are counted from 1.
 type machine struct {
 	*Cluster
@@ -47,7 +49,7 @@ func newMachine(t *testing.T, disks int, edit func(*Options)) *machine {
 	for i := range disks {
 		m.o.DataDirs = append(m.o.DataDirs, fmt.Sprintf("%s/disk%d", root, i+1))
 	}
-	m.o.OM = omCommand
+	m.o.Host = testHost()
 	m.o.Conf = conf.Default()
 	for key, value := range map[string]string{"hdds.heartbeat.interval": "200ms", "mini.om.replication.settle": "0s",
 		"hdds.scm.replication.thread.interval": "500ms", "ozone.scm.stale.node.interval": "5s",
@@ -69,6 +71,8 @@ func (m *machine) must(errs ...error) {
 		m.t.Fatal(err)
 	}
 }
+
+func (m *machine) disks() *severalDisks { return m.layout.(*severalDisks) }
 
 func (m *machine) disk(n int) string { return m.o.DataDirs[n-1] }
 
@@ -117,9 +121,9 @@ func (m *machine) await(states string, titles ...string) {
 }
 
 func (m *machine) tables() string {
-	m.disks.om.mu.Lock()
-	defer m.disks.om.mu.Unlock()
-	return m.disks.om.place.dir
+	m.disks().om.mu.Lock()
+	defer m.disks().om.mu.Unlock()
+	return m.disks().om.place.dir
 }
 
 // unplug puts a file, which cannot be filled, in the place of a folder.
@@ -196,13 +200,13 @@ func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 	}
 	m.must(syscall.Kill(pid, syscall.SIGKILL))
 	m.put()
-	if notes := m.disks.om.restarts.notes(); len(notes) != 1 || !strings.Contains(notes[0].Text, "signal: killed") {
+	if notes := m.disks().om.restarts.notes(); len(notes) != 1 || !strings.Contains(notes[0].Text, "signal: killed") {
 		t.Errorf("the notes of the status are %v", notes)
 	}
 	lost := filepath.Dir(m.tables())
 	m.unplug(lost)
 	testenv.Eventually(t, "om has moved", func() bool {
-		return filepath.Dir(m.tables()) != lost && m.disks.om.trouble() == nil
+		return filepath.Dir(m.tables()) != lost && m.disks().om.trouble() == nil
 	})
 	m.put()
 	m.check()
@@ -227,7 +231,7 @@ func TestTablesLeaveAFullDisk(t *testing.T) {
 	m.must(syscall.Statfs(full, &st))
 	m.must(os.WriteFile(full+"/other", make([]byte, st.Bavail*uint64(st.Bsize)-10<<20), 0o600))
 	testenv.Eventually(t, "om has moved", func() bool {
-		return filepath.Dir(m.tables()) != full && m.disks.om.trouble() == nil
+		return filepath.Dir(m.tables()) != full && m.disks().om.trouble() == nil
 	})
 	m.put()
 	m.restart(func() {})
@@ -257,7 +261,7 @@ func TestAFullStoreLosesItsTables(t *testing.T) {
 	lost := filepath.Dir(m.tables())
 	m.unplug(lost)
 	testenv.Eventually(t, "om has moved", func() bool {
-		return filepath.Dir(m.tables()) != lost && m.disks.om.trouble() == nil
+		return filepath.Dir(m.tables()) != lost && m.disks().om.trouble() == nil
 	})
 	m.check()
 	do(t, http.MethodDelete, m.Endpoint()+"/bucket/large0", nil)
@@ -349,7 +353,7 @@ func TestReplacedDiskReturns(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	old := m.disks.members()[2]
+	old := m.disks().members()[2]
 	inState := func(state ompb.NodeState) func() bool {
 		return func() bool {
 			nodes, err := m.client.ListNodes(t.Context())
@@ -362,7 +366,7 @@ func TestReplacedDiskReturns(t *testing.T) {
 	testenv.Eventually(t, "the old datanode is out of service", inState(ompb.Decommissioning))
 	m.restart(func() { m.must(os.RemoveAll(old.Path), os.Rename(old.Path+".real", old.Path)) })
 	testenv.Eventually(t, "the old datanode is in service", inState(ompb.InService))
-	if now := m.disks.members(); len(now) != 3 || now[2].Trouble != nil || !slices.Equal(now[2].Nodes, old.Nodes) {
+	if now := m.disks().members(); len(now) != 3 || now[2].Trouble != nil || !slices.Equal(now[2].Nodes, old.Nodes) {
 		t.Errorf("the disks are %+v", now)
 	}
 }
@@ -399,7 +403,7 @@ func TestReadOnlyWithTooFewDisks(t *testing.T) {
 	testenv.Eventually(t, "a disk is lost", func() bool { return m.Datanodes() == 2 })
 	m.unplug(gone[1])
 	testenv.Eventually(t, "the store is read-only", func() bool {
-		_, stuck := m.disks.set.Limits()
+		_, stuck := m.disks().set.Limits()
 		return stuck != nil
 	})
 	do(t, http.MethodHead, m.Endpoint()+"/bucket/0", nil) // the third copy of its data may not be there yet
@@ -462,7 +466,7 @@ func TestJournalIsDeletedOnAllDisks(t *testing.T) {
 	change := func(size int) { // it has no effect
 		req := &ompb.Request{Op: &ompb.Request_ReleaseBlocks{ReleaseBlocks: &ompb.ReleaseBlocks{}},
 			UserAgent: strings.Repeat("x", size)}
-		_, err := m.disks.Submit(t.Context(), req)
+		_, err := m.disks().Submit(t.Context(), req)
 		m.must(err)
 	}
 	for files("log-*") < 2 {

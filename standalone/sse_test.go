@@ -132,7 +132,7 @@ func TestAdminKeyIsDamaged(t *testing.T) {
 	t.Parallel()
 	running := []string{t.TempDir()}
 	c := start(t, Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")},
-		OM: omCommand, Announce: running, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})})
+		Host: testHost(), Announce: running, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})})
 	good, err := os.ReadFile(c.AdminKeyFile())
 	if err != nil {
 		t.Fatal(err)
@@ -162,12 +162,12 @@ func exists(path string) bool {
 func TestKeysOfAnyDisk(t *testing.T) {
 	t.Parallel()
 	c := start(t, Options{DataDirs: []string{filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")},
-		OM: omCommand, Conf: set(t, map[string]string{"ozone.security.enabled": "true"})})
+		Host: testHost(), Conf: set(t, map[string]string{"ozone.security.enabled": "true"})})
 	for _, name := range []string{disks.AdminKey, disks.SSEKey} {
 		if err := os.Remove(filepath.Join(c.DataDir(), name)); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := c.gatewayConfig(); err != nil {
+		if _, err := c.gatewayConfig(c.layout.(*severalDisks).keyFolders()...); err != nil {
 			t.Errorf("without %s: %v", name, err)
 		}
 	}

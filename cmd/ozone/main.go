@@ -2,6 +2,8 @@
 // and keys, administration, load generators and the servers themselves. Names,
 // URI forms, output and exit codes are Apache Ozone's.
 //
+// The package internal/root has the tree of commands. "ozone server" is in internal/server, and calls standalone.Start.
+//
 // The container image contains only this program and the servers. Its other programs, such as sh, curl
 // and mc, are links to this one, which uses the name by which it is called.
 package main

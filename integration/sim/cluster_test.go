@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -68,10 +70,11 @@ type cluster struct {
 	longLeases     bool                   // see the type
 	backup         backup.Config          // of the gateways
 
-	dirs    map[string]string // of the oms
-	disks   map[string]*disk  // of the datanodes
-	running map[string]*process
-	ending  sync.WaitGroup // killed servers that are still being closed
+	dirs     map[string]string   // of the oms
+	disks    map[string]*disk    // of the datanodes
+	machines map[string]*machine // that run "ozone server" instead of a separate server
+	running  map[string]*process
+	ending   sync.WaitGroup // killed servers that are still being closed
 }
 
 // process is a running server.
@@ -82,6 +85,7 @@ type process struct {
 	om       *om.Server       // nil for other servers
 	datanode *datanode.Server // likewise
 	gateway  *s3g.Service     // likewise
+	boot     *boot            // nil unless the process is "ozone server"
 }
 
 // newCluster starts all servers, and waits until they work. The changes are applied before.
@@ -140,6 +144,8 @@ func (c *cluster) start(names ...string) {
 		p := &process{network: c.net.Process(name)}
 		c.running[name] = p
 		switch {
+		case c.machines[name] != nil:
+			c.startMachine(c.machines[name], p)
 		case slices.Contains(oms, name):
 			c.startOM(name, p)
 		case slices.Contains(gateways, name):
@@ -299,6 +305,9 @@ func (c *cluster) end(name string, then func()) {
 	p := c.running[name]
 	delete(c.running, name)
 	p.network.Kill()
+	if p.boot != nil {
+		p.boot.cutPower()
+	}
 	c.ending.Go(func() {
 		defer time.AfterFunc(5*time.Minute, func() {
 			debug.SetTraceback("all")
@@ -318,6 +327,9 @@ func (c *cluster) end(name string, then func()) {
 func (c *cluster) copyOf(dir string) string {
 	to := c.newDir()
 	c.must(os.CopyFS(to, os.DirFS(dir)))
+	c.must(filepath.WalkDir(to, func(path string, _ fs.DirEntry, err error) error {
+		return cmp.Or(err, os.Chmod(path, 0o700)) // the servers refuse keys that everybody can read
+	}))
 	return to
 }
 

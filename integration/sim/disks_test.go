@@ -18,9 +18,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// machine is the disks of one server with their labels and their journal, in real folders. The test takes the place of
-// om, which is a process of its own there.
-type machine struct {
+// swappedDisks are the disks of one server with their labels and their journal, in real folders. The test takes the
+// place of om, which is a process of its own there.
+type swappedDisks struct {
 	t     *testing.T
 	rng   *rand.Rand
 	o     disks.Options
@@ -36,8 +36,8 @@ type machine struct {
 	history []string
 }
 
-func newMachine(t *testing.T, seed uint64, n int) *machine {
-	m, root := &machine{t: t, rng: rand.New(rand.NewPCG(seed, 0))}, t.TempDir()
+func newSwappedDisks(t *testing.T, seed uint64, n int) *swappedDisks {
+	m, root := &swappedDisks{t: t, rng: rand.New(rand.NewPCG(seed, 0))}, t.TempDir()
 	for i := range n {
 		m.paths = append(m.paths, fmt.Sprintf("%s/%c", root, 'a'+i))
 	}
@@ -47,18 +47,18 @@ func newMachine(t *testing.T, seed uint64, n int) *machine {
 	return m
 }
 
-func (m *machine) must(err error) {
+func (m *swappedDisks) must(err error) {
 	m.t.Helper()
 	if err != nil {
 		m.t.Fatalf("%v, after:\n%s", err, strings.Join(m.history, "\n"))
 	}
 }
 
-func (m *machine) note(words ...any) {
+func (m *swappedDisks) note(words ...any) {
 	m.history = append(m.history, strings.TrimSpace(fmt.Sprintln(words...)))
 }
 
-func (m *machine) start() (err error) {
+func (m *swappedDisks) start() (err error) {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	if m.set, err = disks.Open(m.ctx, m.o); err == nil {
 		m.running.Go(func() { m.set.Run(m.ctx) })
@@ -68,7 +68,7 @@ func (m *machine) start() (err error) {
 }
 
 // stop ends the server wherever it is, also in the middle of a change that waits for a disk.
-func (m *machine) stop() {
+func (m *swappedDisks) stop() {
 	m.cancel()
 	m.running.Wait()
 	synctest.Wait()
@@ -79,7 +79,7 @@ func (m *machine) stop() {
 }
 
 // mount connects or disconnects a disk. The file in the place of its folder cannot be used.
-func (m *machine) mount(path string, wanted bool) {
+func (m *swappedDisks) mount(path string, wanted bool) {
 	switch _, err := os.Stat(path + ".away"); {
 	case err == nil && wanted:
 		m.note("mount", filepath.Base(path))
@@ -91,7 +91,7 @@ func (m *machine) mount(path string, wanted bool) {
 }
 
 // hang makes a disk do nothing for a while, or until the server stops.
-func (m *machine) hang(d *disks.Disk, howLong time.Duration) {
+func (m *swappedDisks) hang(d *disks.Disk, howLong time.Duration) {
 	m.note("hang", filepath.Base(d.Path), howLong)
 	queued, leave := context.WithCancel(m.ctx)
 	leave()
@@ -107,7 +107,7 @@ func (m *machine) hang(d *disks.Disk, howLong time.Duration) {
 
 // write checks that the journal has everything that was acknowledged, and appends a record. It reports whether the
 // server has accepted that within a minute.
-func (m *machine) write() bool {
+func (m *swappedDisks) write() bool {
 	ctx, cancel := context.WithTimeout(m.ctx, time.Minute)
 	defer cancel()
 	j := m.set.Journal(ctx)
@@ -133,7 +133,7 @@ func (m *machine) write() bool {
 }
 
 // strike does one thing that can happen to a machine.
-func (m *machine) strike() {
+func (m *swappedDisks) strike() {
 	var inUse []*disks.Disk
 	if m.set != nil {
 		inUse = m.set.InUse()
@@ -175,7 +175,7 @@ func TestWhoMayWrite(t *testing.T) {
 	for seed := first; seed < first+uint64(max(*episodes, testenv.Cases(6))); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := newMachine(t, seed, []int{4, 2, 6, 4, 3, 5}[seed%6])
+				m := newSwappedDisks(t, seed, []int{4, 2, 6, 4, 3, 5}[seed%6])
 				for range 60 {
 					m.strike()
 					if m.set != nil && m.rng.IntN(4) > 0 {
@@ -201,7 +201,7 @@ func TestPauseOfTheJournal(t *testing.T) {
 	testenv.Slow(t)
 	for _, n := range []int{3, 4, 12} {
 		synctest.Test(t, func(t *testing.T) {
-			m := newMachine(t, 1, n)
+			m := newSwappedDisks(t, 1, n)
 			writeWithin := func(limit time.Duration) {
 				if began := time.Now(); !m.write() || time.Since(began) > limit {
 					m.must(fmt.Errorf("a write has taken %v with %d disks", time.Since(began), n))

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -41,6 +42,8 @@ type smallStore struct {
 	*cluster
 	http *http.Client
 	root conformance.Signer
+
+	gateway string // host:port; "": the first separate gateway
 }
 
 func withSmallStore(t *testing.T, test func(*smallStore)) { withStoreOf(t, smallDisk, test) }
@@ -99,7 +102,8 @@ func moment() string {
 func (s *smallStore) do(who conformance.Signer, op, body string, header ...string) (int, string) {
 	s.t.Helper()
 	method, path, _ := strings.Cut(op, " ")
-	req, err := s3raw.NewRequest(context.Background(), method, "http://s3g1:9878"+path, strings.NewReader(body), header...)
+	url := "http://" + cmp.Or(s.gateway, "s3g1:9878") + path
+	req, err := s3raw.NewRequest(context.Background(), method, url, strings.NewReader(body), header...)
 	s.must(err)
 	if len(body) < 1000 {
 		req.Header.Set("Content-MD5", base64MD5(body))

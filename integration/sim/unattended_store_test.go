@@ -2,9 +2,9 @@ package sim
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -26,12 +26,13 @@ import (
 
 const day = 24 * time.Hour
 
-// layout is the hardware of a store. With one om, all disks are in one machine.
+// layout is the hardware of a store. It has either machines that run "ozone server", or separate servers with so many
+// oms.
 type layout struct {
-	name       string
-	oms, disks int
-	capacity   int64  // of each disk
-	scheme     string // of erasure coding; "": none
+	name          string
+	machines, oms int
+	disks         int   // in all
+	capacity      int64 // of each disk
 }
 
 // unattendedStore is a store with a locked backup, whose clock can skip idle time.
@@ -44,13 +45,34 @@ type unattendedStore struct {
 func newUnattendedStore(t *testing.T, l layout) *unattendedStore {
 	v := &vault{cluster: newSiteWithDefaults(t, layout{oms: 1, disks: 1, capacity: 1 << 32})}
 	v.open(true)
-	c := newSiteWithDefaults(t, l)
-	c.backup, c.longLeases = v.config(), true
-	c.backup.Transport, c.backup.PackSize = v.direct, 1<<20
-	excludeCache(&c.backup)
-	s := &unattendedStore{layout: l, vault: v, smallStore: smallStore{cluster: c,
-		http: &http.Client{Transport: c.transport()}, root: conformance.Signer{AccessKey: "app", Secret: "secret"}}}
+	s := &unattendedStore{layout: l, vault: v}
+	if l.machines > 0 {
+		s.smallStore = *newIdleMachines(t, l)
+	} else {
+		c := newSiteWithDefaults(t, l)
+		c.longLeases = true
+		s.smallStore = smallStore{cluster: c, http: &http.Client{Transport: c.transport()},
+			root: conformance.Signer{AccessKey: "app", Secret: "secret"}}
+	}
+	s.backup = v.config()
+	s.backup.Transport, s.backup.PackSize = v.direct, 1<<20
+	excludeCache(&s.backup)
 	s.boot()
+	return s
+}
+
+// newIdleMachines returns the machines of a layout, which are still off.
+func newIdleMachines(t *testing.T, l layout) *smallStore {
+	s := newMachines(t)
+	for i := range l.machines {
+		s.addDisks(fmt.Sprint("node", i+1), l.disks/l.machines, l.capacity)
+	}
+	if l.machines > 1 {
+		s.shareLine()
+	}
+	for _, d := range s.disks {
+		d.instant = true
+	}
 	return s
 }
 
@@ -73,7 +95,7 @@ func newSiteWithDefaults(t *testing.T, l layout) *cluster {
 		site(cfg)
 		cfg.Repair.FenceAfter, cfg.Lifecycle = defaults.Repair.FenceAfter, defaults.Lifecycle
 		cfg.Blocks.ContainerSize, cfg.Blocks.BlockSize, cfg.Repair.MinFree = 1<<20, 1<<20, cfg.Blocks.MinFree
-		cfg.Repair.Scheme, cfg.Repair.BalancerMaxBytes = cmp.Or(l.scheme, defaults.Repair.Scheme), 4<<20
+		cfg.Repair.BalancerMaxBytes = 4 << 20
 		cfg.Machine, cfg.BootID, cfg.ChosenMode = machine(cfg.ID), machine(cfg.ID), true
 	}
 	c.changeDatanode = func(cfg *datanode.Config) {
@@ -89,13 +111,20 @@ func newSiteWithDefaults(t *testing.T, l layout) *cluster {
 
 // boot starts the servers that do not run, and gives them the time to find each other.
 func (s *unattendedStore) boot() {
-	s.start(s.oms...)
-	s.startSite()
+	if s.layout.machines > 0 {
+		s.switchOnMachines(s.all()...)
+	} else {
+		s.start(s.oms...)
+		s.startSite()
+	}
 	time.Sleep(30 * time.Second)
 }
 
 // all returns the running servers, in the order in which they are stopped.
 func (s *unattendedStore) all() []string {
+	if s.layout.machines > 0 {
+		return s.machineNames()
+	}
 	return slices.Concat(gateways[:1], slices.Sorted(maps.Keys(s.disks)), s.oms)
 }
 
@@ -114,6 +143,7 @@ func (s *unattendedStore) skip(d time.Duration) {
 	}
 	time.Sleep(heartbeatInterval)
 	s.net.Partition(s.oms, s.oms)
+	s.net.Partition(s.machineNames(), s.machineNames())
 	time.Sleep(raftHeartbeat)
 	simnet.Skip(d, s.net, s.vault.net)
 	s.net.Heal()

@@ -3,6 +3,7 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -34,6 +35,8 @@ type season struct {
 	apps    *applications
 	excused map[string]time.Time // the kinds of problems that have a cause, and until when
 	levels  []level              // at the end of each day
+
+	unmounted string // the folder that leave has taken away
 }
 
 // TestUnattended leaves a store alone with its applications. Nobody runs a command, and the test only reads the status.
@@ -47,8 +50,10 @@ func TestUnattended(t *testing.T) {
 	}
 	for _, l := range []layout{
 		{name: "one disk", oms: 1, disks: 1, capacity: 64 << 20},
-		{name: "six disks", oms: 1, disks: 6, capacity: 32 << 20, scheme: "auto"},
 		{name: "cluster", oms: 3, disks: 7, capacity: 32 << 20},
+		{name: "one folder", machines: 1, disks: 1, capacity: 80 << 20},
+		{name: "six disks", machines: 1, disks: 6, capacity: 56 << 20},
+		{name: "four machines", machines: 4, disks: 8, capacity: 56 << 20},
 	} {
 		t.Run(l.name, func(t *testing.T) {
 			simnet.Run(t, func(t *testing.T) {
@@ -71,7 +76,8 @@ func (c *cluster) violation(format string, args ...any) {
 	c.t.Fatalf("VIOLATION on day %.2f: %s", time.Since(c.began).Hours()/24, fmt.Sprintf(format, args...))
 }
 
-// moveIn is the first day. With one disk, a job fails again and again for ten hours. Then photos fill the disks.
+// moveIn is the first day. With a single separate om, a job fails again and again for ten hours. Then photos fill
+// the disks.
 func (s *season) moveIn() {
 	always := time.Duration(*days+absence) * day
 	s.excuse(always, "unpatched-build")          // after a plain "go test"
@@ -79,7 +85,7 @@ func (s *season) moveIn() {
 	if !isFullForm() {
 		s.excuse(always, "low-space") // one batch a day gives the forecast too few samples
 	}
-	for s.layout.disks == 1 && time.Since(s.began) < 10*time.Hour {
+	for s.layout.oms == 1 && time.Since(s.began) < 10*time.Hour {
 		s.apps.abortUploads()
 		s.skip(5 * time.Minute)
 		s.watch()
@@ -122,7 +128,7 @@ func (s *season) strike() {
 		s.damage(photoPath(today))
 	case 3, 49:
 		s.note("all machines reboot")
-		s.stop(s.all()...)
+		s.shutDown()
 		s.boot()
 	case 5, 47:
 		s.losePower()
@@ -131,6 +137,9 @@ func (s *season) strike() {
 	case 9:
 		s.leave()
 	case 9 + absence:
+		if s.unmounted != "" {
+			s.mount(s.unmounted)
+		}
 		s.boot()
 		time.Sleep(2 * time.Minute) // the repairs are no idle time
 	case 24:
@@ -160,28 +169,46 @@ func (s *season) damageCache(rewrittenAfter time.Duration) {
 	}
 }
 
+func (s *season) shutDown() {
+	if s.layout.machines > 0 {
+		s.stopAll()
+	} else {
+		s.stop(s.all()...)
+	}
+}
+
 func (s *season) losePower() {
 	s.note("all machines lose power")
-	s.kill(s.all()...)
+	if s.layout.machines > 0 {
+		s.cutPower(s.all()...)
+	} else {
+		s.kill(s.all()...)
+	}
 	s.boot()
 }
 
-// leave takes away a disk, or an om and a datanode. A server with one disk is switched off.
+// leave takes away a disk, a machine, or an om and a datanode. A server with one disk is switched off.
 func (s *season) leave() {
 	const away = absence*day + time.Hour
 	dump := s.apps.paths("/dumps/")
 	victim, _, _ := s.locate(s.apps.written[dump[len(dump)/2]].content()) // this container becomes empty meanwhile
 	switch {
 	case s.layout.disks == 1:
-		s.stop(s.all()...)
+		s.shutDown()
 		s.skip(absence * day)
 		s.excuse(12*time.Hour, "date-unconfirmed")
 		s.boot()
 		return
-	case s.layout.oms == 1:
-		s.kill(victim)
+	case s.layout.machines > 1:
+		s.cutPower("node2")
+		s.excuse(away, "under-replicated", "oms-down", "low-space", "tasks-late")
+	case s.layout.machines == 1:
+		s.unmounted = filepath.Join(s.cluster.root, filepath.Dir(victim))
+		s.cutPower("node1")
+		s.unmount(s.unmounted)
+		s.boot()
 		// The shards of the disk have no other place, so their repairs and deletions wait.
-		s.excuse(away, "under-replicated", "no-spare-disk", "tasks-late")
+		s.excuse(away, "under-replicated", "no-spare-disk", "tasks-late", "disks-lost")
 	default:
 		s.kill(victim, "om2")
 		s.excuse(time.Hour, "under-replicated")

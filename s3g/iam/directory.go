@@ -11,13 +11,13 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // Store is the part of *client.Client that a Directory uses.
@@ -47,7 +47,7 @@ type Directory struct {
 
 	state      atomic.Pointer[State]
 	failure    atomic.Pointer[error] // of the last refresh for which requests had to wait
-	refreshing sync.Mutex
+	refreshing ticks.Mutex
 	updating   fairqueue.Queue // so that only changes at other gateways can conflict
 }
 

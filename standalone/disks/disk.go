@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 )
@@ -22,6 +23,7 @@ import (
 // and callers wait while the disk makes progress (see each). Nothing waits for an operation that is overdue.
 type Disk struct {
 	Path string
+	fs   vfs.FS // Options.Files
 
 	// These fields are set by the first operation, examine.
 	contents

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode"
-	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
@@ -187,7 +186,7 @@ func (d *Disk) read() (err error) {
 }
 
 func (d *Disk) measure() {
-	if u, err := (vfs.Disk{}).Usage(d.Path); err == nil {
+	if u, err := d.fileSystem().Usage(d.Path); err == nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.capacity, d.free = u.Capacity, u.Free
@@ -236,9 +235,9 @@ func (d *Disk) successor() *Disk {
 	switch {
 	case d.ended == nil:
 	case d.changed:
-		return &Disk{Path: d.Path, pause: shortestPause}
+		return &Disk{Path: d.Path, fs: d.fs, pause: shortestPause}
 	case !d.retry.IsZero() && time.Now().After(d.retry):
-		return &Disk{Path: d.Path, pause: min(2*d.pause, longestPause)}
+		return &Disk{Path: d.Path, fs: d.fs, pause: min(2*d.pause, longestPause)}
 	}
 	return nil
 }

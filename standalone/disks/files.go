@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -10,11 +11,13 @@ import (
 // Files returns the file system for the datanodes of the disk. Datanodes open files by path, and after a disk swap the
 // same path leads to another disk. Every call that takes a path therefore fails if the folder is not the one that was
 // examined. Open files stay on their disk.
-func (d *Disk) Files() vfs.FS { return files{d: d} }
+func (d *Disk) Files() vfs.FS { return files{d: d, fs: d.fileSystem()} }
+
+func (d *Disk) fileSystem() vfs.FS { return cmp.Or[vfs.FS](d.fs, vfs.Disk{}) }
 
 type files struct {
 	d  *Disk
-	fs vfs.Disk
+	fs vfs.FS
 }
 
 func (f files) do(op func() error) error {

@@ -264,7 +264,7 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 		return err
 	}
 	defer s.admitMu.Unlock()
-	before, d := s.at(path), &Disk{Path: path, pause: shortestPause}
+	before, d := s.at(path), &Disk{Path: path, fs: s.o.Files, pause: shortestPause}
 	if before != nil && before.ID() != "" && before.Ended() == nil {
 		return nil
 	} else if before != nil { // wait for its lock

@@ -23,6 +23,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
@@ -47,6 +48,9 @@ type Options struct {
 	DefaultFolders []string
 	// TablesDir is the folder that the user has chosen for om's tables, or "". A copy of the store must not share it.
 	TablesDir string
+
+	// Files is the file system of the datanodes, which also reports the space of the disks; nil: the real one.
+	Files vfs.FS
 
 	Fstab string // for tests; "" is /etc/fstab
 	Log   zerolog.Logger

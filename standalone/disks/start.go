@@ -90,7 +90,7 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 		if s.at(path) != nil {
 			return ozerr.New(ozerr.InvalidArgument, "%s is named twice", path)
 		}
-		added = append(added, &Disk{Path: path, pause: shortestPause})
+		added = append(added, &Disk{Path: path, fs: s.o.Files, pause: shortestPause})
 		s.place(added[len(added)-1])
 	}
 	slow := time.AfterFunc(noticeable, func() {

@@ -26,7 +26,8 @@ type Network struct {
 	delay     map[link]time.Duration
 	rejected  map[link]bool
 	unplugged map[string]bool
-	uplinks   map[string]*uplink // by machine, see Narrow
+	uplinks   map[string]*uplink    // by machine, see Narrow
+	processes map[string][]*Process // by machine
 	lastPort  int
 }
 
@@ -36,7 +37,7 @@ type link struct{ from, to string }
 // New returns a network without faults.
 func New() *Network {
 	return &Network{listeners: map[string]*listener{}, pipes: map[*pipe]bool{}, cut: map[link]bool{},
-		delay: map[link]time.Duration{}, rejected: map[link]bool{},
+		delay: map[link]time.Duration{}, rejected: map[link]bool{}, processes: map[string][]*Process{},
 		unplugged: map[string]bool{}, uplinks: map[string]*uplink{}, lastPort: 30000}
 }
 
@@ -104,7 +105,24 @@ type Process struct {
 }
 
 // Process returns the network for a new process on the machine.
-func (n *Network) Process(machine string) *Process { return &Process{network: n, machine: machine} }
+func (n *Network) Process(machine string) *Process {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	p := &Process{network: n, machine: machine}
+	n.processes[machine] = append(n.processes[machine], p)
+	return p
+}
+
+// KillAll kills the present processes of a machine.
+func (n *Network) KillAll(machine string) {
+	n.mu.Lock()
+	processes := n.processes[machine]
+	delete(n.processes, machine)
+	n.mu.Unlock()
+	for _, p := range processes {
+		p.Kill()
+	}
+}
 
 // Kill resets the connections of the process and frees its ports. Whatever the process does afterwards reaches nobody.
 func (p *Process) Kill() {

@@ -101,7 +101,7 @@ func runLocal(ctx context.Context, s *cli.Session, o standalone.Options, flags *
 		fmt.Fprintln(s.Err, "Warning:", warning)
 	}
 	if dirs := cli.ExpandFolders(o.DataDir); len(dirs) > 1 {
-		o.DataDirs, o.OM = dirs, OMProcess(s)
+		o.DataDirs, o.Host.LaunchOM = dirs, OMProcess(s)
 	}
 	o.Conf, o.Log, o.Announce = c, daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(c)), s.Running
 	return daemon.Serve(ctx, "ozone", c, o.Log,

@@ -24,9 +24,9 @@ func newOMCommand(s *cli.Session) *cobra.Command {
 	}
 }
 
-// OMProcess returns the command for standalone.Options.OM.
-func OMProcess(s *cli.Session) func() *exec.Cmd {
-	return func() *exec.Cmd {
+// OMProcess returns the launcher that starts this program as om.
+func OMProcess(s *cli.Session) standalone.OMLauncher {
+	return standalone.OMCommand(func() *exec.Cmd {
 		self := "/proc/self/exe" // the same version, even after the program was replaced
 		if _, err := os.Stat(self); err != nil {
 			self, _ = os.Executable() // an empty path fails at the start
@@ -34,5 +34,5 @@ func OMProcess(s *cli.Session) func() *exec.Cmd {
 		cmd := exec.Command(self, "local", "om")
 		cmd.Args[0], cmd.Env = os.Args[0], s.Vars
 		return cmd
-	}
+	})
 }

@@ -1,6 +1,6 @@
 // Package server implements "ozone server", which starts a whole store the way people start MinIO:
 // with its arguments, environment variables, ports and first credentials. The store itself is
-// that of "ozone local run" in secure mode.
+// assembled by standalone.Start.
 package server
 
 import (
@@ -172,7 +172,7 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 	if err != nil {
 		return "", err
 	}
-	o.OM = cmdlocal.OMProcess(s)
+	o.Host.LaunchOM = cmdlocal.OMProcess(s)
 	if slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") }) {
 		if o.Machine, err = findMachine(ctx, c, env, dirs); err != nil {
 			return "", err

@@ -1,0 +1,156 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+)
+
+// assembly is a store on machines, with an application that remembers what was acknowledged.
+type assembly struct {
+	*smallStore
+	written map[string]string // by path
+}
+
+// withMachines runs a test with machines that have these numbers of disks, and that are still off.
+func withMachines(t *testing.T, disks []int, test func(*assembly)) {
+	t.Parallel()
+	simnet.Run(t, func(t *testing.T) {
+		a := &assembly{smallStore: newMachines(t), written: map[string]string{}}
+		for i, count := range disks {
+			a.addDisks(fmt.Sprint("node", i+1), count, 1<<30)
+		}
+		if len(disks) > 1 {
+			a.shareLine()
+		}
+		test(a)
+	})
+}
+
+func withEachLayout(t *testing.T, test func(*assembly)) {
+	for name, disks := range map[string][]int{"one folder": {1}, "several disks": {4}, "cluster": {2, 2, 1}} {
+		t.Run(name, func(t *testing.T) { withMachines(t, disks, test) })
+	}
+}
+
+func (a *assembly) switchAllOn() { a.switchOnMachines(a.machineNames()...) }
+
+// moveIn starts the store for the first time, and gives it a bucket with objects.
+func (a *assembly) moveIn() {
+	a.switchAllOn()
+	a.ok(a.root, "PUT /bucket", "")
+	a.write()
+}
+
+// write stores encrypted objects, so that a lost key is noticed like lost data.
+func (a *assembly) write() {
+	for _, size := range []int{100, 200 << 10} {
+		path, content := fmt.Sprint("/bucket/", len(a.written)), recipe{len(a.written), size}.content()
+		a.ok(a.root, "PUT "+path, content, "X-Amz-Server-Side-Encryption", "AES256")
+		a.written[path] = content
+	}
+}
+
+func (a *assembly) wantAllObjects() {
+	a.t.Helper()
+	for path, want := range a.written {
+		if status, got := a.do(a.root, "GET "+path, ""); got != want {
+			a.violation("%s cannot be read: %d %.200q", path, status, got)
+		}
+	}
+}
+
+func TestServerSurvivesPowerCuts(t *testing.T) {
+	withEachLayout(t, func(a *assembly) {
+		a.moveIn()
+		for range 1 + testenv.Cases(5) {
+			a.cutPower(a.machineNames()...)
+			a.start(a.machineNames()...)
+			time.Sleep(time.Millisecond << a.rng.IntN(12))
+			a.cutPower(a.machineNames()...) // during the start
+			a.switchAllOn()
+			a.wantAllObjects()
+			a.write()
+		}
+		a.wantSoundMetadata()
+	})
+}
+
+func TestFinalRestorePointHasTheLastUpload(t *testing.T) {
+	withEachLayout(t, func(a *assembly) {
+		v := newVault(a.t, false)
+		a.backup = v.config()
+		a.switchAllOn()
+		a.ok(a.root, "PUT /bucket", "")
+		a.awaitBackup(3 * time.Minute)
+		last := a.store("last", 100<<10)
+		a.stopAll()
+		if got := v.tryPoint(v.points()); !maps.Equal(got, objects{"last": last}) {
+			a.violation("the final restore point has the objects %v", slices.Collect(maps.Keys(got)))
+		}
+	})
+}
+
+// The second failure within a minute makes the server build the tables anew, on another disk.
+func TestKilledOMIsReplaced(t *testing.T) {
+	withMachines(t, []int{4}, func(a *assembly) {
+		a.moveIn()
+		for range 3 {
+			a.running["node1"].boot.om.Load().Kill()
+			a.write()
+			a.wantAllObjects()
+		}
+	})
+}
+
+// Each time the store has grown, it loses the hardware with which it began.
+func TestServerGrowsThroughAllLayouts(t *testing.T) {
+	withMachines(t, []int{1}, func(a *assembly) {
+		a.moveIn()
+		a.stopAll()
+		a.addDisks("node1", 3, 1<<30)
+		a.switchAllOn()
+		a.write()
+		time.Sleep(5 * time.Minute)
+		first := a.machines["node1"].folders[0]
+		a.cutPower("node1")
+		a.unmount(first)
+		a.switchAllOn()
+		a.wantAllObjects()
+		a.write()
+		a.mount(first)
+		time.Sleep(time.Minute)
+
+		a.stopAll()
+		a.addDisks("node2", 2, 1<<30)
+		a.addDisks("node3", 2, 1<<30)
+		a.shareLine()
+		a.switchAllOn()
+		a.write()
+		a.await("a machine may fail", 10*time.Minute, a.survivesAMachine)
+		a.cutPower("node1")
+		a.useMachine("node2")
+		a.wantAllObjects()
+		a.write()
+	})
+}
+
+func TestNewClusterWaitsForASecondCopyOfItsMetadata(t *testing.T) {
+	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
+		a.machines["node2"].noOM.Store(true)
+		a.machines["node3"].noOM.Store(true)
+		a.start(a.machineNames()...)
+		time.Sleep(time.Minute)
+		if a.running["node1"].boot.store.Load() != nil {
+			a.violation("S3 is served while only one disk has the metadata")
+		}
+		a.machines["node2"].noOM.Store(false)
+		a.moveIn()
+		a.wantAllObjects()
+	})
+}

@@ -1,0 +1,255 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+const (
+	// watchInterval is how often the servers of a store on several disks are compared with its disks.
+	watchInterval = 2 * time.Second
+	// slowStart is how long startup waits for the other datanodes once the first is ready. Slower ones join later.
+	slowStart = 30 * time.Second
+	// slowStop is how long to wait for a server to stop. A server whose disk hangs never stops.
+	slowStop = 8 * time.Second
+)
+
+// diskStore keeps a datanode running on each labelled disk of this machine. Both severalDisks and member build on it.
+type diskStore struct {
+	c       *Cluster
+	set     *disks.Set
+	leader  *omclient.Client
+	reserve int64 // bytes that datanodes leave free
+	// adapt makes the last changes to the configuration of a datanode.
+	adapt func(*datanode.Config)
+
+	membersMu ticks.Mutex             // held while datanodes or members change; guards the rest
+	running   map[string]*diskServers // by path
+	numbers   []string                // paths in the order of their first use, which names their datanodes
+	offered   []*disks.Disk           // the read-only disks that tendReadOnly has seen
+}
+
+// diskServers are the datanodes of one disk. A disk has one datanode, unless its folder used to be a
+// single-folder store with several datanodes.
+type diskServers struct {
+	disk            *disks.Disk
+	readOnly        bool // the disk was read-only before they started
+	stop            context.CancelFunc
+	lose            context.CancelFunc // stops them too, unless the disk is read-only
+	started, closed chan struct{}
+	nodes           []string // their ids, once started is closed; nil if they could not start
+}
+
+// diskOptions returns the options of the disks that all layouts share.
+func (s *diskStore) diskOptions() disks.Options {
+	o := s.c.opts
+	return disks.Options{Paths: o.DataDirs, Files: o.Host.Files, Fstab: o.fstab, Log: o.Log}
+}
+
+// openSet locks the folders, identifies the disks by their labels, and gives each disk the key files.
+func (s *diskStore) openSet(ctx context.Context, o disks.Options) (err error) {
+	if s.set, err = disks.Open(ctx, o); err != nil {
+		return err
+	}
+	s.c.locks = append(s.c.locks, s.set.Close)
+	roomiest := s.set.Roomiest("")
+	if roomiest == nil {
+		return ozerr.New(ozerr.Unavailable, "all disks have failed during the start")
+	}
+	s.c.opts.DataDir = roomiest.Path
+	s.reserve = s.c.opts.Conf.Size("hdds.datanode.volume.min.free.space")
+	s.running = map[string]*diskServers{}
+	return nil
+}
+
+func (s *diskStore) folders() []string { return s.c.opts.DataDirs }
+
+// keyFolders returns the folders from which the key files can be read, beginning with Cluster.DataDir.
+func (s *diskStore) keyFolders() []string {
+	folders := []string{s.c.DataDir()}
+	for _, d := range s.set.InUse() {
+		if d.Path != folders[0] {
+			folders = append(folders, d.Path)
+		}
+	}
+	return folders
+}
+
+// awaitDatanodes waits until om has heard from the datanodes, except those that are much slower than the first.
+func (s *diskStore) awaitDatanodes(ctx context.Context) error {
+	var first time.Time
+	for starting := true; starting && (first.IsZero() || time.Since(first) < slowStart); {
+		if !ticks.Sleep(ctx, 2*time.Millisecond) {
+			return ctx.Err()
+		}
+		if first.IsZero() && s.c.Datanodes() > 0 {
+			first = time.Now()
+		}
+		starting = false
+		for _, r := range s.running {
+			starting = starting || !isClosed(r.started)
+		}
+	}
+	if s.c.Datanodes() == 0 {
+		return ozerr.New(ozerr.Unavailable, "no disk can be used: %s",
+			strings.Join(troubles(s.set.Status().Disks), "; "))
+	}
+	return s.c.waitDatanodes(ctx)
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// startDatanodes stops the datanodes of disks that are gone, and starts the datanodes of new disks. A
+// datanode starts only after its predecessor at the same path has stopped.
+func (s *diskStore) startDatanodes() {
+	for path, r := range s.running {
+		if r.disk.Ended() != nil {
+			r.lose()
+		}
+		if isClosed(r.closed) {
+			delete(s.running, path)
+		}
+	}
+	inUse := s.set.InUse()
+	slices.SortFunc(inUse, func(a, b *disks.Disk) int { return strings.Compare(a.Path, b.Path) })
+	for _, d := range inUse {
+		if s.running[d.Path] == nil {
+			s.startOn(d, false)
+		}
+	}
+}
+
+// startOn starts the datanodes of a disk in the background.
+func (s *diskStore) startOn(d *disks.Disk, readOnly bool) {
+	if !slices.Contains(s.numbers, d.Path) {
+		s.numbers = append(s.numbers, d.Path)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	working, lose := context.WithCancel(ctx)
+	r := &diskServers{disk: d, readOnly: readOnly, stop: stop, lose: lose,
+		started: make(chan struct{}), closed: make(chan struct{})}
+	s.running[d.Path] = r
+	go s.runDatanodes(ctx, working, r, datanodeName(slices.Index(s.numbers, d.Path)+1)) // see stopDatanodes
+}
+
+// runDatanodes runs the datanodes of a disk until the context working is done or, if the disk is read-only,
+// until ctx is done. If a datanode fails, the disk is marked as failed.
+func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, name string) {
+	defer close(r.closed)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer close(r.started)
+	n, err := s.c.countDatanodes(r.disk.Path, 1)
+	for i := 1; i <= n && err == nil; i++ {
+		var d *datanode.Server
+		if d, err = s.openDatanode(r, i, name); err != nil {
+			break
+		}
+		r.nodes = append(r.nodes, d.ID())
+		r.disk.CountProgress(d.LastFlush)
+		running.Go(func() {
+			select {
+			case err := <-d.Failed():
+				r.disk.Fail(err)
+			case <-working.Done():
+			}
+			s.serveReads(ctx, r.disk, d)
+			if err := s.c.closeDatanode(d); err != nil && r.disk.Ended() == nil {
+				s.c.opts.Log.Error().Err(err).Str("folder", r.disk.Path).Msg("could not close the datanode")
+			}
+		})
+	}
+	if err != nil {
+		r.nodes = nil
+		r.disk.Fail(err)
+	}
+	if err != nil && r.readOnly {
+		s.c.opts.Log.Error().Err(err).Str("folder", r.disk.Path).Msg("could not read the read-only disk")
+	}
+}
+
+// openDatanode starts datanode number i of a disk, counted from 1.
+func (s *diskStore) openDatanode(r *diskServers, i int, name string) (*datanode.Server, error) {
+	forgetOldPath(filepath.Join(r.disk.Path, datanodeName(i)))
+	own := map[string]string{"hdds.datanode.volume.min.free.space": strconv.FormatInt(s.reserve, 10)}
+	cfg, err := s.c.datanodeConfig(r.disk.Path, i, own)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Files, cfg.ReadOnly = r.disk.Files(), r.readOnly
+	s.adapt(&cfg)
+	return s.c.openDatanode(cfg, name+strings.Repeat("+", i-1))
+}
+
+// forgetOldPath keeps a datanode whose disk is mounted elsewhere now from reporting its old directory as lost.
+func forgetOldPath(dir string) {
+	list := filepath.Join(dir, "directories")
+	if paths, err := os.ReadFile(list); err == nil && strings.TrimSpace(string(paths)) != dir {
+		_ = os.Remove(list) // otherwise there is only a wrong line in the log
+	}
+}
+
+// stopDatanodes stops all datanodes, and waits for those whose disks answer.
+func (s *diskStore) stopDatanodes() error {
+	s.membersMu.Lock() // never unlocked, because no change of the disks may start another datanode
+	for _, r := range s.running {
+		r.stop()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), slowStop)
+	defer cancel()
+	for path, r := range s.running {
+		if r.disk.Trouble() == nil {
+			select {
+			case <-r.closed:
+			case <-ctx.Done():
+				s.c.opts.Log.Warn().Str("folder", path).Msg("stopping without waiting for a slow disk")
+			}
+		}
+	}
+	return nil
+}
+
+// recordNodes writes the ids of the datanodes to the labels, so that they are known when a disk is lost.
+func (s *diskStore) recordNodes(ctx context.Context) error {
+	cluster, err := s.leader.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	nodes := map[string][]string{}
+	for _, r := range s.running {
+		if isClosed(r.started) && r.nodes != nil {
+			nodes[r.disk.ID()] = r.nodes
+		}
+	}
+	return s.set.SetNodes(ctx, cluster, nodes)
+}
+
+// troubles returns a line for each disk or folder that is not used, except those that were removed on purpose.
+func troubles(all []disks.Info) (lines []string) {
+	for _, d := range all {
+		if d.Trouble != nil && !d.Removed() {
+			lines = append(lines, fmt.Sprintf("%s: %v", d.Path, d.Trouble))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,236 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+const (
+	// diskStore.round regularly sends reads to om. If om answers none for shortSilence, its disk is
+	// checked. If it answers none for silence, om is considered down.
+	shortSilence = watchInterval + time.Second
+	silence      = 3 * watchInterval
+)
+
+// journalOM keeps the om of a store on several disks running, and connects it to the journal.
+type journalOM struct {
+	c        *Cluster
+	set      *disks.Set
+	log      zerolog.Logger
+	client   *omclient.Client // of whichever process runs
+	answered atomic.Int64     // when om last answered a read, as the time since began
+	changed  atomic.Bool      // om has made a change since watchDisk last looked
+	began    time.Time
+	restarts omRestarts
+
+	mu             sync.Mutex
+	address, pages string // "" while no om is ready
+	conns          map[net.Conn]bool
+	place          tablesPlace
+}
+
+// startJournalOM starts om and waits until it is ready, or has failed with both its existing and rebuilt tables.
+func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, key []byte) (p *journalOM, err error) {
+	p = &journalOM{c: c, set: set, log: c.log("om"), began: time.Now(), conns: map[net.Conn]bool{}}
+	p.client, err = omclient.New([]string{"om"}, omclient.Options{RPC: rpc.ClientOptions{Key: key, Dial: p.dial},
+		Progress: set.SlowProgress, Log: c.log("client")})
+	if err != nil {
+		return nil, err
+	}
+	started := make(chan error, 1)
+	c.background(func(ctx context.Context) { p.keepRunning(ctx, started) })
+	c.onClose(p.client.Close)
+	select {
+	case err = <-started:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return nil, err
+	}
+	group, err := p.Submit(ctx, ompb.New(&ompb.GetGroup{})) // waits for the next om if this one has failed already
+	p.client.Join(group.GetGroup().GetClusterId())
+	return p, err
+}
+
+// keepRunning restarts om whenever it exits, until ctx is done. After the first failure, om reuses its
+// tables if their disk works. After further failures, the tables are rebuilt, on another disk if possible.
+func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
+	var place tablesPlace
+	var wasReady atomic.Bool
+	report := sync.OnceFunc(func() { wasReady.Store(true); started <- nil })
+	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
+		began, err := time.Now(), error(nil)
+		if place, err = p.choosePlace(ctx, place, failures); err == nil {
+			err = p.run(ctx, place, report)
+		}
+		if time.Since(began) > longestPause && wasReady.Load() {
+			failures = 0
+		}
+		failures++
+		if errors.Is(err, errTablesFull) {
+			failures = max(failures, 2) // no second try in the same place
+		}
+		final := errors.Is(err, ErrMetadataRefused)
+		if final {
+			err = ozerr.New(ozerr.Unavailable, "the metadata is older than the data: %v. Mount the disks with the "+
+				`newer metadata. If they are lost for good, see "Too many disks are lost" in docs/one-server.md`, err)
+			p.c.fail(err)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return
+		case !wasReady.Load() && (final || failures > 2):
+			started <- err
+			return
+		case final:
+			return
+		}
+		p.restarts.add(err)
+		pause = pauseAfterFailure(p.log, err, place.dir, failures)
+	}
+}
+
+// run runs one om until it exits, its disk fails, or ctx is done. It calls report when om is ready.
+func (p *journalOM) run(ctx context.Context, place tablesPlace, report func()) error {
+	settings, err := p.settings(place)
+	if err != nil {
+		return err
+	}
+	process, err := p.c.launchOM(ctx, settings, journalLinks)
+	if err != nil {
+		return err
+	}
+	disconnect := p.connect(process.Links(), place, report)
+	defer disconnect()
+	return superviseOM(ctx, process, func(ctx context.Context) error { return p.watchDisk(ctx, place) })
+}
+
+func (p *journalOM) settings(place tablesPlace) (*conf.Config, error) {
+	keys := p.set.Roomiest("")
+	if keys == nil {
+		return nil, errNoDisk
+	} else if place.disk.ID() != "" {
+		keys = place.disk
+	}
+	settings, err := p.c.omSettings(place.dir, keys.Path, map[string]string{
+		"ozone.om.s3.secret.key.file": filepath.Join(keys.Path, disks.SecretKey),
+		"mini.om.encoding.default":    p.c.scheme(),
+		"mini.log.level":              "error",
+	})
+	if err != nil {
+		return nil, err
+	}
+	// This process listens at the configured address, and passes the requests on.
+	return settings, settings.Set(omAddressKey, p.c.freePort(), "local")
+}
+
+// connect serves the journal on the links of an om. After disconnect is called, that om receives no requests and
+// cannot write.
+func (p *journalOM) connect(links []net.Conn, place tablesPlace, report func()) (disconnect func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var serving sync.WaitGroup
+	disconnect = func() {
+		cancel()
+		serving.Wait()
+		p.switchTo("", "", place)
+	}
+	ready := func(address, pages string) error {
+		if err := p.set.SetTables(ctx, filepath.Base(place.dir)); err != nil {
+			return err
+		}
+		p.switchTo(address, pages, place)
+		p.dropOldTables(place)
+		report()
+		return nil
+	}
+	for _, conn := range links {
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+		serving.Go(func() { serveJournal(conn, p.set.Journal(ctx), p.set, ready) })
+	}
+	return disconnect
+}
+
+// switchTo sends all further requests to the om at an address. It closes the connections to the previous
+// om, which may hang without closing them itself.
+func (p *journalOM) switchTo(address, pages string, place tablesPlace) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.address, p.pages, p.place = address, pages, place
+	p.answered.Store(int64(time.Since(p.began)))
+	for conn := range p.conns {
+		_ = conn.Close()
+	}
+	clear(p.conns)
+}
+
+var errStarting = errors.New(
+	"the metadata server is starting, and may have to build its database from the journal first")
+
+func (p *journalOM) dial(ctx context.Context, _ string) (net.Conn, error) {
+	p.mu.Lock()
+	address := p.address
+	p.mu.Unlock()
+	if address == "" {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errStarting}
+	}
+	conn, err := p.c.opts.Host.Network.Dial(ctx, address)
+	if err == nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.conns[conn] = true
+	}
+	return conn, err
+}
+
+// Submit sends a request to om, and repeats it while om is replaced.
+func (p *journalOM) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	resp, err := p.client.Submit(ctx, req)
+	if err == nil && req.Operation().GetKind() == ompb.Operation_READ {
+		p.answered.Store(int64(time.Since(p.began)))
+	} else if err == nil && req.Operation().GetKind() == ompb.Operation_CHANGE {
+		p.changed.Store(true)
+	}
+	return resp, err
+}
+
+// quiet returns the time since om last answered a read.
+func (p *journalOM) quiet() time.Duration {
+	return time.Since(p.began) - time.Duration(p.answered.Load())
+}
+
+// trouble returns why om does not answer, nil if it does.
+func (p *journalOM) trouble() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch quiet := p.quiet(); {
+	case p.address == "":
+		return errStarting
+	case quiet > silence:
+		return fmt.Errorf("the metadata server, whose database is in %s, "+
+			"has not answered for %s", p.place.dir, quiet.Round(time.Second))
+	}
+	return nil
+}
+
+func (p *journalOM) pagesAddress() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pages
+}

@@ -1,0 +1,53 @@
+package standalone
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/standalone/machines"
+)
+
+// setDefaults derives the settings that all servers of this machine share.
+func (m *member) setDefaults() error {
+	c := m.c
+	c.ip = "127.0.0.1"
+	if key := "hdds.datanode.hostname"; m.given.IsSet(key) && m.given.String(key) != m.Self.Host {
+		return ozerr.New(ozerr.InvalidArgument, "%s: remove %s, because the line names the machines of a cluster",
+			m.given.Source(key), key)
+	}
+	// The Debian package sets the address, at which local commands find a machine of a cluster too.
+	if m.given.IsSet(omAddressKey) && m.given.Dial(omAddressKey) != "localhost:9862" {
+		c.opts.Log.Warn().Msgf("%s: %s has no effect, because the line has the addresses of a cluster",
+			m.given.Source(omAddressKey), omAddressKey)
+	}
+	return c.opts.Conf.SetDefaults(map[string]string{
+		"ozone.om.http-address":           m.Self.Listener(machines.OMPagesPort),
+		"ozone.s3g.http-address":          m.Self.Listener(0),
+		"ozone.s3g.webadmin.http-address": c.freePort(),
+		"mini.backup.address":             m.Self.Listener(machines.BackupPort),
+		"hdds.datanode.hostname":          m.Self.Host,
+		"mini.machine.name":               m.Self.Host,
+	})
+}
+
+func (m *member) adaptDatanode(cfg *datanode.Config) {
+	cfg.Address, cfg.Cluster = m.datanodeAddress(cfg.Dirs[0]), m.leader
+}
+
+// datanodeAddress returns the address on which the datanode in a directory listens. The ports are consecutive, for the
+// sake of firewalls.
+func (m *member) datanodeAddress(dir string) string {
+	m.portsMu.Lock()
+	defer m.portsMu.Unlock()
+	if m.ports == nil { // after a restart, other machines find each disk at its port
+		for _, folder := range m.c.Folders() {
+			m.ports = append(m.ports, filepath.Join(folder, datanodeName(1)))
+		}
+	}
+	if !slices.Contains(m.ports, dir) {
+		m.ports = append(m.ports, dir)
+	}
+	return m.Self.Listener(machines.DatanodePort + slices.Index(m.ports, dir))
+}

@@ -1,0 +1,156 @@
+// This file runs om as a child process. Its settings are in its environment, and its links are inherited sockets.
+
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"syscall"
+
+	"github.com/rs/zerolog"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+)
+
+const (
+	// exitRefused is om's exit code for ErrMetadataRefused.
+	exitRefused = 3
+	// firstLink is the file descriptor of the first link in om's process.
+	firstLink = 3
+)
+
+// OMCommand returns a launcher for child processes. Each command must call RunOM with its environment.
+func OMCommand(command func() *exec.Cmd) OMLauncher {
+	return func(settings *conf.Config, links int, log zerolog.Logger) (OMProcess, error) {
+		child := &childOM{cmd: command(), output: &omOutput{log: log}}
+		child.cmd.Env = slices.Concat(child.cmd.Env, settings.Environ())
+		child.cmd.Stderr = child.output
+		if err := child.start(links); err != nil {
+			closeSockets(child.links)
+			return nil, err
+		}
+		return child, nil
+	}
+}
+
+// childOM implements OMProcess.
+type childOM struct {
+	cmd    *exec.Cmd
+	input  io.Closer
+	output *omOutput
+	links  []net.Conn
+}
+
+func (p *childOM) start(links int) (err error) {
+	defer func() { closeSockets(p.cmd.ExtraFiles) }() // om has its own
+	for range links {
+		conn, file, err := socketPair()
+		if err != nil {
+			return err
+		}
+		p.links, p.cmd.ExtraFiles = append(p.links, conn), append(p.cmd.ExtraFiles, file)
+	}
+	if p.input, err = p.cmd.StdinPipe(); err != nil {
+		return err
+	}
+	return p.cmd.Start()
+}
+
+func closeSockets[Socket io.Closer](sockets []Socket) {
+	for _, socket := range sockets {
+		_ = socket.Close() // nothing was written
+	}
+}
+
+func (p *childOM) Links() []net.Conn { return p.links }
+func (p *childOM) Stop()             { _ = p.input.Close() }
+func (p *childOM) Kill()             { _ = p.cmd.Process.Kill() }
+
+func (p *childOM) Wait() error {
+	err := p.cmd.Wait()
+	if p.cmd.ProcessState.ExitCode() == exitRefused {
+		err = ErrMetadataRefused
+	}
+	return p.output.explain(err)
+}
+
+// socketPair returns the server's end of a new connection, and the file for om.
+func socketPair() (net.Conn, *os.File, error) {
+	syscall.ForkLock.RLock() // no other child may inherit them
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fds[0])
+		syscall.CloseOnExec(fds[1])
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return nil, nil, err
+	}
+	conn, err := connOf(fds[0])
+	return conn, os.NewFile(uintptr(fds[1]), "journal"), err
+}
+
+func connOf(fd int) (net.Conn, error) {
+	f := os.NewFile(uintptr(fd), "journal")
+	defer f.Close()
+	return net.FileConn(f)
+}
+
+// RunOM is the main function of the process that OMCommand starts, and returns its exit code. The process exits when
+// its standard input is closed, not on a signal, because the server needs om until the last request is answered.
+func RunOM(environ []string, out, errout io.Writer) int {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	go func() { // ends with this process
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		stop()
+	}()
+	program, dir := om.Program(), ""
+	program.MemoryShare = memory.Budget.OM
+	program.Open = func(_ context.Context, c *conf.Config, traces trace.TracerProvider,
+		log zerolog.Logger) (daemon.Service, error) {
+		cfg, err := Host{}.OMConfig(c)
+		if err != nil {
+			return nil, err
+		}
+		cfg.Traces, dir = traces, cfg.Dir
+		// The level of the program hides warnings about the settings, which the server has already given.
+		// The warnings of om itself, such as those about damaged replicas, must reach the server's log.
+		log = log.Level(min(log.GetLevel(), zerolog.WarnLevel))
+		links, err := inheritedLinks(cfg)
+		if err != nil {
+			return nil, err
+		}
+		return OpenOM(cfg, links, log)
+	}
+	code := program.Run(ctx, nil, environ, out, errout)
+	if ctx.Err() == nil && raftnode.Refused(dir) {
+		return exitRefused
+	}
+	return code
+}
+
+// inheritedLinks returns the links of an om that has no peers. The same descriptors of another om may be in use.
+func inheritedLinks(cfg om.Config) (links []net.Conn, _ error) {
+	if len(cfg.Peers) > 1 {
+		return nil, nil
+	}
+	for i := range journalLinks {
+		conn, err := connOf(firstLink + i)
+		if err != nil {
+			return nil, fmt.Errorf("only a store on several disks starts this command: %w", err)
+		}
+		links = append(links, conn)
+	}
+	return links, nil
+}

@@ -1,0 +1,63 @@
+package standalone
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/rs/zerolog"
+)
+
+// omOutput forwards om's log, and remembers why om exited: the panic message, or else the last line.
+type omOutput struct {
+	log         zerolog.Logger
+	last, panic string
+	unfinished  string // Go's runtime writes its lines in pieces
+}
+
+// longestLine is the size in bytes at which omOutput flushes an unfinished line.
+const longestLine = 1 << 20
+
+func (o *omOutput) Write(p []byte) (int, error) {
+	text := o.unfinished + string(p)
+	end := strings.LastIndexByte(text, '\n') + 1
+	if len(text)-end >= longestLine {
+		end = len(text)
+	}
+	o.unfinished = text[end:]
+	for line := range strings.Lines(strings.TrimSpace(text[:end])) {
+		previous := o.last
+		o.last = strings.TrimSpace(line)
+		if o.panic != "" {
+			o.log.Debug().Msg(o.last)
+			continue
+		}
+		if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") {
+			o.panic = o.last
+		}
+		var entry struct{ Level, Message, Error, Lib string }
+		if json.Unmarshal([]byte(line), &entry) != nil {
+			o.log.Warn().Msg(o.last)
+			continue
+		}
+		level := zerolog.WarnLevel
+		if entry.Lib == "raft" { // its lines about elections and retries are routine, and om reports what lasts
+			level = zerolog.InfoLevel
+		}
+		if entry.Message != "ended" { // keepRunning reports that
+			o.log.WithLevel(level).RawJSON("line", []byte(o.last)).Msg(entry.Message)
+		}
+		o.last = cmp.Or(entry.Error, entry.Message)
+		if entry.Level == zerolog.LevelWarnValue { // a warning is no reason to exit
+			o.last = previous
+		}
+	}
+	return len(p), nil
+}
+
+func (o *omOutput) explain(exit error) error {
+	_, _ = o.Write([]byte("\n")) // ends the last line; never fails
+	return fmt.Errorf("%w: %s", cmp.Or(exit, errors.New("the metadata server has stopped")), cmp.Or(o.panic, o.last))
+}

@@ -1,0 +1,99 @@
+package standalone
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/mini-ozone/mini-ozone/datanode"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+)
+
+// startOM opens om in this process. At the first start, it creates the key files.
+func (f *oneFolder) startOM() error {
+	c, dir := f.c, f.c.DataDir()
+	settings, err := c.omSettings(filepath.Join(dir, "om"), dir, map[string]string{})
+	if err != nil {
+		return err
+	}
+	cfg, err := c.opts.Host.OMConfig(settings)
+	if err != nil {
+		return err
+	}
+	cfg.Fatal, cfg.WallClock = f.omFailed, c.opts.WallClock
+	cfg.Backups, cfg.SSEKeyFile = filepath.Join(dir, datanodeName(1), "om-backup"), c.sseKeyIn(dir)
+	if cfg.SSEKeyFile != "" {
+		if err := sse.CreateKeyFile(cfg.SSEKeyFile); err != nil {
+			return err
+		}
+	}
+	if f.om, err = om.Open(cfg, c.log("om")); err != nil {
+		return err
+	}
+	c.om = metadata{Submitter: f.om, heartbeats: []datanode.OM{f.om}, address: f.om.RPCAddr(), pages: f.om.HTTPAddr,
+		metrics: f.om.Metrics()}
+	f.omRuns.Store(true)
+	f.watch("om", f.om.Failed())
+	c.onClose(f.stopOM)
+	return nil
+}
+
+func (f *oneFolder) stopOM() error {
+	close(f.ending)
+	f.watches.Wait()
+	return f.om.Close()
+}
+
+func (f *oneFolder) startDatanodes() error {
+	c := f.c
+	n, err := c.countDatanodes(c.DataDir(), c.opts.Datanodes)
+	if err != nil {
+		return err
+	}
+	own := map[string]string{"hdds.heartbeat.interval": "1s"} // a Go call is cheap
+	if c.opts.Ephemeral {
+		own["mini.datanode.om.backup.interval"] = "0s"
+	}
+	for i := 1; i <= n; i++ {
+		cfg, err := c.datanodeConfig(c.DataDir(), i, own)
+		if err != nil {
+			return err
+		}
+		d, err := c.openDatanode(cfg, datanodeName(i))
+		if err != nil {
+			return err
+		}
+		f.watch(datanodeName(i), d.Failed())
+		c.onClose(d.Close)
+	}
+	return nil
+}
+
+func (f *oneFolder) openClient() {
+	cfg := client.DefaultConfig()
+	cfg.LocalOM, cfg.OwnsOM, cfg.OMProgress = true, true, f.om.SlowProgress
+	f.c.openClient(cfg)
+	f.c.onClose(f.c.client.Close)
+}
+
+// omFailed is om's Config.Fatal. It blocks until om is being closed, because om must not write
+// anything after a failed write. While om opens it returns at once, so that om.Open can
+// return the error.
+func (f *oneFolder) omFailed(err error) {
+	f.c.fail(fmt.Errorf("the metadata server can't go on: %w", err))
+	if f.omRuns.Load() {
+		<-f.ending
+	}
+}
+
+// watch reports the failure of the named server to Failed.
+func (f *oneFolder) watch(name string, failed <-chan error) {
+	f.watches.Go(func() {
+		select {
+		case err := <-failed:
+			f.c.fail(fmt.Errorf("%s can't go on: %w", name, err))
+		case <-f.ending:
+		}
+	})
+}
