@@ -213,7 +213,7 @@ func (s *Server) copyChanges(ctx context.Context) (long bool, err error) {
 		chain.Last = ombackup.File{Path: path, Header: h}
 		s.lastBackup.Store(new(chain))
 		if h.Index >= acknowledged {
-			return chain.Long(backupShare * s.cfg.OMBackup), nil
+			return chain.NewBaseDue(backupShare * s.cfg.OMBackup), nil
 		}
 	}
 }

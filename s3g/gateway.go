@@ -206,7 +206,7 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := g.authorize(r, row, on); err != nil {
 		return err
 	}
-	decided = !row.public && row.decides == ""
+	decided = row.authorizedByGateway()
 	err := row.handle(w, r, on)
 	if errors.Is(err, ozerr.EncryptionRequired) {
 		g.encryption.Plain.Remove(r.Bucket)
@@ -214,22 +214,27 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	return err
 }
 
-// authorize decides whether the caller may use the operation of row, unless its handler decides.
+// authorize returns an error if the caller may not use the operation of row on the resource.
 func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) error {
-	if row.public || row.decides != "" {
+	if !row.authorizedByGateway() {
 		return nil
 	}
-	var invalid error
+	// Policies can have conditions on what the request's document sets, such as tags, so the document is read first.
+	var documentErr error
 	if row.gives != nil {
-		on.Gives, invalid = row.gives(r)
+		on.Gives, documentErr = row.gives(r)
 	}
 	if g.cfg.Secure {
 		if err := g.access.AllowOperation(r, on); err != nil {
 			return err
 		}
 	}
-	return invalid
+	return documentErr // only an authorized caller learns that the document is invalid
 }
+
+// authorizedByGateway reports whether the gateway checks the caller's permission before it calls the handler.
+// Otherwise the operation is public, or its handler checks the permission.
+func (r *row) authorizedByGateway() bool { return !r.public && r.decides == "" }
 
 // finish is deferred. It turns a panic into a 500 response, and updates metrics and logs.
 func (g *gateway) finish(o *request.Outcome) {

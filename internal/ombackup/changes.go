@@ -26,8 +26,8 @@ const changesID = "changes"
 const (
 	// A new base is due when the changes have a quarter of the size of the old one, because they take much longer to
 	// restore. It is also due after a week, which limits the number of files, and how long erased names remain.
-	baseShare = 4
-	baseKept  = 7 * 24 * time.Hour
+	baseToChangesRatio = 4
+	maxSpan            = 7 * 24 * time.Hour
 )
 
 // ErrNeedsBase means that there is no intact backup, or that om no longer has the changes since then.
@@ -85,23 +85,32 @@ func (c Chain) Verify() error {
 	return err
 }
 
-// Long reports whether a new base is due. It is not before the changes cover some time, so that an operator can go
-// back that far.
-func (c Chain) Long(atLeast time.Duration) bool {
-	covered := c.Last.Time.Sub(c.Base.Time).Abs()
-	if covered < atLeast {
+// NewBaseDue reports whether the chain has become so old or so large that the next backup should be a complete one.
+// No base is due until the chain spans minSpan, so that an operator can go back that far.
+func (c Chain) NewBaseDue(minSpan time.Duration) bool {
+	span := c.Last.Time.Sub(c.Base.Time).Abs() // the clock may have been set back
+	if span < minSpan {
 		return false
 	}
+	return span > maxSpan || c.sizeOfChanges() > fileSize(c.Base.Path)/baseToChangesRatio
+}
+
+// sizeOfChanges returns the total size of the files that follow the base.
+func (c Chain) sizeOfChanges() (total int64) {
 	files, _ := chainOf(c.Base.Path) // Newest reports the errors
-	var excess int64
-	for i, path := range files {
-		if info, err := os.Stat(path); err == nil && i == 0 {
-			excess -= info.Size() / baseShare
-		} else if err == nil {
-			excess += info.Size()
-		}
+	for _, path := range files[1:] {
+		total += fileSize(path)
 	}
-	return excess > 0 || covered > baseKept
+	return total
+}
+
+// fileSize returns the size of a file in bytes, or 0 if the size is unknown.
+func fileSize(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
 }
 
 // chainOf returns the path of a base, and those of its changes.

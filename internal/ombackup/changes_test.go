@@ -101,7 +101,7 @@ func TestNewBaseIsDue(t *testing.T) {
 		if err != nil || newest != nil || c.Last.Index != indexes[len(indexes)-1] {
 			t.Fatal(c, err, newest)
 		}
-		return c.Long(atLeast)
+		return c.NewBaseDue(atLeast)
 	}
 	if long(1<<20, 0, 1, 2, 3) || long(1000, 3*time.Hour, 1, 2, 3) || !long(1000, 0, 1, 2, 3) || !long(1<<20, 0, 4, 200) {
 		t.Error("a base is due at the wrong time")

@@ -167,35 +167,55 @@ func (p *pass) counter(key, value []byte) (err error) {
 	return err
 }
 
-// compareCounters compares all counters with what the pass has counted. If rows are lost, the counters may be right,
-// and are left as they are.
-func (p *pass) compareCounters() {
+// checkSnapshotCounts reports each bucket whose history states another number of snapshots than the pass has found.
+func (p *pass) checkSnapshotCounts() {
 	for id, b := range p.buckets {
-		for _, row := range []string{"b" + string(numberBytes(id)), "v" + b.volume, "u" + b.owner} {
-			p.tally(rowKey(usageTable, []byte(row)), b.used)
-			p.tally(metadataCounter([]byte(row)), amount{bytes: b.metadata})
-		}
 		if b.snapshots != 0 {
 			p.invalid(p.names.bucket(id), "the number of snapshots in the history is off by %d", int32(b.snapshots))
 		}
 	}
-	for key := range p.recorded {
-		p.tally([]byte(key), amount{})
+}
+
+// tallyUsage adds what the pass has found in each bucket to the totals of the bucket, its volume and its owner.
+func (p *pass) tallyUsage() {
+	for id, b := range p.buckets {
+		bucketRow, volumeRow, ownerRow := "b"+string(numberBytes(id)), "v"+b.volume, "u"+b.owner
+		for _, row := range []string{bucketRow, volumeRow, ownerRow} {
+			p.tally(rowKey(usageTable, []byte(row)), b.used)
+			p.tally(metadataCounter([]byte(row)), amount{bytes: b.metadata})
+		}
 	}
-	complete := !slices.ContainsFunc(p.list, func(f *ompb.Finding) bool { return !p.mendable[f] })
-	for _, key := range slices.Sorted(maps.Keys(p.counted)) {
-		want, got := p.counted[key], p.recorded[key]
-		if want == got {
+}
+
+// compareCounters reports each counter whose recorded value differs from what the pass has counted, and plans the
+// correction. After a finding that cannot be mended, no correction is planned: rows may have been lost, and then the
+// recorded value is the right one.
+func (p *pass) compareCounters() {
+	rowsMayBeLost := slices.ContainsFunc(p.list, func(f *ompb.Finding) bool { return !p.mendable[f] })
+	for _, key := range p.counterKeys() {
+		counted, recorded := p.counted[key], p.recorded[key]
+		if counted == recorded {
 			continue
 		}
-		what, mend := p.describeCounter(key)
+		description, correction := p.describeCounter(key)
 		finding := p.add(ompb.Finding_ERROR, KindCounter, "%s is recorded as %d with %d bytes, but is %d with %d bytes",
-			what, got.objects, got.bytes, want.objects, want.bytes)
-		mend.Objects, mend.Bytes = want.objects-got.objects, want.bytes-got.bytes
-		if complete {
-			p.mend.Counters, p.mendable[finding] = append(p.mend.Counters, mend), true
+			description, recorded.objects, recorded.bytes, counted.objects, counted.bytes)
+		if rowsMayBeLost {
+			continue
 		}
+		correction.Objects = counted.objects - recorded.objects
+		correction.Bytes = counted.bytes - recorded.bytes
+		p.mend.Counters = append(p.mend.Counters, correction)
+		p.mendable[finding] = true
 	}
+}
+
+// counterKeys returns the sorted keys of all counters that are recorded, counted, or both.
+func (p *pass) counterKeys() []string {
+	keys := slices.Collect(maps.Keys(p.recorded))
+	keys = slices.AppendSeq(keys, maps.Keys(p.counted))
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 func (p *pass) describeCounter(key string) (string, *ompb.CounterMend) {

@@ -80,6 +80,8 @@ func checkMetadata(rows Rows, step func(done float64) error) (*metadata, error) 
 				"at least %d further rows disagree, which are too many to name", unbalanced-chosen)] = true
 		}
 	}
+	p.checkSnapshotCounts()
+	p.tallyUsage()
 	p.compareCounters()
 	if want := recordedSum(rows); p.sum != want {
 		p.sumDiffers, p.mend, p.count[ompb.Finding_ERROR] = true, &ompb.Mend{}, 0 // this finding is never omitted

@@ -74,14 +74,17 @@ func (s Store) tryKey(key *ompb.DataKey) error {
 		"need: give the key to all gateways and restart them, or delete and purge those objects", key.KeyId)
 }
 
+// isMissingKey reports whether a search has ended because tryKey found a key that the backup lacks.
+func isMissingKey(err error) bool { return errors.Is(err, ozerr.InvalidArgument) }
+
 // keySearch is the progress of the search for missing keys.
 //
-// Invariant: the backup has the encryption key of every row that has not changed since the index passed.
+// Invariant: the backup has the encryption key of every row that has not changed since checkedUpTo.
 type keySearch struct {
-	passed  uint64
-	chain   chain     // that was current at that index
-	missing error     // what a later search has found
-	next    time.Time // until then, that finding stands
+	checkedUpTo uint64    // an index of om's log
+	chain       chain     // that was current at that index
+	missing     error     // what a later search has found
+	next        time.Time // until then, that finding stands
 }
 
 // checkKeys fails if a restore would lack an encryption key. It tries the keys of the objects that have changed. After
@@ -90,39 +93,41 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	if time.Now().Before(s.keys.next) {
 		return s.keys.missing
 	}
-	began, after := time.Now(), s.keys.passed
+	began, after := time.Now(), s.keys.checkedUpTo
 	if s.keys.chain != current {
 		after = 0
 	}
 	index, err := s.store.Client.EachDataKey(ctx, after, s.store.tryKey)
-	if errors.Is(err, ozerr.InvalidArgument) {
+	if isMissingKey(err) {
 		s.keys.missing, s.keys.next = err, time.Now().Add(searchRest*time.Since(began))
-		s.keys.passed = after
+		s.keys.checkedUpTo = after
 		s.note(func() { s.complete = time.Time{} })
 	}
 	if err != nil {
 		return err
 	}
-	s.keys = keySearch{passed: index, chain: current}
+	s.keys = keySearch{checkedUpTo: index, chain: current}
 	_, err = s.store.compareFirstKeys(ctx, 1) // that key encrypts; the others differ while a key is being changed
 	return err
 }
 
-// checkKeysAtStop fails if the final restore point may lack an encryption key. A stop has little time, so only a
-// recovery of om makes it try all keys again.
+// checkKeysAtStop returns an error unless the backup has every encryption key that the final restore point needs.
+// A stop has little time, so objects that an earlier search has checked are skipped, even after a new base.
 func (s *Service) checkKeysAtStop(ctx context.Context, current chain) error {
 	ctx, cancel := context.WithTimeout(ctx, lastSearchTimeout)
 	defer cancel()
-	if s.keys.chain.recovery != current.recovery {
+	omWasRecovered := s.keys.chain.recovery != current.recovery
+	if omWasRecovered { // om may have returned to an earlier index, so all objects must be checked again
 		s.keys = keySearch{}
 	}
-	_, err := s.store.Client.EachDataKey(ctx, s.keys.passed, s.store.tryKey)
-	if err == nil {
+	_, err := s.store.Client.EachDataKey(ctx, s.keys.checkedUpTo, s.store.tryKey)
+	switch {
+	case err == nil:
 		return nil
-	}
-	if errors.Is(err, ozerr.InvalidArgument) {
+	case isMissingKey(err):
 		return fmt.Errorf("%w, but a restore would refuse it: %w", errAfterFinalPoint, err)
+	default: // the search did not finish
+		return fmt.Errorf("%w, but it is unknown whether the backup has the encryption keys of all objects, "+
+			`so run "ozone backup verify": %w`, errAfterFinalPoint, err)
 	}
-	return fmt.Errorf("%w, but it is unknown whether the backup has the encryption keys of all objects, "+
-		`so run "ozone backup verify": %w`, errAfterFinalPoint, err)
 }

@@ -35,7 +35,7 @@ func (s *Service) Possible(r *Request, action, alias string) bool {
 	return q.Possible()
 }
 
-// authorize decides whether the caller may perform an action of IAM.
+// authorize returns an error if the caller may not perform an action of IAM. Open mode allows everything.
 func (c *call) authorize(action, resource string) error {
 	if c.Open {
 		return nil
@@ -75,7 +75,7 @@ func aboutCaller(action string) bool {
 	return false
 }
 
-// decided records a decision for the audit log.
+// decided records a decision for the audit log, and returns an error if the action is denied.
 func (c *call) decided(q *authz.Question, d authz.Decision) error {
 	c.Action, c.Resource, c.Decision = q.Action, q.ARN, d
 	if d.Allowed {

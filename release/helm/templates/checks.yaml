@@ -10,7 +10,7 @@
   {{- end }}
   {{- $public := or .Values.hosts (ne .Values.service.type "ClusterIP") }}
   {{- if and $public (ne $name .Release.Name) (not .Values.fullnameOverride) }}
-    {{- fail (printf "set fullnameOverride to %s if the first release candidate has installed this store, and otherwise to %s: without access to the cluster, the chart cannot look for the volumes" .Release.Name $name) }}
+    {{- fail (printf "set fullnameOverride to %s for a new store, or to the name of your existing StatefulSet without -om or -server: without access to the cluster, the chart cannot look for the volumes" $name) }}
   {{- end }}
 {{- else }}
   {{- $hasVolumes := false }}

@@ -6,35 +6,48 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// need is an action that the caller must be allowed to perform. policy is the ARN of the policy that
-// it is about, "" for none. user is the user that it is about, "" for the one in the form. alias is MinIO's
-// name of the action, "" for the one in aliases.
-type need struct{ action, policy, user, alias string }
+// need is an action that the caller must be allowed to perform.
+type need struct {
+	action string
+	policy string // ARN of the policy that the action is about; "": none
+	user   string // whom the action is about; "": the user in the form
+	alias  string // MinIO's name of the action; parse may leave it empty for the name in aliases
+}
 
-// authorize decides whether the caller may perform an operation: all actions that it needs.
+// authorize returns an error unless the caller may perform every action that the request needs.
 func (c *call) authorize(op *operation) error {
-	if len(c.needs)+len(op.needs) == 0 {
+	needs := c.allNeeds(op)
+	if len(needs) == 0 { // an operation that names no action must not be open to everyone
 		return s3err.AccessDenied
 	}
-	policy := c.Form.Get("PolicyArn")
-	for _, n := range c.needs {
-		if err := c.allow(n, cmp.Or(n.alias, aliases[n.action])); err != nil {
-			return err
-		}
-	}
-	for _, action := range op.needs {
-		if err := c.allow(need{action: action, policy: policy}, op.alias); err != nil {
+	for _, n := range needs {
+		if err := c.allow(n); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *call) allow(n need, alias string) error {
+// allNeeds returns the actions that depend on the request's parameters, and then those that the operation always
+// needs. Their aliases are filled in.
+func (c *call) allNeeds(op *operation) []need {
+	var needs []need
+	for _, n := range c.needs {
+		n.alias = cmp.Or(n.alias, aliases[n.action])
+		needs = append(needs, n)
+	}
+	for _, action := range op.needs {
+		needs = append(needs, need{action: action, policy: c.Form.Get("PolicyArn"), alias: op.alias})
+	}
+	return needs
+}
+
+// allow asks IAM whether the caller may perform one action. IAM reads the policy and the user from the form.
+func (c *call) allow(n need) error {
 	c.Form.Set("PolicyArn", n.policy)
 	c.Name("PolicyArn", n.policy)
 	if n.user != "" {
 		c.Form.Set("UserName", n.user)
 	}
-	return c.iam.Authorize(c.ctx, c.Request, n.action, alias, c.resource)
+	return c.iam.Authorize(c.ctx, c.Request, n.action, n.alias, c.resource)
 }
