@@ -234,7 +234,7 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 
 // authorizedByGateway reports whether the gateway checks the caller's permission before it calls the handler.
 // Otherwise the operation is public, or its handler checks the permission.
-func (r *row) authorizedByGateway() bool { return !r.public && r.decides == "" }
+func (row *row) authorizedByGateway() bool { return !row.public && row.decides == "" }
 
 // finish is deferred. It turns a panic into a 500 response, and updates metrics and logs.
 func (g *gateway) finish(o *request.Outcome) {

@@ -70,7 +70,7 @@ func expectPreface(r io.Reader, mode byte) error {
 	case mode == modeSecure && bytes.Equal(got[:], preface(modeOpen)):
 		return ozerr.New(ozerr.AdminKeyRefused, "the peer is in open mode and has no admin key, but this side has one")
 	case string(got[:4]) == "MOZR" && got[5] == dataformat.Older:
-		return ozerr.New(ozerr.InvalidRequest, "the peer runs an unpublished build, which this version cannot work with")
+		return ozerr.New(ozerr.InvalidRequest, "the peer runs an unpublished build with another protocol")
 	}
 	return ozerr.New(ozerr.InvalidRequest, "unexpected protocol preface %x", got)
 }
