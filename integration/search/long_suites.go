@@ -58,7 +58,7 @@ func longSuites() []suite {
 			args: []string{"-run", "^TestGrowthPause$", "./integration/cluster", "-growth.keys=1000000"}},
 		{name: "outage", what: "the target of a replication is gone for a simulated day", want: "catches up",
 			args: []string{"-run", "^TestTargetIsGoneForLong$", "./integration/sim", "-sim.outage=24h"}},
-		{name: "unattended", what: "90 simulated days of three stores that nobody looks after", want: "0 violations",
+		{name: "unattended", what: "90 simulated days of five stores that nobody looks after", want: "0 violations",
 			args: []string{"-run", "^TestUnattended$", "./integration/sim", "-sim.days=90"}, say: `FIGURE|VIOLATION`},
 		{name: "sim-long", what: "a simulated week of all faults", want: "0 violations",
 			args: []string{"-run", "^TestFaults$", "./integration/sim", "-sim.episodes=504"}},

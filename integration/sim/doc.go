@@ -12,6 +12,8 @@
 //  4. The cluster rests for longer than every grace period (rest_test.go).
 //  5. The audit reads everything.
 //
+// The tests in assembly_test.go run "ozone server" on simulated machines (machine_test.go).
+//
 // TestWhoMayWrite lets faults strike the disks of one machine. TestUnattended leaves a store alone for months, see
 // docs/testing.md. The other tests are scenarios about recoveries and restores.
 //
@@ -19,6 +21,7 @@
 //
 //   - The files of om are real, because badger and raft-wal use the operating system directly. An om can be killed,
 //     but it cannot lose power, and its disk cannot hang. The tests of integration/disks and om/raftnode do that.
+//   - Labels, keys and the journal are real files too, see docs/decisions/2026-12-31-one-assembly.md.
 //   - A paused server neither sends, receives nor uses its disk, but its timers go on. The tests of lin and chaos
 //     stop real processes.
 //   - All servers have the same clock.

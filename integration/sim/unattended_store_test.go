@@ -20,6 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/om/leases"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -149,6 +150,11 @@ func (s *unattendedStore) skip(d time.Duration) {
 	s.net.Heal()
 	s.vault.net.Heal()
 	time.Sleep(simnet.Overdue + 4*time.Second) // the backup reports every three seconds
+	if s.layout.machines > 1 && s.status().Jobs[0].Late {
+		// A request for the backup's lease was under way during the skip. Its sender takes the lease for expired, and om
+		// does not.
+		time.Sleep(leases.Period + 4*time.Second)
+	}
 }
 
 // disconnectDatanodes closes the idle connections between datanodes. Their number is bounded, but takes months to reach
