@@ -89,8 +89,9 @@ func TestOlderDataAreRefusedUntouched(t *testing.T) {
 		"ozone backup restore OLD/backup NEW/store",
 	} {
 		args := strings.Fields(strings.NewReplacer("OLD", dir, "NEW", t.TempDir()).Replace(command))
+		program := filepath.Join(harness.Programs(t), args[0]) // the build must not count towards the time limit
 		ctx, cancel := context.WithTimeout(t.Context(), harness.ReadyTimeout)
-		cmd := exec.CommandContext(ctx, filepath.Join(harness.Programs(t), args[0]), args[1:]...)
+		cmd := exec.CommandContext(ctx, program, args[1:]...)
 		cmd.Env = []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=password of root",
 			"OZONE_BACKUP_PASSWORD=password of the backup"}
 		out, err := cmd.CombinedOutput()
