@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // assembly is a store on machines, with an application that remembers what was acknowledged.
@@ -151,6 +153,29 @@ func TestNewClusterWaitsForASecondCopyOfItsMetadata(t *testing.T) {
 		}
 		a.machines["node2"].noOM.Store(false)
 		a.moveIn()
+		a.wantAllObjects()
+	})
+}
+
+// Rebuilding a machine on the two others would fill them, and would not let the store survive the loss of another one.
+func TestAbsentMachineIsNotRebuiltOnItsPeers(t *testing.T) {
+	withMachines(t, []int{2, 2, 2}, func(a *assembly) {
+		a.moveIn()
+		a.cutPower("node3")
+		before := a.usedBytes()
+		time.Sleep(4 * time.Minute)
+		if grown := a.usedBytes() - before; grown > 50<<10 {
+			a.violation("the disks have filled by %.0f bytes", grown)
+		}
+		a.follow(advice.Quotes{"under-replicated": "ozone admin datanode decommission"}, func() {
+			nodes, err := a.admin.ListNodes(a.ctx())
+			a.must(err)
+			for _, n := range nodes {
+				if n.Host == "node3" {
+					a.must(a.admin.SetNodeState(a.ctx(), n.ID, string(ompb.Decommissioning), time.Time{}))
+				}
+			}
+		})
 		a.wantAllObjects()
 	})
 }

@@ -128,3 +128,19 @@ func TestDataMoveToAnAddedMachine(t *testing.T) {
 		})
 	})
 }
+
+func TestLastCopyIsRebuiltOnItsOwnMachine(t *testing.T) {
+	withGrownServer(t, 3, func(c *cluster) {
+		c.await("a machine may fail", 10*time.Minute, c.survivesAMachine)
+		c.createBucket("copies", "none", 0)
+		c.putFilled(client.S3Bucket("copies"), "b")
+		c.kill("dn5", "dn6", "dn7", "dn8")
+		time.Sleep(4 * time.Minute)
+		for _, name := range growingMachines[0][1:] {
+			c.kill(name)
+			c.must(c.readFilled(client.S3Bucket("copies"), "b"))
+			c.start(name)
+			time.Sleep(10 * time.Second)
+		}
+	})
+}

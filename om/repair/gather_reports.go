@@ -22,6 +22,7 @@ type survey struct {
 	// targets are the datanodes that can take a new replica, and domains are their failure domains.
 	targets []fleet.Candidate
 	domains []fleet.FailureDomain
+	absent  map[fleet.FailureDomain]bool // see findAbsentMachines
 	*load
 	schemes
 }
@@ -59,6 +60,7 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 			}
 		}
 	}
+	s.absent = s.findAbsentMachines()
 	s.surveySchemes()
 	return s
 }

@@ -255,11 +255,11 @@ func (p *plan) room(target, source string, share float64) bool {
 // target chooses a node for a new replica, "" if there is none. The node has no replica, no recent failure and enough
 // space, and is in the safest failure domain relative to the other replicas.
 func (p *plan) target(c evaluation.Container, a evaluation.Action, bytes uint64) string {
-	others := c.DomainsWithout(a.Replaces)
+	others, barred := c.DomainsWithout(a.Replaces), p.barredMachines(&c, a.Replaces)
 	var candidates []fleet.Candidate
 	for _, n := range p.targets {
 		if p.spare(n) >= max(bytes, 1) && p.free(c, n.ID) && p.room(n.ID, "", 1) &&
-			(!a.Safer || fleet.Safer(others, n.Domain)) {
+			!slices.Contains(barred, n.Domain) && (!a.Safer || fleet.Safer(others, n.Domain)) {
 			candidates = append(candidates, n)
 		}
 	}

@@ -168,7 +168,10 @@ func (p *plan) shardTarget(c *evaluation.Container, a evaluation.Action) string 
 			others = append(others, p.datanodes[s.Node].Domain)
 		}
 	}
-	chosen := fleet.Spread(p.spares(c, !c.Shards[a.Shard].Sound()), 1, others, c.Scheme().Parity, p.intn)
+	barred := p.barredMachines(c, a.Replaces)
+	spares := slices.DeleteFunc(p.spares(c, !c.Shards[a.Shard].Sound()),
+		func(n fleet.Candidate) bool { return slices.Contains(barred, n.Domain) })
+	chosen := fleet.Spread(spares, 1, others, c.Scheme().Parity, p.intn)
 	if len(chosen) == 0 ||
 		(a.Safer && c.Exposure(append(others, chosen[0].Domain)) >= c.Exposure(c.DomainsWithout(""))) {
 		return ""

@@ -25,7 +25,9 @@ func underReplicated(f *Facts) *ompb.Problem {
 	return ofContainers("under-replicated", ompb.Problem_WARNING, n, "container", lack,
 		"The objects in them survive the loss of fewer disks than they should.",
 		f.choose(
-			"Nothing, if enough datanodes are running: the copies are being made. Otherwise start or add datanodes.",
+			"Nothing, if enough datanodes are running: the copies are being made. Otherwise start or add datanodes. "+
+				`If a whole machine is down, start or replace it. "ozone admin datanode decommission HOST" has its `+
+				"data rebuilt on machines that hold them already.",
 			"Nothing, if enough disks work: the copies are being made. Otherwise replace the lost disks, or add one.")+
 			" A repair needs room for a copy of the container: if a disk is nearly full, free space.")
 }

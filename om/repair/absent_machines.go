@@ -1,0 +1,35 @@
+// A machine that is off usually comes back with its data. A further copy on a machine that already has one would not
+// protect against the loss of that machine, and would take the space that uploads and the undo window need.
+
+package repair
+
+import (
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// findAbsentMachines returns the machines without a healthy datanode.
+func (s *survey) findAbsentMachines() map[fleet.FailureDomain]bool {
+	absent := map[fleet.FailureDomain]bool{}
+	for _, n := range s.datanodes {
+		absent[n.Domain] = true
+	}
+	for _, n := range s.datanodes {
+		if n.Health == fleet.Healthy {
+			delete(absent, n.Domain)
+		}
+	}
+	return absent
+}
+
+// barredMachines returns the machines that must not get a copy or shard of a container in place of a member. If that
+// member is in service on an absent machine, these are the machines that hold the container already. No machine is
+// barred if one more failed disk would lose the container.
+func (s *survey) barredMachines(c *evaluation.Container, member string) []fleet.FailureDomain {
+	n := s.datanodes[member]
+	if n.State != ompb.InService || !s.absent[n.Domain] || evaluation.Evaluate(*c).Spare < 1 {
+		return nil
+	}
+	return c.DomainsWithout(member)
+}
