@@ -21,23 +21,26 @@ type join struct {
 	rate      float64       // of the clients' PUTs
 }
 
-// measure gives a copy of a store's om a second om. The programs om and s3g must be in the folder bin.
+// measure gives a copy of a store's om a second om. The programs must be in the folder bin.
 func (j *join) measure(ctx context.Context, bin, store string) error {
 	dir := store + ".cluster"
 	defer os.RemoveAll(dir)
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755), copyStore(ctx, store+"/om", dir+"/om1")); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755), copyStore(ctx, store+"/om", dir+"/om1"),
+		copyStore(ctx, store+"/datanode-1", dir+"/datanode0")); err != nil {
 		return err
 	}
-	c, err := harness.New(harness.Options{Kind: harness.Separate, Bin: bin, Dir: dir, OMs: 2, Datanodes: 1})
+	// An om serves nothing until a datanode has reported. Backups by that datanode would disturb the measurement.
+	c, err := harness.New(harness.Options{Kind: harness.Separate, Bin: bin, Dir: dir, OMs: 2, Datanodes: 1,
+		Conf: map[string]string{"mini.datanode.om.backup.interval": "0s"}})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	second := c.OMs[1]
 	second.Args = append(second.Args, "-D", "mini.log.level=debug") // for raft's messages
-	// A gateway that knew both oms would wait for the second. The objects are empty, and need no datanode.
+	// A gateway that knew both oms would wait for the second.
 	c.S3G.Args = append(c.S3G.Args, "-D", "ozone.om.nodes."+harness.Service+"=om1")
-	if err := errors.Join(c.OM.Start(), c.S3G.Start()); err != nil {
+	if err := errors.Join(c.OM.Start(), c.Datanodes[0].Start(), c.S3G.Start()); err != nil {
 		return err
 	}
 	load := meter.NewLoad(c.Endpoint+"/"+bucket+"/", 32)
