@@ -201,7 +201,7 @@ func (s *season) leave() {
 		return
 	case s.layout.machines > 1:
 		s.cutPower("node2")
-		s.excuse(away, "under-replicated", "oms-down", "low-space", "tasks-late")
+		s.excuse(away, "under-replicated", "no-spare-disk", "oms-down", "low-space", "tasks-late")
 	case s.layout.machines == 1:
 		s.unmounted = filepath.Join(s.cluster.root, filepath.Dir(victim))
 		s.cutPower("node1")
