@@ -79,7 +79,8 @@ func TestServerTrustsPrivateAuthorities(t *testing.T) {
 
 // The image has no certificate files, so each program must contain the public authorities.
 func TestEveryProgramHasPublicAuthorities(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.ImportPath}} {{.Deps}}", "../...").Output()
+	const format = `{{if eq .Name "main"}}{{.ImportPath}} {{.Deps}}{{end}}`
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", format, "../...").Output()
 	if err != nil || len(out) == 0 {
 		t.Fatalf("go list names no programs: %v", err)
 	}

@@ -38,7 +38,7 @@ func TestWriteFileKeepsAFilePrivate(t *testing.T) {
 // Plain text must not reach the disks of a bucket that encrypts, so it must not even be read.
 func TestPutKeyStoresNoPlainText(t *testing.T) {
 	c := standalone.ClientOf(ozonetest.Start(t))
-	bucket, err := c.CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3v", Bucket: "bucket"})
+	bucket, err := c.CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3v", Bucket: "bucket", S3: true})
 	if err == nil {
 		change := client.BucketChange{Encryption: &client.DefaultEncryption{Algorithm: "AES256"}}
 		_, err = c.SetBucket(t.Context(), bucket.Ref(), change, "")
