@@ -33,9 +33,10 @@ type journalOM struct {
 	c        *Cluster
 	set      *disks.Set
 	log      zerolog.Logger
-	client   *omclient.Client // of whichever process runs
-	answered atomic.Int64     // when om last answered a read, as the time since began
-	changed  atomic.Bool      // om has made a change since watchDisk last looked
+	client   *omclient.Client           // of whichever process runs
+	answered atomic.Int64               // when om last answered a read, as the time since began
+	changed  atomic.Bool                // om has made a change since watchDisk last looked
+	leaving  atomic.Pointer[disks.Disk] // see vacate
 	began    time.Time
 	restarts omRestarts
 
@@ -84,7 +85,7 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 			failures = 0
 		}
 		failures++
-		if errors.Is(err, errTablesFull) {
+		if errors.Is(err, errTablesFull) || errors.Is(err, errDiskLeaves) {
 			failures = max(failures, 2) // no second try in the same place
 		}
 		final := errors.Is(err, ErrMetadataRefused)

@@ -31,6 +31,7 @@ type tablesPlace struct {
 var (
 	errNoDisk     = errors.New("no disk works")
 	errTablesFull = errors.New("the disk of the metadata database is full, so the database moves to another disk")
+	errDiskLeaves = errors.New("the disk of the metadata database is being removed, so the database moves")
 )
 
 // choosePlace decides where the next om keeps its tables. failures counts the consecutive failures so
@@ -103,6 +104,9 @@ func (p *journalOM) watchDisk(ctx context.Context, place tablesPlace) error {
 			inUse = now
 			p.dropOldTables(place) // a disk that returns may bring some
 		}
+		if p.leaving.Swap(nil) == place.disk {
+			return errDiskLeaves
+		}
 		err, busy := place.disk.Ended(), p.changed.Swap(false)
 		if err == nil && (p.trouble() != nil || p.quiet() > shortSilence || (busy && p.set.Asleep(place.disk))) {
 			err = checkDisk(ctx, p.set, place.disk)
@@ -114,6 +118,17 @@ func (p *journalOM) watchDisk(ctx context.Context, place tablesPlace) error {
 		}
 	}
 	return nil
+}
+
+// vacate asks om to leave the disk at a path, and reports whether om works elsewhere.
+func (p *journalOM) vacate(path string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.place.disk.Path == path {
+		p.leaving.Store(p.place.disk)
+		return false
+	}
+	return p.address != ""
 }
 
 // omReserve returns how many bytes om keeps free on a disk with this capacity.

@@ -111,8 +111,8 @@ func (s *severalDisks) renewDamagedJournal(ctx context.Context) {
 	}
 }
 
-// These methods implement diskOwner. All datanodes belong to this machine, and om can rebuild its tables on any disk.
+// These methods implement diskOwner. All datanodes belong to this machine.
 
 func (s *severalDisks) beginRound(context.Context, []client.NodeInfo) bool { return true }
 func (s *severalDisks) mayRetire(client.NodeInfo) bool                     { return true }
-func (s *severalDisks) vacate(string) bool                                 { return true }
+func (s *severalDisks) vacate(path string) bool                            { return s.om.vacate(path) }

@@ -3,10 +3,12 @@ package sim
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
@@ -176,6 +178,27 @@ func TestAbsentMachineIsNotRebuiltOnItsPeers(t *testing.T) {
 				}
 			}
 		})
+		a.wantAllObjects()
+	})
+}
+
+// An operator pulls a disk as soon as the list says that the disk was removed.
+func TestOMLeavesADiskBeforeItIsRemoved(t *testing.T) {
+	testenv.Slow(t)
+	withMachines(t, []int{5}, func(a *assembly) {
+		a.moveIn()
+		folderOfOM := func() string { return filepath.Dir(a.running["node1"].boot.om.Load().dir) }
+		folder := folderOfOM()
+		a.must(a.admin.ChangeDisks(a.ctx(), "", folder, false))
+		isLeaving := func(d client.StoreDisk) bool { return d.Path == folder && d.State != client.DiskUnused }
+		for began := time.Now(); slices.ContainsFunc(a.status().Disks, isLeaving); time.Sleep(100 * time.Millisecond) {
+			if time.Since(began) > 5*time.Minute {
+				a.violation("the disk is not removed")
+			}
+		}
+		if folderOfOM() == folder {
+			a.violation("om still works on the removed disk")
+		}
 		a.wantAllObjects()
 	})
 }

@@ -17,6 +17,7 @@ import (
 
 // omProcess is the child process of a machine, as a goroutine. It implements standalone.OMProcess.
 type omProcess struct {
+	dir        string // with the tables
 	network    *simnet.Process
 	links, own []net.Conn // the ends of the server, and those of om
 	stop       context.CancelCauseFunc
@@ -40,7 +41,7 @@ func (b *boot) launchOM(settings *conf.Config, links int, log zerolog.Logger) (s
 	}
 	var running context.Context
 	running, p.stop = context.WithCancelCause(b.power)
-	cfg.Fatal = p.die
+	p.dir, cfg.Fatal = cfg.Dir, p.die
 	b.om.Store(p)
 	b.oms.Go(func() {
 		err := p.run(running, cfg, log)

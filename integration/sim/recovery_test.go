@@ -581,3 +581,18 @@ func TestBackupsAreAMinuteOld(t *testing.T) {
 		}
 	})
 }
+
+// The command that om names must also work for metadata that was never recovered or restored.
+func TestAllDatanodesAreLost(t *testing.T) {
+	withSite(t, 1, func(c *cluster) {
+		c.wipe("dn1")
+		c.stop("om1")
+		c.start("om1")
+		_, err := c.admin.StatBucket(c.ctx(), bucket, "")
+		c.refused(err, ompb.AdoptCommand+" --without-datanodes")
+		_, err = c.adoptWith(&ompb.AdoptDatanodes{WithoutDatanodes: true})
+		c.must(err)
+		_, err = c.admin.StatBucket(c.ctx(), bucket, "")
+		c.must(err)
+	})
+}

@@ -12,6 +12,7 @@ import (
 
 // AdoptDatanodes makes the running datanodes follow the configured om that leads with the latest recovery. It takes up
 // to 20 s. Errors: InvalidRequest if there is no such om, or if other metadata of the cluster is still in use.
+// op.WithoutDatanodes also releases an om that was never recovered.
 func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*ompb.Adoption, error) {
 	var leader *rpc.Client
 	var refusal error
@@ -23,7 +24,8 @@ func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*
 		if errors.Is(err, ozerr.AdminKeyRefused) {
 			refusal = err
 		}
-		if info.GetRecovery() > latest && info.Leader == info.Id {
+		isCandidate := info.GetRecovery() > latest || (op.WithoutDatanodes && leader == nil)
+		if err == nil && isCandidate && info.Leader == info.Id {
 			leader, latest = o.beats, info.Recovery
 		}
 	}
