@@ -17,6 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/audit"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
@@ -145,9 +146,6 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 		return cfg, err
 	}
 	cfg.Backup = backup.FromConf(c)
-	if cfg.ClusterKeysText, err = backup.EncryptionKeys(c); err != nil {
-		return cfg, err
-	}
 	return cfg, cfg.Validate()
 }
 
@@ -161,19 +159,25 @@ func ClusterKeysFromConf(c *conf.Config) (*sse.Keyring, error) {
 	return cfg.ClusterKeys, err
 }
 
-func (cfg *Config) readClusterKeys(c *conf.Config) (err error) {
-	keys, file := c.String("ozone.s3g.sse.keys"), c.String("ozone.s3g.sse.key.file")
-	switch {
-	case keys != "":
-		lines := strings.NewReplacer(",", "\n", " ", "\n").Replace(keys)
-		cfg.ClusterKeys, err = sse.ParseKeyring([]byte(lines))
-	case file != "":
-		cfg.ClusterKeys, err = sse.ReadKeyring(file)
-		if info, _ := os.Stat(file); info != nil && info.Mode().IsRegular() { // a pipe can be read only once
-			cfg.ClusterKeysFile = file
-		}
+// readClusterKeys reads the key file only once, so that the backup gets exactly the keys in use, even from a pipe.
+func (cfg *Config) readClusterKeys(c *conf.Config) error {
+	text, err := backup.ReadEncryptionKeys(c, keyfile.Read)
+	if err != nil || text == nil {
+		return err
 	}
-	return err
+	cfg.ClusterKeysText = text
+	cfg.ClusterKeys, err = sse.ParseKeyring(text)
+	if c.String("ozone.s3g.sse.keys") != "" {
+		return err
+	}
+	file := c.String("ozone.s3g.sse.key.file")
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	if info, _ := os.Stat(file); info != nil && info.Mode().IsRegular() {
+		cfg.ClusterKeysFile = file
+	}
+	return nil
 }
 
 // encryption reads the settings of server-side encryption.

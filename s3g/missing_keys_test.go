@@ -1,6 +1,7 @@
 package s3g_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
@@ -221,4 +223,22 @@ func awaitProblem(t *testing.T, store *ozonetest.Cluster, kind string, want bool
 		status, err := standalone.ClientOf(store).Status(t.Context())
 		return status.Problems, err == nil && slices.ContainsFunc(status.Problems, ofKind) == want
 	})
+}
+
+func TestBackupGetsKeysFromAPipe(t *testing.T) {
+	keys := sse.NewKeyFile()
+	pipe, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pipe.Close()
+	_, err = writer.Write(keys)
+	settings := conf.Default()
+	err = errors.Join(err, writer.Close(), settings.Set("ozone.s3g.sse.key.file", fmt.Sprint("/dev/fd/", pipe.Fd()), "test"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cfg, err := s3g.FromConf(settings); err != nil || !bytes.Equal(cfg.ClusterKeysText, keys) {
+		t.Errorf("the backup would get the keys %q: %v", cfg.ClusterKeysText, err)
+	}
 }

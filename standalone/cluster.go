@@ -91,7 +91,7 @@ func newCluster(o Options) *Cluster {
 	return &Cluster{opts: o.withDefaults(), nodes: &nodes{elsewhere: nowhere{}}, failed: make(chan error, 1)}
 }
 
-// chooseLayout is the only place that asks which layout the options describe. It touches no disk.
+// chooseLayout checks the options, and sets the layout that they describe. It touches no disk.
 func (c *Cluster) chooseLayout() (err error) {
 	switch {
 	case c.opts.Machine != nil:

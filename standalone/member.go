@@ -83,7 +83,7 @@ func (m *member) startStore(ctx context.Context) error {
 	}
 	m.startServers()
 	withdraw := m.c.announce(m.AdminKey, "") // the commands for a recovery work while the start waits
-	err = m.awaitCluster(ctx, onDisks.Role == nil, decision.NameChecked)
+	err = m.join(ctx, onDisks.Role == nil, decision.NameChecked)
 	return errors.Join(err, withdraw())
 }
 
@@ -95,10 +95,7 @@ func (m *member) startServers() {
 		c.background(m.om.keepRunning)
 	}
 	m.startDatanodes()
-	c.onClose(m.stopDatanodes)
-	c.onClose(m.drainDatanodes)
-	c.onClose(m.letOthersFinish)
-	c.onClose(c.client.Close)
+	c.onClose(m.leave)
 }
 
 func (m *member) startGateway() error {

@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -44,24 +45,30 @@ func (m *member) beginFinishing() error {
 	return nil
 }
 
-// letOthersFinish runs after the gateway has closed. If all machines are stopped at once, the other gateways need this
+// leave runs after the gateway has stopped, and before om stops.
+func (m *member) leave() error {
+	err := m.c.client.Close()
+	m.letOthersFinish()
+	m.drainDatanodes()
+	return errors.Join(err, m.stopDatanodes())
+}
+
+// letOthersFinish waits for other stopping machines. If all machines are stopped at once, the other gateways need this
 // machine's om and datanodes for their last requests and for the final restore point.
-func (m *member) letOthersFinish() error {
+func (m *member) letOthersFinish() {
 	m.greeter.SetFinishing(false)
 	ctx, cancel := context.WithTimeout(context.Background(), finishWait)
 	defer cancel()
 	m.greeter.AwaitFinished(ctx)
-	return nil
 }
 
 // drainDatanodes lets the uploads of other machines move away.
-func (m *member) drainDatanodes() error {
+func (m *member) drainDatanodes() {
 	var draining sync.WaitGroup
 	for _, d := range m.c.nodes.all() {
 		draining.Go(d.Drain)
 	}
 	draining.Wait()
-	return nil
 }
 
 func (m *member) drainTime() time.Duration {

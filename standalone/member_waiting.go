@@ -21,8 +21,9 @@ const (
 	completeWait = 20 * time.Second
 )
 
-// awaitCluster returns when clients can use the cluster through this machine.
-func (m *member) awaitCluster(ctx context.Context, isNew, nameChecked bool) error {
+// join takes the steps that need the other machines, and begins to watch the disks. It returns when clients can use the
+// cluster through this machine.
+func (m *member) join(ctx context.Context, isNew, nameChecked bool) error {
 	if !nameChecked {
 		if err := m.await(ctx, m.checkNameInCluster); err != nil {
 			return err

@@ -5,51 +5,12 @@ import (
 	"context"
 	"errors"
 	"net"
-	"time"
 
-	"github.com/mini-ozone/mini-ozone/datanode"
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
-	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
-
-// startOM starts the om of a store on several disks, and the gateway's client. Commands connect to this process rather
-// than to om, because this process handles the requests about disks and keeps its port when om is restarted.
-func (s *severalDisks) startOM(ctx context.Context) error {
-	c := s.c
-	key, err := fromAnyFolder(s.keyFolders(), func(dir string) ([]byte, error) {
-		if !c.Secure() {
-			return nil, nil
-		}
-		return adminkey.Read(c.adminKeyIn(dir))
-	})
-	if err != nil {
-		return err
-	}
-	listener, err := c.opts.Host.Network.Listen(cmp.Or(c.opts.Conf.String(omAddressKey), c.freePort()))
-	if err != nil {
-		return err
-	}
-	if s.om, err = startJournalOM(ctx, c, s.set, key); err != nil {
-		return errors.Join(err, listener.Close())
-	}
-	c.om = metadata{Submitter: s, heartbeats: datanode.OMsOf(s.om.client), address: listener.Addr().String(),
-		pages: s.om.pagesAddress, metrics: c.remoteMetrics(s.om.pagesAddress, adminkey.PagesToken(key))}
-	s.leader = s.om.client
-	s.openClient()
-	c.serve(listener, key, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
-	return nil
-}
-
-func (s *severalDisks) openClient() {
-	cfg := client.DefaultConfig()
-	cfg.OwnsOM, cfg.OMProgress = true, s.set.SlowProgress
-	cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
-	s.c.openClient(cfg)
-}
 
 // serve answers the calls that register adds, until the cluster closes.
 func (c *Cluster) serve(listener net.Listener, key []byte, register func(*rpc.Server)) {

@@ -1,12 +1,16 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
@@ -35,7 +39,7 @@ func (s *severalDisks) startStore(ctx context.Context) error {
 	if err := s.startOM(ctx); err != nil {
 		return err
 	}
-	c.onClose(s.stopDatanodes)
+	c.onClose(s.stopDatanodes) // also those that start later, when a disk is added
 	c.onClose(c.client.Close)
 	if err := s.startFirstDatanodes(ctx); err != nil {
 		return err
@@ -79,6 +83,41 @@ func (s *severalDisks) openDisks(ctx context.Context) error {
 	// A disk may have to take the tables, which are three times as large as the journal, or a new base.
 	s.reserve += 4 * journal
 	return err
+}
+
+// startOM starts the om of a store on several disks, and opens the port for commands. They connect to this process
+// rather than to om, because this process handles the requests about disks and keeps its port when om restarts.
+func (s *severalDisks) startOM(ctx context.Context) error {
+	c := s.c
+	key, err := fromAnyFolder(s.keyFolders(), func(dir string) ([]byte, error) {
+		if !c.Secure() {
+			return nil, nil
+		}
+		return adminkey.Read(c.adminKeyIn(dir))
+	})
+	if err != nil {
+		return err
+	}
+	listener, err := c.opts.Host.Network.Listen(cmp.Or(c.opts.Conf.String(omAddressKey), c.freePort()))
+	if err != nil {
+		return err
+	}
+	if s.om, err = startJournalOM(ctx, c, s.set, key); err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	c.om = metadata{Submitter: s, heartbeats: datanode.OMsOf(s.om.client), address: listener.Addr().String(),
+		pages: s.om.pagesAddress, metrics: c.remoteMetrics(s.om.pagesAddress, adminkey.PagesToken(key))}
+	s.leader = s.om.client
+	s.openClient() // the answers to commands need the client
+	c.serve(listener, key, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
+	return nil
+}
+
+func (s *severalDisks) openClient() {
+	cfg := client.DefaultConfig()
+	cfg.OwnsOM, cfg.OMProgress = true, s.set.SlowProgress
+	cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
+	s.c.openClient(cfg)
 }
 
 // startFirstDatanodes starts the datanodes, waits until om has heard from them, and writes their ids to the labels.

@@ -1,13 +1,19 @@
 package sim
 
 import (
+	"context"
 	"fmt"
-	"maps"
+	"io"
+	"math"
+	"net/http"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
@@ -33,6 +39,7 @@ func withMachines(t *testing.T, disks []int, test func(*assembly)) {
 			a.shareLine()
 		}
 		test(a)
+		a.checkAlive()
 	})
 }
 
@@ -69,14 +76,46 @@ func (a *assembly) wantAllObjects() {
 	}
 }
 
+// upload sends an encrypted object, and reports whether the store has acknowledged it.
+func (a *assembly) upload(path string, body io.Reader, size int) bool {
+	req, err := s3raw.NewRequest(context.Background(), http.MethodPut, "http://"+a.gateway+path, body,
+		"X-Amz-Server-Side-Encryption", "AES256")
+	if err != nil {
+		return false
+	}
+	req.ContentLength = int64(size)
+	a.root.Header(req, "UNSIGNED-PAYLOAD")
+	return s3raw.Read(a.http.Do(req)).Status == http.StatusOK
+}
+
+func (a *assembly) writeUntilFailure() {
+	for {
+		path, content := fmt.Sprint("/bucket/", len(a.written)), recipe{len(a.written), 5000}.content()
+		if !a.upload(path, strings.NewReader(content), len(content)) {
+			return
+		}
+		a.written[path] = content
+	}
+}
+
+// startAndCutPower lets the power fail between a millisecond and two seconds after a start, often before S3 is served.
+func (a *assembly) startAndCutPower() {
+	a.start(a.machineNames()...)
+	time.Sleep(time.Millisecond << a.rng.IntN(12))
+	a.cutPower(a.machineNames()...)
+}
+
 func TestServerSurvivesPowerCuts(t *testing.T) {
 	withEachLayout(t, func(a *assembly) {
+		a.startAndCutPower()
 		a.moveIn()
 		for range 1 + testenv.Cases(5) {
+			var writer sync.WaitGroup
+			writer.Go(a.writeUntilFailure)
+			time.Sleep(time.Duration(a.rng.Int64N(int64(100 * time.Millisecond))))
 			a.cutPower(a.machineNames()...)
-			a.start(a.machineNames()...)
-			time.Sleep(time.Millisecond << a.rng.IntN(12))
-			a.cutPower(a.machineNames()...) // during the start
+			writer.Wait()
+			a.startAndCutPower()
 			a.switchAllOn()
 			a.wantAllObjects()
 			a.write()
@@ -92,10 +131,20 @@ func TestFinalRestorePointHasTheLastUpload(t *testing.T) {
 		a.switchAllOn()
 		a.ok(a.root, "PUT /bucket", "")
 		a.awaitBackup(3 * time.Minute)
-		last := a.store("last", 100<<10)
+		body, sender := io.Pipe()
+		acknowledged := make(chan bool, 1)
+		go func() { acknowledged <- a.upload("/bucket/last", body, 1) }()
+		time.Sleep(time.Second)
+		time.AfterFunc(5*time.Second, func() { // the upload ends during the stop
+			_, err := sender.Write([]byte("x"))
+			sender.CloseWithError(err)
+		})
 		a.stopAll()
-		if got := v.tryPoint(v.points()); !maps.Equal(got, objects{"last": last}) {
-			a.violation("the final restore point has the objects %v", slices.Collect(maps.Keys(got)))
+		if !<-acknowledged {
+			a.violation("the stop has broken off an upload")
+		}
+		if _, isThere := v.tryPoint(v.points())["last"]; !isThere {
+			a.violation("the final restore point lacks the last upload")
 		}
 	})
 }
@@ -104,10 +153,15 @@ func TestFinalRestorePointHasTheLastUpload(t *testing.T) {
 func TestKilledOMIsReplaced(t *testing.T) {
 	withMachines(t, []int{4}, func(a *assembly) {
 		a.moveIn()
-		for range 3 {
+		disk := func() string { return filepath.Dir(a.running["node1"].boot.om.Load().dir) }
+		for failure := range 3 {
+			before := disk()
 			a.running["node1"].boot.om.Load().Kill()
 			a.write()
 			a.wantAllObjects()
+			if moved := disk() != before; moved != (failure > 0) {
+				a.t.Errorf("after failure %d, om has gone from %s to %s", failure+1, before, disk())
+			}
 		}
 	})
 }
@@ -118,6 +172,7 @@ func TestServerGrowsThroughAllLayouts(t *testing.T) {
 		a.moveIn()
 		a.stopAll()
 		a.addDisks("node1", 3, 1<<30)
+		a.startAndCutPower()
 		a.switchAllOn()
 		a.write()
 		time.Sleep(5 * time.Minute)
@@ -134,6 +189,7 @@ func TestServerGrowsThroughAllLayouts(t *testing.T) {
 		a.addDisks("node2", 2, 1<<30)
 		a.addDisks("node3", 2, 1<<30)
 		a.shareLine()
+		a.startAndCutPower()
 		a.switchAllOn()
 		a.write()
 		a.await("a machine may fail", 10*time.Minute, a.survivesAMachine)
@@ -150,8 +206,10 @@ func TestNewClusterWaitsForASecondCopyOfItsMetadata(t *testing.T) {
 		a.machines["node3"].noOM.Store(true)
 		a.start(a.machineNames()...)
 		time.Sleep(time.Minute)
-		if a.running["node1"].boot.store.Load() != nil {
-			a.violation("S3 is served while only one disk has the metadata")
+		for name, p := range a.running {
+			if p.boot.store.Load() != nil {
+				a.violation("%s serves S3 while only one disk has the metadata", name)
+			}
 		}
 		a.machines["node2"].noOM.Store(false)
 		a.moveIn()
@@ -179,6 +237,23 @@ func TestAbsentMachineIsNotRebuiltOnItsPeers(t *testing.T) {
 			}
 		})
 		a.wantAllObjects()
+	})
+}
+
+// With 4+2 on three machines, an absent machine leaves no spare shard. One rebuilt shard ends that danger.
+func TestAbsentMachineGetsOnlyOneShardRebuilt(t *testing.T) {
+	testenv.Slow(t)
+	withMachines(t, []int{3, 3, 3}, func(a *assembly) {
+		const shard = 1 << 20
+		a.switchAllOn()
+		a.createBucket(bucket.Bucket, "rs-4-2-1024k", 0)
+		a.store("large", 4*shard)
+		a.cutPower("node3")
+		before := a.usedBytes()
+		time.Sleep(5 * time.Minute)
+		if rebuilt := (a.usedBytes() - before) / shard; math.Round(rebuilt) != 1 {
+			a.violation("%.1f shards were rebuilt", rebuilt)
+		}
 	})
 }
 

@@ -244,6 +244,7 @@ func (c *cluster) mount(folder string) {
 
 // stopAll stops the running machines at the same time, as a shutdown of the site does.
 func (c *cluster) stopAll() {
+	c.checkAlive()
 	var stopping sync.WaitGroup
 	for name, p := range c.running {
 		stopping.Go(func() {

@@ -26,9 +26,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
 // newSite returns a cluster of one om, one gateway and some datanodes, none of which runs yet.
@@ -221,6 +223,10 @@ func (v *vault) restoreTo(c *cluster, at *place.Place, points []backup.Point, tr
 	}
 	c.dirs["om1"] = c.newDir()
 	o := restore.Options{Dir: c.dirs["om1"], ID: "om1", Points: points, Attacked: v.attacked, Progress: func(int) {}}
+	if keys, err := sse.ParseKeyring(point.Files[0].EncryptionKeys); err == nil {
+		o.Keyrings = append(o.Keyrings, keys)
+		c.changeGateway = func(cfg *s3g.Config) { cfg.ClusterKeys = keys }
+	}
 	for _, d := range c.disks {
 		usage, err := d.files.Usage("/")
 		v.must(err)

@@ -25,10 +25,14 @@ func (s *survey) findAbsentMachines() map[fleet.FailureDomain]bool {
 
 // barredMachines returns the machines that must not get a copy or shard of a container in place of a member. If that
 // member is in service on an absent machine, these are the machines that hold the container already. No machine is
-// barred if one more failed disk would lose the container.
+// barred if one more failed disk would lose the container, even after the orders that are running or planned.
 func (s *survey) barredMachines(c *evaluation.Container, member string) []fleet.FailureDomain {
 	n := s.datanodes[member]
-	if n.State != ompb.InService || !s.absent[n.Domain] || evaluation.Evaluate(*c).Spare < 1 {
+	if n.State != ompb.InService || !s.absent[n.Domain] {
+		return nil
+	}
+	underWay := s.arriving[c.Info.Id] + len(s.rebuilds[c.Info.Id])
+	if evaluation.Evaluate(*c).Spare+underWay < 1 {
 		return nil
 	}
 	return c.DomainsWithout(member)

@@ -111,6 +111,19 @@ func TestPurgeOfSnapshotsWaitsForForksAndIsRecorded(t *testing.T) {
 	}
 }
 
+func TestPurgeThatSparesASnapshotLeavesItComplete(t *testing.T) {
+	for _, prefix := range []string{"", "k"} {
+		m := undoMachine(t)
+		m.put("bkt", "k", 1)
+		m.must(createSnapshot("bkt", "s"))
+		m.put("bkt", "k", 2)
+		m.must(purge("bkt", prefix, false))
+		m.put("bkt", "new", 3)
+		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: atSnapshot("s"), Exact: true})
+		m.wantKeys("bkt", nil, "k 1")
+	}
+}
+
 // Between the periods of the key, the history has rows of noncurrent versions, which no state shows.
 func TestEveryStateOfAKeyWithALongHistory(t *testing.T) {
 	m := versionedMachine(t)

@@ -62,20 +62,23 @@ func (c Config) Place(address string) place.Options {
 
 // EncryptionKeys returns the keys of server-side encryption that the settings name, as the text of a key file. It
 // returns nil if there are none.
-func EncryptionKeys(c *conf.Config) ([]byte, error) {
-	keys, err := configuredKeys(c)
+func EncryptionKeys(c *conf.Config) ([]byte, error) { return ReadEncryptionKeys(c, os.ReadFile) }
+
+// ReadEncryptionKeys is like EncryptionKeys, and calls read for a key file.
+func ReadEncryptionKeys(c *conf.Config, read func(path string) ([]byte, error)) ([]byte, error) {
+	keys, err := configuredKeys(c, read)
 	if keys != nil && c.Bool("mini.s3g.kms.static") { // the default encryption of buckets may depend on it
 		keys = append(keys, "\n"+keyfile.ServesKMS+"\n"...)
 	}
 	return keys, err
 }
 
-func configuredKeys(c *conf.Config) ([]byte, error) {
+func configuredKeys(c *conf.Config, read func(path string) ([]byte, error)) ([]byte, error) {
 	if keys := c.String("ozone.s3g.sse.keys"); keys != "" {
 		return []byte(strings.NewReplacer(",", "\n", " ", "\n").Replace(keys) + "\n"), nil
 	}
 	if file := c.String("ozone.s3g.sse.key.file"); file != "" {
-		return os.ReadFile(file)
+		return read(file)
 	}
 	return nil, nil
 }

@@ -12,7 +12,8 @@ import (
 
 // Config holds the settings of the front end. internal/conf/settings.go describes those that have a key.
 type Config struct {
-	Network rpc.Network // on which the gateway listens, and connects to the other servers
+	// Network has the listeners, and the connections to other servers. Accepted connections must have CloseWrite.
+	Network rpc.Network
 
 	HTTPAddress string `conf:"ozone.s3g.http-address"` // port 0: any free port
 

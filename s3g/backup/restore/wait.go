@@ -20,7 +20,7 @@ import (
 // patience is how long the backup may be unreadable before "ozone backup wait" gives up.
 const patience = 30 * time.Second
 
-// Observer follows the steps of Wait.
+// Observer follows the steps of Wait. All fields are required.
 type Observer struct {
 	// Fetching is called twice a second while objects are fetched, with the bytes that are done and with all bytes.
 	Fetching func(done, all uint64)
