@@ -125,6 +125,7 @@ func TestServerSurvivesPowerCuts(t *testing.T) {
 }
 
 func TestFinalRestorePointHasTheLastUpload(t *testing.T) {
+	testenv.Slow(t)
 	withEachLayout(t, func(a *assembly) {
 		v := newVault(a.t, false)
 		a.backup = v.config()
@@ -201,6 +202,7 @@ func TestServerGrowsThroughAllLayouts(t *testing.T) {
 }
 
 func TestNewClusterWaitsForASecondCopyOfItsMetadata(t *testing.T) {
+	testenv.Slow(t)
 	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
 		a.machines["node2"].noOM.Store(true)
 		a.machines["node3"].noOM.Store(true)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
@@ -130,6 +131,7 @@ func TestDataMoveToAnAddedMachine(t *testing.T) {
 }
 
 func TestLastCopyIsRebuiltOnItsOwnMachine(t *testing.T) {
+	testenv.Slow(t)
 	withGrownServer(t, 3, func(c *cluster) {
 		c.await("a machine may fail", 10*time.Minute, c.survivesAMachine)
 		c.createBucket("copies", "none", 0)

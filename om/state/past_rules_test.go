@@ -118,9 +118,10 @@ func TestPurgeThatSparesASnapshotLeavesItComplete(t *testing.T) {
 		m.must(createSnapshot("bkt", "s"))
 		m.put("bkt", "k", 2)
 		m.must(purge("bkt", prefix, false))
-		m.put("bkt", "new", 3)
-		m.undo(&ompb.PlanUndo{Ref: ref("bkt"), At: atSnapshot("s"), Exact: true})
-		m.wantKeys("bkt", nil, "k 1")
+		if m.must(ompb.New(&ompb.ListSnapshots{Ref: ref("bkt")})).GetSnapshots().Snapshots[0].Incomplete {
+			t.Errorf("after a purge of %q, the snapshot is listed as incomplete", prefix)
+		}
+		m.wantKeys("bkt", atSnapshot("s"), "k 1")
 	}
 }
 
