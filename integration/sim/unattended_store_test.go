@@ -34,6 +34,7 @@ type layout struct {
 	machines, oms int
 	disks         int   // in all
 	capacity      int64 // of each disk
+	worksOnceADay bool  // even in the full form, because each skip makes its backup derive a key from the password
 }
 
 // unattendedStore is a store with a locked backup, whose clock can skip idle time.
@@ -160,8 +161,12 @@ func (s *unattendedStore) skip(d time.Duration) {
 // disconnectDatanodes closes the idle connections between datanodes. Their number is bounded, but takes months to reach
 // that bound, which would look like a leak.
 func (s *unattendedStore) disconnectDatanodes() {
-	for one := range s.disks {
-		for other := range s.disks {
+	hosts := slices.Collect(maps.Keys(s.disks))
+	if s.layout.machines > 1 {
+		hosts = s.machineNames()
+	}
+	for i, one := range hosts {
+		for _, other := range hosts[i:] {
 			s.net.Reset(one, other)
 		}
 	}

@@ -51,9 +51,9 @@ func TestUnattended(t *testing.T) {
 	for _, l := range []layout{
 		{name: "one disk", oms: 1, disks: 1, capacity: 64 << 20},
 		{name: "cluster", oms: 3, disks: 7, capacity: 32 << 20},
-		{name: "one folder", machines: 1, disks: 1, capacity: 80 << 20},
+		{name: "one folder", machines: 1, disks: 1, capacity: 80 << 20, worksOnceADay: true},
 		{name: "six disks", machines: 1, disks: 6, capacity: 56 << 20},
-		{name: "four machines", machines: 4, disks: 8, capacity: 56 << 20},
+		{name: "four machines", machines: 4, disks: 8, capacity: 56 << 20, worksOnceADay: true},
 	} {
 		t.Run(l.name, func(t *testing.T) {
 			simnet.Run(t, func(t *testing.T) {
@@ -82,7 +82,7 @@ func (s *season) moveIn() {
 	always := time.Duration(*days+absence) * day
 	s.excuse(always, "unpatched-build")          // after a plain "go test"
 	s.excuse(always, "too-few-metadata-backups") // a datanode keeps none on a disk of less than 1 GiB
-	if !isFullForm() {
+	if s.shift() == day {
 		s.excuse(always, "low-space") // one batch a day gives the forecast too few samples
 	}
 	for s.layout.oms == 1 && time.Since(s.began) < 10*time.Hour {
@@ -102,19 +102,23 @@ func (s *season) moveIn() {
 	s.endShift(day)
 }
 
+// shift returns the time from one batch of work to the next.
+func (s *season) shift() time.Duration {
+	if isFullForm() && !s.layout.worksOnceADay {
+		return 8 * time.Hour
+	}
+	return day
+}
+
 func (s *season) liveDay() {
 	s.strike()
 	s.apps.workDaily()
 	if s.today()%7 == 0 {
 		s.apps.rotateDumps()
 	}
-	shift := day
-	if isFullForm() {
-		shift = 8 * time.Hour
-	}
-	for range day / shift {
+	for range day / s.shift() {
 		s.apps.workShift()
-		s.endShift(shift)
+		s.endShift(s.shift())
 	}
 	if isFullForm() {
 		s.measure()
