@@ -225,7 +225,7 @@ func (s *season) leave() {
 // endShift waits for the backup and for all repairs, and then skips to the next multiple of the length of a shift.
 func (s *season) endShift(length time.Duration) {
 	for written, idle := time.Now(), false; !idle; {
-		s.skip(time.Minute)
+		s.passMinute()
 		status := s.watch()
 		saved := len(status.Jobs) == 1 && status.Jobs[0].Complete.After(written)
 		if !saved && time.Since(written) > backupLimit-time.Minute {
@@ -239,6 +239,16 @@ func (s *season) endShift(length time.Duration) {
 	s.disconnectDatanodes()
 	s.skip(length - time.Since(s.began)%length)
 	s.watch()
+}
+
+// passMinute lets the backup make its next round. On a machine, a skip would end the backup's lease, and only the second
+// round of a lease continues a chain, checks the repository and prunes it.
+func (s *season) passMinute() {
+	if s.layout.machines > 0 {
+		time.Sleep(time.Minute + 5*time.Second)
+	} else {
+		s.skip(time.Minute)
+	}
 }
 
 // isBeingRepaired reports whether the store can end a problem by itself now. The backup has all photos.
