@@ -67,7 +67,7 @@ print-%:
 
 # This is go test, with all failures repeated at the end.
 GOTEST := $(shell command -v gotestsum || echo go run gotest.tools/gotestsum@v1.13.0) --hide-summary skipped \
-  --jsonfile bin/test.json --post-run-command 'go run ./internal/testenv/reasons bin/test.json' -- -vet=off -timeout 30m
+  --jsonfile bin/test.json --post-run-command 'go run ./internal/testenv/reasons bin/test.json' -- -vet=off -timeout 60m
 # The race detector needs a C compiler.
 RACE := $(if $(CI)$(shell command -v cc),-race)
 export RAPID_SEED ?= 1

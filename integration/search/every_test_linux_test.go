@@ -93,3 +93,19 @@ func TestEndToEndTestsAreInItsPackages(t *testing.T) {
 		}
 	}
 }
+
+// A name selects a suite, and its log file.
+func TestSuitesHaveDifferentNames(t *testing.T) {
+	t.Chdir("../..")
+	packages, err := testedPackages(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	seen := map[string]bool{}
+	for _, s := range slices.Concat(fullSuites(packages), longSuites()) {
+		if seen[s.name] {
+			t.Errorf("two suites have the name %s", s.name)
+		}
+		seen[s.name] = true
+	}
+}

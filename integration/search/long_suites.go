@@ -44,7 +44,7 @@ func longSuites() []suite {
 			args: chaos("TestDatanodeLost", "-chaos.strict", "-chaos.lost=10737418240"), say: `FIGURE`},
 		{name: "kills", what: "random kill -9 under load, acknowledged writes lost", want: "0 in 2,000",
 			args: chaos("TestKills", "-chaos.kills=2000"), say: `operations|processes killed|violations`},
-		{name: "disks", what: "any two of four disks lost, every pair", want: "every byte read back, and rebuilt",
+		{name: "disk-pairs", what: "any two of four disks lost, every pair", want: "every byte read back, and rebuilt",
 			args: []string{"-run", "^TestAnyTwoOfFourDisks$", "./integration/disks", "-erasure.pairs"}, say: `losing`},
 		{name: "encoding", what: "an hour of all faults during erasure coding", want: "0 violations",
 			args: chaos("TestEncodingChaos", "-chaos.duration=1h"), say: `operations|faults  |stored|violations`},
