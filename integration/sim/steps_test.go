@@ -50,7 +50,8 @@ func (e *episode) aimAt(s step) {
 		}})
 	}
 	if e.hits[s.name] == 0 && !e.t.Failed() {
-		e.t.Errorf("the episode proves too little: no fault has struck while %s", s.name)
+		// The episode goes on, because the bug that has removed the step may also lose data.
+		e.t.Cleanup(func() { e.t.Errorf("the episode proves too little: no fault has struck while %s", s.name) })
 	}
 }
 
