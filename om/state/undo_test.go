@@ -7,10 +7,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rs/zerolog"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -135,7 +138,15 @@ func TestNewUserDoesNotGetDeletedBuckets(t *testing.T) {
 func TestPastOfALockFile(t *testing.T) {
 	testenv.WithoutRace(t) // with it, sync.Pool drops what it is given, so the number of allocations says nothing
 	const versions = 1000
-	m := undoMachine(t)
+	// All rows stay in one memtable. Otherwise the count would depend on whether badger has flushed them to a table yet.
+	db, err := table.Open(t.TempDir(), table.Options{Log: zerolog.Nop(), MemTableSize: 32 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	m := newMachine(t, db)
+	m.must(&ompb.Request{Op: &ompb.Request_InitCluster{InitCluster: &ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}}})
+	m.must(configureHistory(time.Hour))
 	m.put("bkt", "other", 1)
 	points := []*ompb.At{m.thisState()}
 	m.put("bkt", "lock", 2)
