@@ -32,6 +32,16 @@ type answers struct {
 	silent map[string]bool // by the id of the server
 }
 
+// silentServers returns the ids of the servers that have not answered.
+func (a answers) silentServers() (ids []string) {
+	for id, silent := range a.silent {
+		if silent {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // mayFail returns how many disks, machines and racks may fail now, and what the servers have answered.
 func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, answers, error) {
 	began := time.Now()

@@ -9,6 +9,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/status"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/usage"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -97,20 +98,36 @@ func (g gauges) machine() {
 
 func (g gauges) datanodes() {
 	for _, h := range []fleet.Health{fleet.Healthy, fleet.Stale, fleet.Dead} {
-		g.add("datanodes", "Datanodes by health.", prometheus.Labels{"health": string(h)}, func() float64 {
-			n := 0
-			for _, st := range g.view.Nodes() {
-				if st.Health == h {
-					n++
-				}
-			}
-			return float64(n)
-		})
+		g.add("datanodes", "Datanodes by health.", prometheus.Labels{"health": string(h)},
+			func() float64 { return float64(g.countDatanodes(h)) })
 	}
 	g.ofLeader("open_containers", "Containers that take new blocks (leader).", nil,
 		func(t *leaderState) int { return t.blocks.OpenContainers() })
 	g.ofLeader("pending_orders", "Orders that datanodes have not reported done (leader).", nil,
 		func(t *leaderState) int { return t.orders.Count() })
+}
+
+// countDatanodes returns how many datanodes have a health. That includes the datanodes in service that have sent no
+// heartbeat since this om started.
+func (g gauges) countDatanodes(h fleet.Health) (count int) {
+	known := map[string]bool{}
+	for _, n := range g.view.Nodes() {
+		known[n.ID] = true
+	}
+	_ = g.node.View(func(tx *table.Txn) error { // om ends if it cannot read its tables
+		for _, n := range table.Nodes.Scan(tx, nil, nil) {
+			if n.State() == ompb.InService {
+				known[n.Node.Id] = true
+			}
+		}
+		return nil
+	})
+	for id := range known {
+		if g.view.Health(id) == h {
+			count++
+		}
+	}
+	return count
 }
 
 // redundancy adds the metrics of the replication manager. They are as of its last round.

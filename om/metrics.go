@@ -1,11 +1,16 @@
 package om
 
 import (
+	"bytes"
+	"context"
 	"reflect"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/expfmt"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -87,3 +92,18 @@ func opName(req *ompb.Request) string {
 
 // Metrics returns the metrics of this om.
 func (s *Server) Metrics() prometheus.Gatherer { return s.metrics.registry }
+
+// exportMetrics returns the metrics in the text format of Prometheus, so that every machine of a cluster can show them.
+func (s *Server) exportMetrics(context.Context, *emptypb.Empty) (*wrapperspb.BytesValue, error) {
+	families, err := s.metrics.registry.Gather()
+	if err != nil {
+		return nil, err
+	}
+	var text bytes.Buffer
+	for _, family := range families {
+		if _, err := expfmt.MetricFamilyToText(&text, family); err != nil {
+			return nil, err
+		}
+	}
+	return wrapperspb.Bytes(text.Bytes()), nil
+}

@@ -46,6 +46,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Now:          time.Now(),
 		OutOf:        map[string]bool{},
 		Silent:       answered.silent,
+		Refusal:      t.blocks.CheckUploads(answered.silentServers()),
 		Offsets:      map[string]time.Duration{},
 		Replicas:     s.view.Copies(s.cfg.Blocks.Replication),
 		Least:        s.leastReplicas(),

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
@@ -15,7 +17,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
-	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
@@ -154,7 +155,7 @@ func (m *member) connect() (err error) {
 	m.om = &memberOM{m: m, id: m.role.OMOn(m.Self.Host), log: c.log("om")}
 	c.om = metadata{Submitter: m.leader, heartbeats: datanode.OMsOf(m.leader), group: m.role.Settings(m.Line),
 		address: m.Self.Address(machines.GreetingPort), pages: m.om.pagesAddress,
-		metrics: c.remoteMetrics(m.om.pagesAddress, adminkey.PagesToken(m.AdminKey))}
+		metrics: prometheus.GathererFunc(m.metricsOfOMs)}
 	cfg := client.DefaultConfig()
 	cfg.OMProgress = m.leader.SlowProgress
 	c.openClient(cfg)

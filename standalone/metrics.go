@@ -1,23 +1,27 @@
 package standalone
 
 import (
+	"bytes"
 	"context"
 	"maps"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
 // metrics returns the metrics of om and the datanodes, which the gateway shows with its own.
 func (c *Cluster) metrics() prometheus.Gatherers {
-	return prometheus.Gatherers{named("om", c.om.metrics), prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+	return prometheus.Gatherers{c.om.metrics, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		var all prometheus.Gatherers
 		for _, d := range c.nodes.all() {
 			all = append(all, named(d.name, d.Metrics()))
@@ -26,28 +30,48 @@ func (c *Cluster) metrics() prometheus.Gatherers {
 	})}
 }
 
-// remoteMetrics returns the metrics that another process serves. The result is empty while that
-// process does not answer.
-func (c *Cluster) remoteMetrics(address func() string, token string) prometheus.Gatherer {
-	dial := func(ctx context.Context, _, to string) (net.Conn, error) { return c.opts.Host.Network.Dial(ctx, to) }
-	transport := &http.Transport{DialContext: dial, DisableKeepAlives: true}
-	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second) // om may wait for a silent disk
-		defer cancel()
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, pages(address())+"/metrics", nil)
-		if err != nil {
-			return nil, err
-		}
-		req.Header.Set("Authorization", "Bearer "+token)
-		resp, err := transport.RoundTrip(req)
-		if err != nil {
-			return nil, nil
-		}
-		defer resp.Body.Close()
-		parser := expfmt.NewTextParser(model.UTF8Validation)
-		families, err := parser.TextToMetricFamilies(resp.Body)
-		return slices.Collect(maps.Values(families)), err
-	})
+// metricsTimeout is how long an om may take for its metrics. It may have to wait for a silent disk.
+const metricsTimeout = 5 * time.Second
+
+// metricsOfOM returns the metrics of the om at an RPC address, and nothing if that om does not answer.
+func (c *Cluster) metricsOfOM(address string, adminKey []byte) ([]*dto.MetricFamily, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), metricsTimeout)
+	defer cancel()
+	om := rpc.NewClient(address, rpc.ClientOptions{Key: adminKey, Dial: c.opts.Host.Network.Dial, Conns: 1})
+	defer om.Close()
+	text := &wrapperspb.BytesValue{}
+	if om.Call(ctx, "om.Metrics", &emptypb.Empty{}, text) != nil {
+		return nil, nil
+	}
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(text.Value))
+	return slices.Collect(maps.Values(families)), err
+}
+
+// metrics returns the metrics of whichever om runs at the time.
+func (p *journalOM) metrics(adminKey []byte) prometheus.GathererFunc {
+	return func() ([]*dto.MetricFamily, error) {
+		p.mu.Lock()
+		address := p.address
+		p.mu.Unlock()
+		return p.c.metricsOfOM(address, adminKey)
+	}
+}
+
+// metricsOfOMs returns the metrics of all oms of the cluster. Only the leader knows the health of the store, and
+// Prometheus may ask any machine.
+func (m *member) metricsOfOMs() ([]*dto.MetricFamily, error) {
+	all := make(prometheus.Gatherers, len(m.role.OMs))
+	var asking sync.WaitGroup
+	for i, address := range m.role.OMAddresses(m.Line) {
+		asking.Go(func() {
+			families, err := m.c.metricsOfOM(address, m.AdminKey)
+			answer := func() ([]*dto.MetricFamily, error) { return families, err }
+			all[i] = named(m.role.OMs[i].ID, prometheus.GathererFunc(answer))
+		})
+	}
+	asking.Wait()
+	return all.Gather()
 }
 
 // named returns the metrics of one server with its name in the label "server", because several servers

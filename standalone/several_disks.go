@@ -106,7 +106,7 @@ func (s *severalDisks) startOM(ctx context.Context) error {
 		return errors.Join(err, listener.Close())
 	}
 	c.om = metadata{Submitter: s, heartbeats: datanode.OMsOf(s.om.client), address: listener.Addr().String(),
-		pages: s.om.pagesAddress, metrics: c.remoteMetrics(s.om.pagesAddress, adminkey.PagesToken(key))}
+		pages: s.om.pagesAddress, metrics: named("om", s.om.metrics(key))}
 	s.leader = s.om.client
 	s.openClient() // the answers to commands need the client
 	c.serve(listener, key, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })

@@ -292,13 +292,19 @@ func (a *allocator) pick(r allocRequest) ([]*commonpb.Node, error) {
 		fleet.Request{Want: r.factor, Min: a.leastNodes(r), Exclude: r.excludedNodes, Room: a.cfg.MinFree})
 }
 
-func (a *allocator) create(ctx context.Context, r allocRequest) error {
+// pickSafe is like pick, but fails if blocks on these datanodes would depend on one machine although they must not.
+func (a *allocator) pickSafe(r allocRequest) ([]*commonpb.Node, error) {
 	nodes, err := a.pick(r)
+	if err == nil && a.leastAcks(r, nodes) > len(nodes) {
+		return nil, a.explainOneMachine(r)
+	}
+	return nodes, err
+}
+
+func (a *allocator) create(ctx context.Context, r allocRequest) error {
+	nodes, err := a.pickSafe(r)
 	if err != nil {
 		return err
-	}
-	if a.leastAcks(r, nodes) > len(nodes) {
-		return a.explainOneMachine(r)
 	}
 	ids := make([]string, len(nodes))
 	for i, n := range nodes {
@@ -318,18 +324,27 @@ func (a *allocator) create(ctx context.Context, r allocRequest) error {
 // Allocate leases blocks. If the term has only just begun, or no datanode is healthy, it waits
 // up to Config.AllocateWait for heartbeats instead of failing or settling for fewer replicas.
 func (m *Manager) Allocate(ctx context.Context, req *ompb.AllocateBlocks) (*ompb.BlockLeases, error) {
-	r, err := m.alloc.parse(req)
+	r, err := m.parse(req)
 	if err != nil {
 		return nil, err
-	}
-	r.small, r.wanted = req.Small, m.alloc.wantedScheme(r)
-	if r.wanted.Shards() > 0 && r.replication == ompb.ReplicationOne { // small blocks must be as safe as large ones
-		r.factor, r.min, r.replication = 3, m.cfg.LeastReplicas(3), ompb.ReplicationThree
 	}
 	if err := m.awaitNodes(ctx, r); err != nil {
 		return nil, err
 	}
 	return m.alloc.lease(ctx, r)
+}
+
+// parse validates a request, and resolves its scheme.
+func (m *Manager) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
+	r, err := m.alloc.parse(req)
+	if err != nil {
+		return r, err
+	}
+	r.small, r.wanted = req.Small, m.alloc.wantedScheme(r)
+	if r.wanted.Shards() > 0 && r.replication == ompb.ReplicationOne { // small blocks must be as safe as large ones
+		r.factor, r.min, r.replication = 3, m.cfg.LeastReplicas(3), ompb.ReplicationThree
+	}
+	return r, nil
 }
 
 // wideWait is how long after the beginning of a term allocations wait for the datanodes of a full stripe, if there are

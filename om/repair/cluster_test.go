@@ -77,7 +77,8 @@ func (c *cluster) addDisk(machine string) *disk {
 		capacity: 10 << 30, replicas: map[uint64]*replica{}, shards: map[shardKey]*shard{}, written: map[shardKey]uint64{},
 	}
 	c.disks = append(c.disks, d)
-	c.reg.Put(&ompb.NodeInfo{Node: d.node})
+	d.registeredNs = c.now.UnixNano()
+	c.reg.Put(&ompb.NodeInfo{Node: d.node, RegisteredNs: d.registeredNs})
 	return d
 }
 
@@ -104,7 +105,7 @@ func (c *cluster) elect() {
 	c.repl.loadContainer, c.repl.catalog, c.repl.now, c.repl.intn = c.one, c.audit, now, c.rand.IntN
 	c.repl.RunSoon()
 	for _, d := range c.disks {
-		c.reg.Put(&ompb.NodeInfo{Node: d.node, OpState: string(c.states[d.node.Id])})
+		c.reg.Put(&ompb.NodeInfo{Node: d.node, RegisteredNs: d.registeredNs, OpState: string(c.states[d.node.Id])})
 	}
 }
 

@@ -29,6 +29,8 @@ type disk struct {
 	lost   blockSet // of the last order
 	done   []uint64
 	failed []*dnpb.OrderFailure
+
+	registeredNs int64
 }
 
 type replica struct{ blocks, quarantined blockSet }

@@ -259,7 +259,8 @@ func (p *plan) target(c evaluation.Container, a evaluation.Action, bytes uint64)
 	var candidates []fleet.Candidate
 	for _, n := range p.targets {
 		if p.spare(n) >= max(bytes, 1) && p.free(c, n.ID) && p.room(n.ID, "", 1) &&
-			!slices.Contains(barred, n.Domain) && (!a.Safer || fleet.Safer(others, n.Domain)) {
+			!slices.Contains(barred, n.Domain) && (!a.Safer || fleet.Safer(others, n.Domain)) &&
+			!p.takesNeededRoom(&c, a, n.ID, bytes) {
 			candidates = append(candidates, n)
 		}
 	}

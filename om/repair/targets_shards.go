@@ -169,8 +169,9 @@ func (p *plan) shardTarget(c *evaluation.Container, a evaluation.Action) string 
 		}
 	}
 	barred := p.barredMachines(c, a.Replaces)
-	spares := slices.DeleteFunc(p.spares(c, !c.Shards[a.Shard].Sound()),
-		func(n fleet.Candidate) bool { return slices.Contains(barred, n.Domain) })
+	spares := slices.DeleteFunc(p.spares(c, !c.Shards[a.Shard].Sound()), func(n fleet.Candidate) bool {
+		return slices.Contains(barred, n.Domain) || p.takesNeededRoom(c, a, n.ID, c.RebuildBytes())
+	})
 	chosen := fleet.Spread(spares, 1, others, c.Scheme().Parity, p.intn)
 	if len(chosen) == 0 ||
 		(a.Safer && c.Exposure(append(others, chosen[0].Domain)) >= c.Exposure(c.DomainsWithout(""))) {

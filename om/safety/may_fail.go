@@ -86,7 +86,28 @@ func (x *index) summary(s *ompb.Safety) string {
 	if s.Data != nil && !proto.Equal(s.Data, s.Store) {
 		summary += " The data alone would survive the loss of any " + describe(s.Data) + "."
 	}
+	switch {
+	case s.Store.Disks > 0 && x.uploadsDependOnOne(x.disks):
+		summary += " The loss of 1 disk can stop uploads."
+	case s.Store.Machines > 0 && x.uploadsDependOnOne(x.machines):
+		summary += " The loss of 1 machine can stop uploads."
+	}
 	return summary
+}
+
+// uploadsDependOnOne reports whether the loss of one of the failure domains with a datanode would cause an outage.
+func (x *index) uploadsDependOnOne(d domains) bool {
+	members := map[int][]int{}
+	for server, domain := range d {
+		members[domain] = append(members[domain], server)
+	}
+	isDatanode := func(i int) bool { return x.Servers[i].Kind == Datanode }
+	for _, servers := range members {
+		if slices.ContainsFunc(servers, isDatanode) && len(x.outages(servers)) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // weakness says why the failure of one disk can destroy one of the groups.

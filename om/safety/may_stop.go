@@ -56,6 +56,11 @@ func (x *index) objections(stopped []int) (reasons []string) {
 		reasons = append(reasons, fmt.Sprintf("The metadata needs %s, and would have %d.",
 			english.Plural(x.Metadata.Need, "current copy", "current copies"), x.remaining(x.Metadata, stopped)))
 	}
+	return append(reasons, x.outages(stopped)...)
+}
+
+// outages returns which requests would fail without some servers, although nothing would be lost.
+func (x *index) outages(stopped []int) (reasons []string) {
 	for _, service := range x.Services {
 		service.Need = x.needWithout(service, stopped)
 		if x.dependsOn(service.Group, stopped) || (service.AcrossMachines && x.leavesOneMachine(service, stopped)) {

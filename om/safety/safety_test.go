@@ -228,6 +228,20 @@ func TestWritesAcrossMachinesNeedTwoWithRoom(t *testing.T) {
 	}
 }
 
+func TestSummarySaysWhetherOneLossStopsUploads(t *testing.T) {
+	for roomy, want := range map[string]string{
+		"dn0 dn1": "1 disk can stop uploads.", "dn0 dn3 dn1 dn4": "1 machine can stop uploads.", "dn0 dn1 dn2": "",
+	} {
+		c := threeMachines()
+		c.Services = []Service{{Group: Group{GoodCopies(strings.Fields(roomy)), 2, 2}, AcrossMachines: true}}
+		summary := c.MayFail().Summary
+		_, got, _ := strings.Cut(summary, " The loss of ")
+		if got != want {
+			t.Errorf("with room on %s: %s", roomy, summary)
+		}
+	}
+}
+
 func TestDiskWithTheBackupIsNeededDuringARestore(t *testing.T) {
 	c := threeMachines()
 	c.Data = append(c.Data, Group{GoodCopies([]string{"backup"}), 1, 1})

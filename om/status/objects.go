@@ -1,11 +1,13 @@
 package status
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -116,6 +118,8 @@ func writable(f *Facts) *ompb.Problem {
 	gets, accept := english.Plural(f.Replicas, "copy", "copies"), plural(usable, f.holder())
 	action := f.choose("Start datanodes, or add new ones.", "Mount or replace lost disks, or add new ones.")
 	switch {
+	case f.Refusal != nil && (usable >= f.Replicas || (usable >= f.Least && full == 0)):
+		return refusedUploads(f, withoutRoom)
 	case usable >= f.Replicas:
 		return nil
 	case usable >= f.Least && full == 0:
@@ -143,6 +147,18 @@ func writable(f *Facts) *ompb.Problem {
 	return problem("safe-mode", ompb.Problem_ERROR, "New objects cannot be stored",
 		fmt.Sprintf("The store is in safe mode: each object should get %s, but %s can accept data.", gets, accept),
 		action, nil)
+}
+
+// refusedUploads reports that uploads fail although enough datanodes have room for the copies of an object. These
+// datanodes may be on one machine, or too few for the parity of the scheme.
+func refusedUploads(f *Facts, withoutRoom []string) *ompb.Problem {
+	meaning := fmt.Sprintf("Uploads fail: %s.", ozerr.ToProto(f.Refusal).GetMessage())
+	if errors.Is(f.Refusal, ozerr.DiskFull) {
+		return problem("store-full", ompb.Problem_ERROR, "The store is full", meaning, f.makeRoom(), withoutRoom)
+	}
+	action := f.choose(`Start the machines that are down, and mount their disks. "ozone admin datanode recommission `+
+		`HOST" puts a machine back into service.`, "Mount or replace lost disks, or add new ones.")
+	return problem("safe-mode", ompb.Problem_ERROR, "New objects cannot be stored", meaning, action, nil)
 }
 
 // workingDisks describes the disks of a datanode that have not failed.

@@ -26,6 +26,7 @@ type Facts struct {
 	Unused      error                   // why the datanodes do not follow this metadata, and what to do
 	OutOf       map[string]bool         // datanodes that an administrator took out of service
 	Silent      map[string]bool         // datanodes that have not answered just now
+	Refusal     error                   // why an upload would get no blocks now
 	Replicas    int                     // copies that new blocks get
 	Least       int                     // copies that a write needs at least
 	MinFree     uint64                  // bytes that a datanode needs for new blocks
