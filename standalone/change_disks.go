@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -28,28 +29,83 @@ func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error
 	if err := s.welcomeBack(ctx); err != nil { // if this ran after a removal, it would undo the removal
 		return err
 	}
-	members, add := s.members(), filepath.Clean(op.Add)
-	old := slices.IndexFunc(members, func(d disks.Info) bool {
-		return d.ID == op.Remove || d.Path == filepath.Clean(op.Remove)
-	})
-	if old < 0 && op.Remove != "" {
-		return ozerr.New(ozerr.InvalidArgument, `%s is no disk of this store; "ozone admin disk list" shows them`,
-			op.Remove)
+	add := op.Add
+	if add != "" {
+		add = filepath.Clean(add)
 	}
-	if old >= 0 && members[old].ID != op.Remove && sharesPath(members[old], members) {
-		return ozerr.New(ozerr.InvalidArgument, `several disks were last seen at %s; name one by its id, which `+
-			`"ozone admin disk list" shows`, op.Remove)
+	if op.Remove == "" {
+		return s.addDisk(ctx, add, op.Force)
 	}
-	if op.Add != "" {
-		inUse := slices.ContainsFunc(members, func(d disks.Info) bool { return d.Path == add && d.Trouble == nil })
-		if inUse && old >= 0 {
-			return ozerr.New(ozerr.InvalidRequest, "%s is in use and works; name the folder of the new disk", add)
-		}
-		if err := s.addDisk(ctx, add, op.Force); err != nil || old < 0 || members[old].Path == add {
+	old, err := s.findMember(op.Remove)
+	if err != nil {
+		return err
+	}
+	if err := s.checkRemovable(ctx, old, add); err != nil {
+		return err
+	}
+	if add != "" {
+		if err := s.addDisk(ctx, add, op.Force); err != nil || add == old.Path {
 			return err
 		}
 	}
-	return s.removeDisk(ctx, members[old])
+	return s.removeDisk(ctx, old)
+}
+
+// findMember returns the disk that an operator has named by its id or its folder.
+func (s *diskStore) findMember(name string) (disks.Info, error) {
+	found := slices.DeleteFunc(s.members(),
+		func(d disks.Info) bool { return d.ID != name && d.Path != filepath.Clean(name) })
+	switch len(found) {
+	case 0:
+		return disks.Info{}, ozerr.New(ozerr.InvalidArgument,
+			`%s is no disk of this store; "ozone admin disk list" shows them`, name)
+	case 1:
+		return found[0], nil
+	}
+	return disks.Info{}, ozerr.New(ozerr.InvalidArgument, `several disks were last seen at %s; name one by its id, `+
+		`which "ozone admin disk list" shows`, name)
+}
+
+// checkRemovable returns an error unless the store can do without a disk once it has the folder replacement, which may
+// be "". The check comes before any change, so that a refused command can be repeated.
+func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, replacement string) error {
+	nodes, err := s.c.client.ListNodes(ctx)
+	if err != nil {
+		return err
+	}
+	var staying []string
+	for _, d := range s.members() {
+		if d.Path == replacement && d.Trouble == nil {
+			return ozerr.New(ozerr.InvalidRequest, "%s is in use and works; name the folder of the new disk. "+
+				"If the new disk has joined the store already, run: ozone admin disk remove %s", replacement, old.Path)
+		}
+		if d.ID != old.ID && d.Path != replacement && !leaving(d, nodes) {
+			staying = append(staying, d.Path)
+		}
+	}
+	if replacement != "" {
+		staying = append(staying, replacement)
+	}
+	if err := s.set.CheckEnough(len(staying)); err != nil {
+		return err
+	}
+	isNamed := func(path string) bool { return slices.Contains(s.folders(), path) }
+	if !slices.ContainsFunc(staying, isNamed) { // no start would find a label
+		return errLastNamed(old.Path, staying, replacement)
+	}
+	return nil
+}
+
+// errLastNamed refuses to remove the last disk of the command line. A replacement that is named there joins at the
+// start, so the advice names the replacement only if no other disk stays.
+func errLastNamed(old string, staying []string, replacement string) error {
+	then := "repeat the command"
+	others := slices.DeleteFunc(staying, func(path string) bool { return path == replacement })
+	if len(others) == 0 {
+		others, then = []string{replacement}, "run: ozone admin disk remove "+old
+	}
+	return ozerr.New(ozerr.InvalidRequest, "%s stays, because the command line of the server names no other disk. "+
+		"Nothing was changed. Restart the server with the folders %[1]s %s, then %s", old, strings.Join(others, " "), then)
 }
 
 func (s *diskStore) members() []disks.Info {
@@ -109,14 +165,6 @@ func (s *diskStore) removeDisk(ctx context.Context, old disks.Info) error {
 	nodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
 		return err
-	}
-	staying := slices.DeleteFunc(s.members(), func(d disks.Info) bool { return d.ID == old.ID || leaving(d, nodes) })
-	if err := s.set.CheckEnough(len(staying)); err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(staying, func(d disks.Info) bool { return !d.Added }) { // no start would find a label
-		return ozerr.New(ozerr.InvalidRequest, "%s stays, because the command line of the server names no other disk. "+
-			`Restart it with the folders that "ozone admin disk list" shows, then remove the disk`, old.Path)
 	}
 	if old.Trouble != nil || len(nodesOf(old, nodes)) == 0 {
 		return s.set.Remove(ctx, old.ID)

@@ -56,7 +56,7 @@ type diskServers struct {
 // diskOptions returns the options of the disks that all layouts share.
 func (s *diskStore) diskOptions() disks.Options {
 	o := s.c.opts
-	return disks.Options{Paths: o.DataDirs, Files: o.Host.Files, Fstab: o.fstab, Log: o.Log}
+	return disks.Options{Paths: o.DataDirs, Files: o.Host.Files, Fstab: o.Host.Fstab, Log: o.Log}
 }
 
 // openSet locks the folders, identifies the disks by their labels, and gives each disk the key files.

@@ -21,6 +21,8 @@ type Host struct {
 	// Files holds the files of the datanodes, and reports the space of the disks. Labels, keys, the journal and om's
 	// tables are always files of the operating system.
 	Files vfs.FS
+	// Fstab is the path of the file that lists the file systems which should be mounted.
+	Fstab string
 	// Name and BootID identify the machine.
 	Name, BootID string
 	// LaunchOM starts om's process. It has no default, and only a store with one folder can do without. See OMCommand.

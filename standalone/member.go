@@ -42,6 +42,7 @@ type member struct {
 	om      *memberOM
 	started atomic.Bool // the disks can be managed
 
+	whyNotServing atomic.Pointer[error] // see checkMayServe
 	lastStopCheck stopCheck
 
 	portsMu sync.Mutex

@@ -24,7 +24,7 @@ func (m *member) foundCluster(ctx context.Context, onDisks disks.Findings) (role
 		return nil, errLacksDisk(onDisks.Absent[0])
 	}
 	own := m.c.opts
-	alone := newCluster(Options{Host: own.Host, Conf: m.given, Log: own.Log, fstab: own.fstab})
+	alone := newCluster(Options{Host: own.Host, Conf: m.given, Log: own.Log})
 	if err := alone.opts.Conf.Set(omAddressKey, m.c.freePort(), conf.SourceDefault); err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func (m *member) meet(ctx context.Context, found disks.Findings) (machines.Decis
 
 func (m *member) publish(found disks.Findings, keys map[string][]byte) {
 	own := machines.Greeting{Host: m.Self.Host, Line: m.Line, Cluster: found.Cluster, Role: found.Role, Keys: keys,
-		MarkedNew: found.MarkedNew, Nearby: found.Nearby}
+		MarkedNew: found.MarkedNew, Nearby: found.Nearby, HTTPS: m.given.String("mini.s3g.tls.cert.file") != ""}
 	if len(found.WithData) > 0 {
 		own.Data = found.WithData[0]
 	}

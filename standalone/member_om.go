@@ -32,9 +32,10 @@ type memberOM struct {
 	id  string // "" if this machine has no om
 	log zerolog.Logger
 
-	preferred *disks.Disk                // Options.TablesDir; nil if there was no usable one at the start
-	disk      atomic.Pointer[disks.Disk] // with the om's directory
-	leaving   atomic.Pointer[disks.Disk] // see vacate
+	preferred  *metadataFolder
+	considered []*disks.Disk              // the disks that were usable when the om got its disk
+	disk       atomic.Pointer[disks.Disk] // with the om's directory
+	leaving    atomic.Pointer[disks.Disk] // see vacate
 }
 
 // omDir returns the directory of an om on a disk.
@@ -42,11 +43,13 @@ func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
 
 // keepRunning restarts the om whenever it exits, until ctx is done.
 func (p *memberOM) keepRunning(ctx context.Context) {
-	p.preferred = p.m.c.metadataFolder(ctx, p.m.set)
+	p.preferred = p.m.c.metadataFolder(p.m.set)
+	p.preferred.awaitMount(ctx, p.log)
 	var next *disks.Disk
 	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
 		began, err := time.Now(), errNoDisk
-		if disk := cmp.Or(next, p.lastJoined(ctx), p.forNewDirectory("")); disk != nil {
+		p.considered = p.usable(ctx)
+		if disk := cmp.Or(next, p.lastJoined(ctx), p.forNewDirectory(ctx, "")); disk != nil {
 			next, err = p.run(ctx, disk)
 		}
 		if time.Since(began) > longestPause || next != nil {
@@ -83,7 +86,7 @@ func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (next *disks.Disk,
 
 func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
 	c, keys := p.m.c, disk
-	if disk == p.preferred {
+	if disk == p.preferred.disk {
 		if keys = p.m.set.Roomiest(""); keys == nil {
 			return nil, errNoDisk
 		}
@@ -103,17 +106,16 @@ func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
 // Invariant: a directory with metadata is left or deleted only while all three oms keep up.
 func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, error) {
 	var tidied []*disks.Disk
-	known := p.usable()
 	for range ticks.Every(ctx, watchInterval) {
 		if err := disk.Ended(); err != nil {
 			return nil, fmt.Errorf("the disk of the metadata is lost: %w", err)
 		}
-		target, usable := p.target(disk), p.usable()
+		target, usable := p.target(ctx, disk), p.usable(ctx)
 		if target == disk && slices.Equal(tidied, usable) {
 			continue
 		}
 		if !p.m.allOMsKeepUp(ctx) {
-			if last := p.lastJoined(ctx); last != nil && !slices.Contains(known, last) {
+			if last := p.lastJoined(ctx); last != nil && !slices.Contains(p.considered, last) {
 				return last, nil // the disk with the metadata was mounted late
 			}
 			continue
@@ -130,25 +132,23 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 }
 
 // usable returns the disks on which the om can have its directory.
-func (p *memberOM) usable() []*disks.Disk {
+func (p *memberOM) usable(ctx context.Context) []*disks.Disk {
 	list := p.m.set.InUse()
-	if p.preferred != nil && p.preferred.Trouble() == nil {
-		list = append(list, p.preferred)
+	if preferred := p.preferred.usable(ctx); preferred != nil {
+		list = append(list, preferred)
 	}
 	return list
 }
 
 // forNewDirectory returns the best disk for an empty directory, if possible not the one at the path avoid, or nil.
-func (p *memberOM) forNewDirectory(avoid string) *disks.Disk {
-	if slices.Contains(p.usable(), p.preferred) {
-		return p.preferred
-	}
-	return p.m.set.Roomiest(avoid)
+func (p *memberOM) forNewDirectory(ctx context.Context, avoid string) *disks.Disk {
+	return cmp.Or(p.preferred.usable(ctx), p.m.set.Roomiest(avoid))
 }
 
 // target returns the disk to which the om should move, or its present disk.
-func (p *memberOM) target(disk *disks.Disk) *disks.Disk {
-	if other := p.forNewDirectory(disk.Path); other != nil && (other == p.preferred || disk == p.leaving.Load()) {
+func (p *memberOM) target(ctx context.Context, disk *disks.Disk) *disks.Disk {
+	other := p.forNewDirectory(ctx, disk.Path)
+	if other != nil && (other == p.preferred.disk || disk == p.leaving.Load()) {
 		return other
 	}
 	return disk
@@ -157,7 +157,7 @@ func (p *memberOM) target(disk *disks.Disk) *disks.Disk {
 // lastJoined returns the disk whose directory has joined the group last, or nil if no disk has metadata.
 func (p *memberOM) lastJoined(ctx context.Context) (last *disks.Disk) {
 	var latest time.Time
-	for _, d := range p.usable() {
+	for _, d := range p.usable(ctx) {
 		if at := p.joinedAt(ctx, d); at.After(latest) {
 			last, latest = d, at
 		}
@@ -183,7 +183,7 @@ func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.D
 	}
 	var errs []error
 	for _, d := range all {
-		if d != p.preferred {
+		if d != p.preferred.disk {
 			errs = append(errs, set.EraseJournal(ctx, d))
 		}
 		errs = append(errs, set.Do(ctx, d, func() error {

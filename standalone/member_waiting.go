@@ -43,8 +43,8 @@ func (m *member) join(ctx context.Context, isNew, nameChecked bool) error {
 		defer cancel()
 		_ = m.await(limited, m.checkComplete) // the status names what is missing
 	}
-	// Meanwhile the om and the datanodes, which need no master key, work for the other machines.
-	if err := m.await(ctx, m.greeter.CheckMasterKeys); err != nil {
+	// Meanwhile the om and the datanodes, which need no master key and no certificate, work for the other machines.
+	if err := m.await(ctx, m.checkMayServe); err != nil {
 		return err
 	}
 	if m.c.Replication() == 1 {
@@ -52,6 +52,27 @@ func (m *member) join(ctx context.Context, isNew, nameChecked bool) error {
 	}
 	// Every start does this, because the founder may have been killed before. Otherwise it finds no such bucket.
 	return m.await(ctx, m.c.replicateOldBuckets)
+}
+
+// checkMayServe returns an error while the gateway must not start, and keeps that error for the status.
+func (m *member) checkMayServe(ctx context.Context) error {
+	err := m.greeter.CheckMayServe(ctx)
+	m.whyNotServing.Store(&err)
+	return err
+}
+
+// servingProblems returns a problem while the settings of this machine keep its gateway from starting.
+func (m *member) servingProblems() []*ompb.Problem {
+	why := m.whyNotServing.Load()
+	if why == nil || *why == nil {
+		return nil
+	}
+	return []*ompb.Problem{{
+		Severity: ompb.Problem_WARNING, Kind: "machine-not-serving", Count: 1, Items: []string{(*why).Error()},
+		Title:   "A machine does not serve S3",
+		Meaning: "Its settings contradict those of the other machines. Its disks still work for the cluster.",
+		Action:  "Correct the settings, and restart the machines whose settings you have changed.",
+	}}
 }
 
 // checkNameInCluster checks the name of a machine that has started before the others, as soon as those have a leader.

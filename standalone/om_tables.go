@@ -44,7 +44,7 @@ func (p *journalOM) choosePlace(ctx context.Context, last tablesPlace, failures 
 	p.dropOldTables(last) // those of a failed attempt
 	candidates, fresh := p.set.InUse(), (*disks.Disk)(nil)
 	if failures <= 2 {
-		if fresh = p.c.metadataFolder(ctx, p.set); fresh != nil {
+		if fresh = p.c.metadataFolder(p.set).usable(ctx); fresh != nil {
 			candidates = []*disks.Disk{fresh}
 		}
 	}
@@ -59,21 +59,6 @@ func (p *journalOM) choosePlace(ctx context.Context, last tablesPlace, failures 
 		return last, errNoDisk
 	}
 	return tablesPlace{fresh, filepath.Join(fresh.Path, disks.TablesPrefix+strings.ToLower(rand.Text()[:8]))}, nil
-}
-
-// metadataFolder returns Options.TablesDir, or nil if there is none or it cannot be used.
-func (c *Cluster) metadataFolder(ctx context.Context, set *disks.Set) *disks.Disk {
-	folder := disks.Folder(c.opts.TablesDir)
-	create := func() error {
-		if err := disks.CheckMounted(folder.Path, c.opts.fstab); err != nil {
-			return err
-		}
-		return atomicfile.MkdirAll(folder.Path, 0o750)
-	}
-	if folder.Path == "" || set.Do(ctx, folder, create) != nil || checkDisk(ctx, set, folder) != nil {
-		return nil
-	}
-	return folder
 }
 
 // checkDisk returns an error if a disk cannot be written to, unless it is only full.

@@ -122,7 +122,7 @@ func (f *oneFolder) checkMounted() error {
 	if slices.ContainsFunc([]string{disks.NewFile, disks.ListFile, "om", datanodeName(1)}, f.has) {
 		return nil
 	}
-	if err := disks.CheckMounted(f.c.DataDir(), f.c.opts.fstab); err != nil {
+	if err := disks.CheckMounted(f.c.DataDir(), f.c.opts.Host.Fstab); err != nil {
 		return ozerr.New(ozerr.Unavailable, "%s has no data, and %v. Mount it, then start again. "+
 			"To use the folder as it is, create an empty file %q in it", f.c.DataDir(), err, disks.NewFile)
 	}

@@ -53,8 +53,6 @@ type Options struct {
 	Traces trace.TracerProvider
 	// WallClock is the clock of om, for tests without DataDirs; nil is time.Now.
 	WallClock func() time.Time
-
-	fstab string // path of the file, for tests
 }
 
 // withDefaults sets the defaults of all layouts.

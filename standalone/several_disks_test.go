@@ -335,6 +335,8 @@ func TestChangeDisks(t *testing.T) {
 	if err := change(filepath.Dir(m.disk(1))+"/disk5", m.disk(3)); !strings.Contains(fmt.Sprint(err), "names no other disk") {
 		t.Error(err)
 	}
+	m.await("disk1:unused disk2:unused disk3:ok disk4:ok", "names too few disks")
+	m.must(change(filepath.Dir(m.disk(1))+"/disk5", ""))
 	m.await("disk1:unused disk2:unused disk3:ok disk4:ok disk5:ok", "names too few disks")
 	m.follow(advice.Quotes{"disks-not-named": "Add these folders to the command line, and restart"}, func() {
 		named := m.itemsOf("disks-not-named")

@@ -24,7 +24,7 @@ func newID() string { return strings.ToLower(rand.Text()[:10]) }
 // the old om's state is deleted only after that point (see DropOldOM).
 func (s *Set) create(ctx context.Context) error {
 	disks := s.all()
-	if err := checkInitialDisks(disks); err != nil {
+	if err := s.checkInitialDisks(); err != nil {
 		return err
 	}
 	om, err := findOM(disks)
@@ -64,9 +64,10 @@ func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 	return nil
 }
 
-// checkInitialDisks returns an error unless all these disks can be used to create a store.
-func checkInitialDisks(disks []*Disk) error {
-	for _, d := range disks {
+// checkInitialDisks returns an error unless all folders can be used to create a store. A folder that cannot be
+// read may as well have a store already, so the error does not speak of a new one.
+func (s *Set) checkInitialDisks() error {
+	for _, d := range s.all() {
 		err := d.Trouble()
 		if err == nil && d.blank() && !d.markedNew {
 			err = d.unmounted
@@ -77,9 +78,11 @@ func checkInitialDisks(disks []*Disk) error {
 		if errors.Is(err, syscall.EROFS) {
 			return ozerr.New(ozerr.Unavailable, "%s is read-only, and a store starts only on disks that it can write "+
 				"to. Nothing was changed. Repair the file systems, or copy the folders to other disks", d.Path)
+		} else if errors.Is(err, fs.ErrPermission) {
+			return s.explainPermission(err)
 		} else if err != nil {
-			return ozerr.New(ozerr.Unavailable, "a new store needs all its disks, but %s cannot be used: %v",
-				d.Path, err)
+			return ozerr.New(ozerr.Unavailable, "%s cannot be used: %v. Nothing was changed. "+
+				"Mount all disks or correct the folders, then start again", d.Path, err)
 		}
 	}
 	return nil

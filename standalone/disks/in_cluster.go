@@ -39,7 +39,7 @@ func Survey(ctx context.Context, o Options) (found Findings, err error) {
 	s, labelled, err := examineAll(ctx, o)
 	defer func() { _ = s.Close() }() // nothing was written
 	if err == nil && len(labelled) == 0 {
-		err = checkInitialDisks(s.all())
+		err = s.checkInitialDisks()
 	}
 	if err != nil {
 		return found, err
@@ -96,7 +96,7 @@ func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 	} else if len(labelled) > 0 {
 		return s.resume(ctx, labelled)
 	}
-	if err := checkInitialDisks(s.all()); err != nil {
+	if err := s.checkInitialDisks(); err != nil {
 		return err
 	}
 	if err := s.enrol(ctx, s.all()); err != nil {

@@ -226,7 +226,7 @@ func TestUnmountedFolderIsNotFilled(t *testing.T) {
 
 	s.stop()
 	s.must(os.RemoveAll(s.path(1)), os.RemoveAll(s.path(2)), os.RemoveAll(s.path(3)))
-	s.refuses("a new store needs all its disks")
+	s.refuses("Nothing was changed. Mount all disks")
 }
 
 func TestWhichEmptyFoldersAreFilled(t *testing.T) {

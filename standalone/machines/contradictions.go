@@ -28,6 +28,9 @@ func contradiction(own Greeting, a answer) string {
 		// Members get a new password one after the other, but none falls back to the default by mistake.
 		return fmt.Sprintf("%s and %s have different root credentials: set the same MINIO_ROOT_USER and "+
 			"MINIO_ROOT_PASSWORD on every machine", own.Host, a.Host)
+	case successorOf(own, a.Greeting) != "":
+		return fmt.Sprintf("%s was replaced by %s: keep its server off, or empty its folders to add it as a new machine",
+			own.Host, successorOf(own, a.Greeting))
 	case !shareMasterKeys(own, a.Greeting):
 		return differentMasterKeys(own, a.Greeting)
 	}
@@ -58,6 +61,27 @@ func checkMasterKeys(own Greeting, answers []answer) error {
 		return errors.New(differentMasterKeys(own, differing[0]))
 	}
 	return nil
+}
+
+// checkHTTPS returns an error if this machine has no certificate, although at least half of the running members have
+// one. So a rolling restart can turn HTTPS on or off, but a reinstalled machine does not fall back to plain HTTP.
+func checkHTTPS(own Greeting, answers []answer) error {
+	plain := 1
+	var secure []string
+	for _, a := range answers {
+		switch {
+		case a.err != nil || a.Role == nil || a.Cluster != own.Cluster:
+		case a.HTTPS:
+			secure = append(secure, a.Host)
+		default:
+			plain++
+		}
+	}
+	if own.HTTPS || len(secure) < plain {
+		return nil
+	}
+	return fmt.Errorf("%s has no certificate, but %s serves HTTPS: give %[1]s a certificate and restart it "+
+		"(docs/https.md), or remove the certificates of the other machines too", own.Host, secure[0])
 }
 
 func shareMasterKeys(a, b Greeting) bool { return decrypts(a, b) && decrypts(b, a) }

@@ -83,7 +83,7 @@ func resume(own Greeting, p poll) (Decision, error) {
 	if len(p.members) == 0 && len(p.objections) >= OMs-1 {
 		return Decision{}, refusal(p.objections[0])
 	}
-	role, err := own.Role.forMachine(own, append([]Greeting{own}, p.members...))
+	role, err := own.Role.forMachine(own, append([]Greeting{own}, p.members...), p.newcomers)
 	if err != nil {
 		return Decision{waitsFor: err.Error()}, nil
 	}
@@ -101,7 +101,7 @@ func join(own Greeting, members []Greeting) (Decision, error) {
 	if keysOf(members) == nil {
 		return Decision{waitsFor: first.Host + " is starting"}, nil
 	}
-	role, err := first.Role.forMachine(own, members)
+	role, err := first.Role.forMachine(own, members, nil) // only members choose a replacement
 	if err != nil {
 		return Decision{}, refusal(err.Error())
 	}

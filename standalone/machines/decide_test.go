@@ -31,6 +31,10 @@ func answerOf(text string) answer {
 			a.Data, a.Cluster = "/disk", value
 		case "was":
 			a.Role.Host = value
+		case "om3":
+			a.Role.OMs[2].Host = value
+		case "https":
+			a.HTTPS = true
 		case "password":
 			a.Credentials = value
 		case "master":
@@ -81,6 +85,16 @@ func TestDecide(t *testing.T) {
 		"a abc member=1 password=, b abc member=1, c abc member=1":    "refused: a and b have different root credentials",
 		"a abx member=1, b abx silent, x abx silent":                  "waits: the line lacks c",
 		"a abx member=1, b abx silent, x abx member=1 was=c":          "starts [{om1 a} {om2 b} {om3 x}]",
+
+		"a abx member=1, b abx silent, x abx":                         "waits: the line lacks c",
+		"a abx member=1, b abx silent, x abx new":                     "starts [{om1 a} {om2 b} {om3 x}]",
+		"a abx member=1, b abx new, x abx":                            "waits: the line lacks c",
+		"a abxy member=1, x abxy new, y abxy new":                     "waits: the line lacks c",
+		"a axy member=1, x axy new, y axy":                            "waits: the line lacks b",
+		"a abxy member=1, b abxy member=1 om3=x, y abxy new":          "starts [{om1 a} {om2 b} {om3 x}]",
+		"x abx new, a abx member=1 starting, b abx member=1 om3=x":    "starts [{om1 a} {om2 b} {om3 x}]",
+		"c abc member=1, a abx member=1 om3=x, b abx member=1 om3=x":  "refused: only one of c and a has c:9000",
+		"c abcx member=1, a abx member=1 om3=x, b abx member=1 om3=x": "refused: c was replaced by x",
 
 		"a abc nearby=/old, b abc, c abc":                 "refused: a has a store in /old, but",
 		"a abc, b abc nearby=/old, c abc":                 "waits: b has a store in /old, but",
@@ -146,6 +160,21 @@ func TestMasterKeysInUseAreNotOutvoted(t *testing.T) {
 	others := []answer{serving, answerOf("c abc member=1 master=n")}
 	if checkMasterKeys(answerOf("a abc member=1 master=n").Greeting, others) == nil {
 		t.Error("machines serve with different keys")
+	}
+}
+
+func TestNoPlainHTTPBesideHTTPS(t *testing.T) {
+	for others, serves := range map[string]bool{
+		"b abc member=1 https, c abc member=1 https": false,
+		"b abc member=1 https, c abc silent":         false,
+		"b abc member=1 https, c abc member=1":       true, // HTTPS is being turned on or off
+		"b abc silent, c abc silent":                 true,
+	} {
+		b, c, _ := strings.Cut(others, ",")
+		err := checkHTTPS(answerOf("a abc member=1").Greeting, []answer{answerOf(b), answerOf(c)})
+		if (err == nil) != serves {
+			t.Errorf("%s: got %v", others, err)
+		}
 	}
 }
 

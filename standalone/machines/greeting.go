@@ -24,6 +24,7 @@ type Greeting struct {
 	Process     string // random; tells two servers with the same Host apart
 	Line        Line
 	Credentials string // a keyed hash of the root credentials; "" for the default ones
+	HTTPS       bool   // the machine has a certificate for S3
 
 	// MasterKeys has the fingerprints of the keys of server-side encryption, of which the first encrypts. It is empty
 	// if the machine takes the keys from another one.
@@ -39,7 +40,7 @@ type Greeting struct {
 	// Keys has the key files by name. It is nil until the machine's Role is on stable storage.
 	Keys map[string][]byte
 
-	Serving   bool // the machine has passed CheckMasterKeys
+	Serving   bool // the machine has passed CheckMayServe
 	Finishing bool // the machine is stopping, and still needs the cluster
 }
 
@@ -109,12 +110,13 @@ func (g *Greeter) meetOnce(ctx context.Context, own Greeting) (Decision, error) 
 	return decision, nil
 }
 
-// CheckMasterKeys returns an error while this member must not serve S3 because of its master keys. Meet cannot decide
-// that, because a member passes it without any answer, and a new machine gets its keys afterwards. The greeting
-// tells the other machines the result.
-func (g *Greeter) CheckMasterKeys(ctx context.Context) error {
+// CheckMayServe returns an error while this member must not serve S3, because its master keys differ from those of the
+// others, or because it lacks their HTTPS. Meet cannot decide that, because a member passes it without any answer, and
+// a new machine gets its keys afterwards. The greeting tells the other machines the result.
+func (g *Greeter) CheckMayServe(ctx context.Context) error {
 	own := *g.own.Load()
-	err := cmp.Or(checkMasterKeys(own, g.askAll(ctx, own)), ctx.Err())
+	answers := g.askAll(ctx, own)
+	err := cmp.Or(checkMasterKeys(own, answers), checkHTTPS(own, answers), ctx.Err())
 	own.Serving = err == nil
 	g.Publish(own)
 	return err

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Role is what the disks of a machine remember of its cluster. It changes only if machines are renamed.
+// Role is what the disks of a machine remember of its cluster. It changes only if machines are renamed or replaced.
 type Role struct {
 	Cluster string // the id that om has given to the store
 	Host    string // of this machine
@@ -60,20 +60,67 @@ func (r *Role) Settings(line Line) map[string]string {
 	return settings
 }
 
-// forMachine returns the role of the machine own in the cluster of r. An om whose machine is not in the line is looked
-// for among the members, which may have new names.
-func (r *Role) forMachine(own Greeting, members []Greeting) (*Role, error) {
+// forMachine returns the role of the machine own in the cluster of r. An om whose machine is not in the line has the
+// machine that a member knows for it. Otherwise it goes to the replacement that the operator has marked among the
+// newcomers. A replacement takes only one om, because the two others must have the metadata.
+func (r *Role) forMachine(own Greeting, members, newcomers []Greeting) (*Role, error) {
 	role := &Role{Cluster: r.Cluster, Host: own.Host, OMs: slices.Clone(r.OMs)}
+	var vacant []*OM
 	for i, om := range role.OMs {
 		if own.Line.Find(om.Host) != nil {
 			continue
 		}
-		renamed := slices.IndexFunc(members, func(g Greeting) bool { return g.Role.OMOn(g.Role.Host) == om.ID })
-		if renamed < 0 {
-			return nil, fmt.Errorf("the line lacks %s, which runs a metadata server: add it, "+
-				"or if it has a new name, start it", om.Host)
+		if host := presentHost(om.ID, own.Line, members); host != "" {
+			role.OMs[i].Host = host
+		} else {
+			vacant = append(vacant, &role.OMs[i])
 		}
-		role.OMs[i].Host = members[renamed].Host
 	}
+	if len(vacant) == 0 {
+		return role, nil
+	}
+	replacements := slices.DeleteFunc(slices.Clone(newcomers), func(g Greeting) bool {
+		return !g.MarkedNew || g.Data != "" || role.OMOn(g.Host) != ""
+	})
+	if len(vacant) > 1 || len(replacements) != 1 {
+		return nil, fmt.Errorf("the line lacks %s, which runs a metadata server: add it, or if it has a new name, "+
+			`start it. If an empty machine replaces it, create an empty file "new" in a folder of that machine only, `+
+			"and restart that machine", vacant[0].Host)
+	}
+	vacant[0].Host = replacements[0].Host
 	return role, nil
+}
+
+// presentHost returns the machine of the line on which the members know an om, or "".
+func presentHost(id string, line Line, members []Greeting) string {
+	for _, g := range members {
+		if host := g.hostOfOM(id); line.Find(host) != nil {
+			return host
+		}
+	}
+	return ""
+}
+
+// hostOfOM returns the machine on which a member knows an om, or "". The member itself may have been renamed.
+func (g Greeting) hostOfOM(id string) string {
+	for _, om := range g.Role.OMs {
+		if om.ID == id && om.Host == g.Role.Host {
+			return g.Host
+		} else if om.ID == id {
+			return om.Host
+		}
+	}
+	return ""
+}
+
+// successorOf returns the machine of the line that runs the om of the member own, according to another member. The
+// result is "" if own has not been replaced.
+func successorOf(own, other Greeting) string {
+	if own.Role == nil || other.Role == nil {
+		return ""
+	}
+	if host := other.hostOfOM(own.Role.OMOn(own.Host)); host != own.Host && own.Line.Find(host) != nil {
+		return host
+	}
+	return ""
 }

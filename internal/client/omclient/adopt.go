@@ -13,10 +13,11 @@ import (
 // AdoptDatanodes makes the running datanodes follow the configured om that leads with the latest recovery. It takes up
 // to 20 s. Errors: InvalidRequest if there is no such om, or if other metadata of the cluster is still in use.
 // op.WithoutDatanodes also releases an om that was never recovered.
+// The code of the error is NotLeader if no om leads at all, as during a start.
 func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*ompb.Adoption, error) {
 	var leader *rpc.Client
 	var refusal error
-	latest := uint64(0)
+	latest, code := uint64(0), ozerr.NotLeader
 	for _, o := range c.given {
 		asking, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
 		info, err := askGroup(asking, o.beats.Call)
@@ -24,13 +25,16 @@ func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*
 		if errors.Is(err, ozerr.AdminKeyRefused) {
 			refusal = err
 		}
+		if info.GetLeader() != "" {
+			code = ozerr.InvalidRequest
+		}
 		isCandidate := info.GetRecovery() > latest || (op.WithoutDatanodes && leader == nil)
 		if err == nil && isCandidate && info.Leader == info.Id {
 			leader, latest = o.beats, info.Recovery
 		}
 	}
 	if leader == nil {
-		none := ozerr.New(ozerr.InvalidRequest, "no metadata server with recovered or restored metadata leads: "+
+		none := ozerr.New(code, "no metadata server with recovered or restored metadata leads: "+
 			"start that metadata server first, and check that its address is configured (--om host:port names one)")
 		return nil, cmp.Or(refusal, error(none))
 	}

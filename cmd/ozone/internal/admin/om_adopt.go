@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -29,11 +30,11 @@ on, they no longer obey metadata servers with the metadata from before the recov
 
   ozone admin om adopt`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			oms, err := everyOM(s)
+			result, err := adoptOnceStarted(cmd.Context(), s, op)
 			if err != nil {
 				return err
 			}
-			return errors.Join(adoptDatanodes(cmd.Context(), s, oms, op), oms.Close())
+			return reportAdoption(s.Out, result)
 		},
 	}
 	cmd.Flags().BoolVar(&op.WithoutDatanodes, "without-datanodes", false,
@@ -43,12 +44,22 @@ on, they no longer obey metadata servers with the metadata from before the recov
 	return cmd
 }
 
-func adoptDatanodes(ctx context.Context, s *cli.Session, oms *omclient.Client, op *ompb.AdoptDatanodes) error {
-	result, err := oms.AdoptDatanodes(ctx, op)
-	if err != nil {
-		return err
+// startWait is how long "om adopt" waits for an om to lead, because the command usually follows the start of a server.
+const startWait = 30 * time.Second
+
+// adoptOnceStarted looks for the oms anew in each attempt, because a local server announces them during its start.
+func adoptOnceStarted(ctx context.Context, s *cli.Session, op *ompb.AdoptDatanodes) (*ompb.Adoption, error) {
+	for began := time.Now(); ; {
+		oms, err := everyOM(s)
+		if err != nil {
+			return nil, err
+		}
+		result, err := oms.AdoptDatanodes(ctx, op)
+		err = errors.Join(err, oms.Close())
+		if !errors.Is(err, ozerr.NotLeader) || time.Since(began) > startWait || !ticks.Sleep(ctx, time.Second) {
+			return result, err
+		}
 	}
-	return reportAdoption(s.Out, result)
 }
 
 // reportAdoption fails only for datanodes that are running. Others may have been lost long ago.

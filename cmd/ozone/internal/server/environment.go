@@ -195,6 +195,7 @@ func (e *environment) settings() (map[string]string, error) {
 var harmless = []string{
 	"MINIO_UPDATE", "MINIO_CI_CD", "MINIO_HTTP_TRACE", "MINIO_SKIP_CLIENT", "MINIO_UPDATE_MINISIGN_PUBKEY",
 	"MINIO_CONFIG_ENV_FILE", "MINIO_USERNAME", "MINIO_GROUPNAME",
+	"MINIO_OPTS", // the systemd service puts these options on the command line, as MinIO's does
 }
 
 // unsupported returns the names of MinIO's variables that are set and were not read.
