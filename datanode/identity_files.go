@@ -3,6 +3,7 @@ package datanode
 import (
 	"fmt"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -107,4 +108,10 @@ func (id *identity) restoreCopies(dir string) {
 			id.log.Warn().Err(err).Str("dir", dir).Str("file", name).Msg("copying an id file failed")
 		}
 	}
+}
+
+// LastPathOf returns the path at which a datanode with one directory has last used that directory, or "".
+func LastPathOf(dir string) string {
+	path, _ := vfs.ReadFile(vfs.Disk{}, filepath.Join(dir, dirsFile), maxIDFile) // the datanode reports a damaged file
+	return strings.TrimSpace(string(path))
 }

@@ -138,6 +138,7 @@ func FromConf(k *conf.Config) (Config, error) {
 	k.Fill(&c)
 	c.Raft.Memory = memory.FromConf(k)
 	c.ChosenMode = k.AcceptsOpenMode()
+	c.History.WindowIsDefault = !k.IsSet("mini.om.undo.window")
 	c.Conf = k.WriteXML
 	if base := k.String("ozone.metadata.dirs"); c.Dir == "" && base != "" {
 		c.Dir = filepath.Join(base, "om")

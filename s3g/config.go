@@ -68,6 +68,8 @@ type Config struct {
 	ClusterKeysText []byte
 	// Transport makes the requests to the targets of replication; nil: the default one.
 	Transport http.RoundTripper
+	// WithoutReplication keeps this gateway from sending anything to the targets of replication.
+	WithoutReplication bool
 
 	Conf   func(io.Writer) error // writes the effective configuration, for /conf; may be nil
 	Pprof  bool                  `conf:"hdds.profiler.endpoint.enabled"`

@@ -93,7 +93,9 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	s.watcher.Go(func() { s.watch(ctx) })
 	s.watcher.Go(func() { s.watchSignIn(ctx) })
 	s.watcher.Go(func() { s.gateway.accessLogs.Run(ctx) })
-	s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
+	if !cfg.WithoutReplication {
+		s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
+	}
 	s.watcher.Go(func() { s.gateway.encryption.Watch(ctx) })
 	s.stopAnnouncing = ticks.Go(ctx, s.announce)
 	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).

@@ -41,6 +41,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/s3g"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 // layout is the way in which a store is spread over disks and machines.
@@ -67,6 +68,8 @@ type Cluster struct {
 	s3g    *s3g.Service
 	failed chan error
 
+	copyNotes sync.Map // has the paths of the files which say that this store is a copy
+
 	parts daemon.Closers // the servers and their connections, in the order of their start
 	locks daemon.Closers // of the folders, which are released after all parts have stopped
 
@@ -75,16 +78,24 @@ type Cluster struct {
 }
 
 // Start starts the cluster and returns when objects can be written. The error wraps
-// dirlock.ErrInUse if another process uses the data directory. ctx limits only the start.
+// dirlock.ErrInUse if another process uses the data directory. ctx limits only the start. A start that has
+// failed without a mount of fstab is repeated if that mount comes within 30 seconds.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
-	c := newCluster(o)
-	if err := c.chooseLayout(); err != nil {
-		return nil, err
+	for {
+		c := newCluster(o)
+		if err := c.chooseLayout(); err != nil {
+			return nil, err
+		}
+		late := disks.MissingMounts(c.Folders(), o.Host.Fstab)
+		err := c.start(ctx)
+		if err == nil {
+			return c, nil
+		}
+		err = errors.Join(daemon.ExplainPermission(err), c.Close())
+		if !c.awaitMount(ctx, late) {
+			return nil, err
+		}
 	}
-	if err := c.start(ctx); err != nil {
-		return nil, errors.Join(daemon.ExplainPermission(err), c.Close())
-	}
-	return c, nil
 }
 
 func newCluster(o Options) *Cluster {
@@ -115,6 +126,9 @@ func (c *Cluster) start(ctx context.Context) error {
 		if err := c.opts.Prepare(ctx, c.client); err != nil {
 			return err
 		}
+	}
+	if err := c.checkDefaultPassword(ctx); err != nil {
+		return err
 	}
 	return c.layout.startGateway()
 }

@@ -35,6 +35,9 @@ func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (data
 
 // openDatanode starts a datanode, which the servers of this process then call directly. name is for logs and metrics.
 func (c *Cluster) openDatanode(cfg datanode.Config, name string) (*datanode.Server, error) {
+	if err := c.noteCopy(cfg.Dirs[0]); err != nil {
+		return nil, err
+	}
 	d, err := datanode.Open(cfg, c.om.heartbeats, c.log(name))
 	if err == nil {
 		c.nodes.byID.Store(d.ID(), namedNode{d, name})

@@ -3,8 +3,6 @@ package standalone
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,7 +54,7 @@ type diskServers struct {
 // diskOptions returns the options of the disks that all layouts share.
 func (s *diskStore) diskOptions() disks.Options {
 	o := s.c.opts
-	return disks.Options{Paths: o.DataDirs, Files: o.Host.Files, Fstab: o.Host.Fstab, Log: o.Log}
+	return disks.Options{Paths: o.DataDirs, TablesDir: o.TablesDir, Files: o.Host.Files, Fstab: o.Host.Fstab, Log: o.Log}
 }
 
 // openSet locks the folders, identifies the disks by their labels, and gives each disk the key files.
@@ -190,7 +188,6 @@ func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, n
 
 // openDatanode starts datanode number i of a disk, counted from 1.
 func (s *diskStore) openDatanode(r *diskServers, i int, name string) (*datanode.Server, error) {
-	forgetOldPath(filepath.Join(r.disk.Path, datanodeName(i)))
 	own := map[string]string{"hdds.datanode.volume.min.free.space": strconv.FormatInt(s.reserve, 10)}
 	cfg, err := s.c.datanodeConfig(r.disk.Path, i, own)
 	if err != nil {
@@ -199,14 +196,6 @@ func (s *diskStore) openDatanode(r *diskServers, i int, name string) (*datanode.
 	cfg.Files, cfg.ReadOnly = r.disk.Files(), r.readOnly
 	s.adapt(&cfg)
 	return s.c.openDatanode(cfg, name+strings.Repeat("+", i-1))
-}
-
-// forgetOldPath keeps a datanode whose disk is mounted elsewhere now from reporting its old directory as lost.
-func forgetOldPath(dir string) {
-	list := filepath.Join(dir, "directories")
-	if paths, err := os.ReadFile(list); err == nil && strings.TrimSpace(string(paths)) != dir {
-		_ = os.Remove(list) // otherwise there is only a wrong line in the log
-	}
 }
 
 // stopDatanodes stops all datanodes, and waits for those whose disks answer.

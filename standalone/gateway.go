@@ -42,6 +42,7 @@ func (c *Cluster) localPeers() s3g.Peers {
 
 // openGateway starts the backup and S3, and then announces the store.
 func (c *Cluster) openGateway(cfg s3g.Config, peers s3g.Peers) (err error) {
+	c.isolateCopy(&cfg)
 	if c.s3g, err = s3g.Start(cfg, peers, c.log("s3g")); err != nil {
 		return err
 	}

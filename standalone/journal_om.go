@@ -54,7 +54,7 @@ func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, key []byte)
 	if err != nil {
 		return nil, err
 	}
-	c.metadataFolder(set).awaitMount(ctx, p.log)
+	c.awaitMetadataFolder(ctx)
 	started := make(chan error, 1)
 	c.background(func(ctx context.Context) { p.keepRunning(ctx, started) })
 	c.onClose(p.client.Close)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -46,9 +47,9 @@ func (f *oneFolder) recoverKeyFiles() error {
 }
 
 // updateKeyCopies makes the copies equal to the key files with which the store has started.
-func (f *oneFolder) updateKeyCopies() {
+func (f *oneFolder) updateKeyCopies(inUse *sse.Keyring) {
 	for path, spare := range keyCopies(f.c.DataDir()) {
-		if err := f.updateKeyCopy(path, spare); err != nil { // if the disk is full, the next start tries again
+		if err := f.updateKeyCopy(path, spare, inUse); err != nil { // the next start tries again
 			f.c.opts.Log.Warn().Err(err).Str("file", spare).Msg("could not update the copy of a key file")
 		}
 	}
@@ -58,8 +59,11 @@ func (f *oneFolder) updateKeyCopies() {
 //
 // A store also starts with a wrong master key, so master keys that the file has lost are set aside. om refuses a wrong
 // secret key, and no data depends on the admin key.
-func (f *oneFolder) updateKeyCopy(path, spare string) error {
+func (f *oneFolder) updateKeyCopy(path, spare string, inUse *sse.Keyring) error {
 	if info, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || (err == nil && !info.Mode().IsRegular()) {
+		if filepath.Base(path) == disks.SSEKey && !includesKeysOf(inUse, spare) {
+			return nil
+		}
 		return os.RemoveAll(spare)
 	}
 	content, err := keyfile.Read(path)
@@ -73,6 +77,12 @@ func (f *oneFolder) updateKeyCopy(path, spare string) error {
 		}
 	}
 	return atomicfile.ReplaceFile(spare, content, atomicfile.Sync)
+}
+
+// includesKeysOf reports whether the master keys in use make a file with master keys dispensable.
+func includesKeysOf(inUse *sse.Keyring, path string) bool {
+	keys, err := sse.ReadKeyring(path)
+	return err != nil || inUse.Includes(keys)
 }
 
 // setAside saves the lines that a key file has lost, under a name that other lines do not get.

@@ -63,3 +63,13 @@ func TestOverwrittenMasterKeyIsNotLost(t *testing.T) {
 		t.Errorf("the saved keys are %q, want %q", saved, keys[:2])
 	}
 }
+
+func TestLastCopyOfAMasterKeyStays(t *testing.T) {
+	dir := t.TempDir()
+	other := set(t, map[string]string{"ozone.s3g.sse.keys": "k1:" + base64.StdEncoding.EncodeToString(make([]byte, 32))})
+	err := errors.Join(start(t, Options{DataDir: dir}).Close(), os.Remove(filepath.Join(dir, "sse.key")),
+		start(t, Options{DataDir: dir, Conf: other}).Close())
+	if _, missing := os.Stat(filepath.Join(dir, "sse.key.copy")); err != nil || missing != nil {
+		t.Error(err, missing)
+	}
+}

@@ -77,7 +77,7 @@ func (m *member) startStore(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := m.openDisks(ctx, decision.Keys); err != nil {
+	if err := m.openDisks(ctx, onDisks, decision.Keys); err != nil {
 		return err
 	}
 	if err := m.connect(); err != nil {
@@ -128,7 +128,7 @@ func (m *member) diskOptions() disks.Options {
 func (m *member) notice(why string) { m.c.opts.Log.Warn().Msg("waiting: " + why) }
 
 // openDisks records the role and the keys on the disks. Only then can other machines join through this one.
-func (m *member) openDisks(ctx context.Context, offered map[string][]byte) error {
+func (m *member) openDisks(ctx context.Context, found disks.Findings, offered map[string][]byte) error {
 	c, o := m.c, m.diskOptions()
 	o.Keys = func(keys map[string][]byte) error { return m.completeKeys(keys, offered) }
 	if err := m.openSet(ctx, o); err != nil {
@@ -136,7 +136,7 @@ func (m *member) openDisks(ctx context.Context, offered map[string][]byte) error
 	}
 	keys := m.set.Keys()
 	m.publish(disks.Findings{Role: m.role, Cluster: m.role.Cluster, WithData: []string{c.DataDir()},
-		SSEKey: keys[disks.SSEKey]}, keys)
+		SSEKey: keys[disks.SSEKey], HasOwnDisks: found.HasOwnDisks}, keys)
 	return nil
 }
 

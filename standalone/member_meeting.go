@@ -31,13 +31,14 @@ func (m *member) meet(ctx context.Context, found disks.Findings) (machines.Decis
 
 func (m *member) publish(found disks.Findings, keys map[string][]byte) {
 	own := machines.Greeting{Host: m.Self.Host, Line: m.Line, Cluster: found.Cluster, Role: found.Role, Keys: keys,
-		MarkedNew: found.MarkedNew, Nearby: found.Nearby, HTTPS: m.given.String("mini.s3g.tls.cert.file") != ""}
+		MarkedNew: found.MarkedNew, Nearby: found.Nearby, HasOwnDisks: found.HasOwnDisks,
+		HTTPS: m.given.String("mini.s3g.tls.cert.file") != ""}
 	if len(found.WithData) > 0 {
 		own.Data = found.WithData[0]
 	}
-	if password := "mini.s3g.root.secret.key"; m.given.IsSet(password) {
+	if m.given.IsSet(rootPasswordKey) {
 		hash := hmac.New(sha256.New, m.AdminKey)
-		hash.Write([]byte(m.given.String("mini.s3g.root.access.key") + "\x00" + m.given.String(password)))
+		hash.Write([]byte(m.given.String("mini.s3g.root.access.key") + "\x00" + m.given.String(rootPasswordKey)))
 		own.Credentials = hex.EncodeToString(hash.Sum(nil))
 	}
 	own.MasterKeys = m.masterKeys(found.SSEKey)

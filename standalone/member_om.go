@@ -44,7 +44,7 @@ func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
 // keepRunning restarts the om whenever it exits, until ctx is done.
 func (p *memberOM) keepRunning(ctx context.Context) {
 	p.preferred = p.m.c.metadataFolder(p.m.set)
-	p.preferred.awaitMount(ctx, p.log)
+	p.m.c.awaitMetadataFolder(ctx)
 	var next *disks.Disk
 	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
 		began, err := time.Now(), errNoDisk

@@ -56,7 +56,10 @@ func (m *member) join(ctx context.Context, isNew, nameChecked bool) error {
 
 // checkMayServe returns an error while the gateway must not start, and keeps that error for the status.
 func (m *member) checkMayServe(ctx context.Context) error {
-	err := m.greeter.CheckMayServe(ctx)
+	err := m.checkPasswordNotReplaced(ctx)
+	if err == nil {
+		err = m.greeter.CheckMayServe(ctx)
+	}
 	m.whyNotServing.Store(&err)
 	return err
 }
@@ -85,12 +88,13 @@ func (m *member) checkNameInCluster(ctx context.Context) error {
 
 // await repeats a step until it succeeds, the machine must stop or ctx ends, and logs its error from time to time.
 func (m *member) await(ctx context.Context, step func(context.Context) error) error {
-	for nextNotice := time.Now().Add(askTimeout); ; {
+	began := time.Now()
+	for nextNotice := began.Add(askTimeout); ; {
 		err := step(ctx)
 		if err == nil || errors.Is(err, machines.ErrNameTaken) {
 			return err
 		}
-		if !ticks.Sleep(ctx, 200*time.Millisecond) {
+		if !ticks.Sleep(ctx, min(200*time.Millisecond+time.Since(began)/20, watchInterval)) {
 			return ctx.Err()
 		}
 		if time.Now().After(nextNotice) {

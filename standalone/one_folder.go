@@ -72,7 +72,7 @@ func (f *oneFolder) startGateway() error {
 		return err
 	}
 	if !c.opts.Ephemeral {
-		f.updateKeyCopies() // only now, when all servers have accepted the keys
+		f.updateKeyCopies(cfg.ClusterKeys) // only now, when all servers have accepted the keys
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (s *severalDisks) drainTime() time.Duration { return 0 }
 func (s *severalDisks) openDisks(ctx context.Context) error {
 	c, o := s.c, s.diskOptions()
 	scheme, _ := client.ParseScheme(c.scheme())
-	o.Parity, o.Keys, o.TablesDir = scheme.Parity, c.completeKeys, c.opts.TablesDir
+	o.Parity, o.Keys = scheme.Parity, c.completeKeys
 	if err := s.openSet(ctx, o); err != nil {
 		return err
 	}

@@ -70,11 +70,12 @@ type cluster struct {
 	longLeases     bool                   // see the type
 	backup         backup.Config          // of the gateways
 
-	dirs     map[string]string   // of the oms
-	disks    map[string]*disk    // of the datanodes
-	machines map[string]*machine // that run "ozone server" instead of a separate server
-	running  map[string]*process
-	ending   sync.WaitGroup // killed servers that are still being closed
+	dirs       map[string]string   // of the oms
+	disks      map[string]*disk    // of the datanodes
+	machines   map[string]*machine // that run "ozone server" instead of a separate server
+	lastSerial int                 // of their disks
+	running    map[string]*process
+	ending     sync.WaitGroup // killed servers that are still being closed
 }
 
 // process is a running server.

@@ -18,6 +18,8 @@ const syncTime = 4 * time.Millisecond
 // disk is the disk of a datanode. It can lose power, become slow or full, and hang.
 type disk struct {
 	files    *vfstest.Mem
+	home     string      // of a machine's disk: the folder in the paths of files, wherever the disk is mounted now
+	serial   int         // of a machine's disk: tells the disk from all others, also from its clones
 	noInodes atomic.Bool // the file system reports that its inodes are used up
 	instant  bool        // a sync takes no time, so that none is under way when the clock skips
 
@@ -144,7 +146,7 @@ func (d *disk) transfer(n int) time.Duration {
 // afterPowerLoss returns a copy that has what was synced, and a random part of the rest.
 func (d *disk) afterPowerLoss(seed uint64) *disk {
 	return &disk{files: d.files.Crash(rand.New(rand.NewPCG(seed, 0))), filled: d.filled, instant: d.instant,
-		badSectors: d.badSectors}
+		badSectors: d.badSectors, home: d.home, serial: d.serial}
 }
 
 // breakSector makes the sector with a byte of a file unreadable.

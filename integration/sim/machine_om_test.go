@@ -30,7 +30,7 @@ func (b *boot) launchOM(settings *conf.Config, links int, log zerolog.Logger) (s
 	}
 	p := &omProcess{network: b.network.Process(b.machine.name), exited: make(chan error, 1)}
 	host := b.host
-	host.Network = p.network
+	host.Network = ownName{p.network, b.machine}
 	cfg, err := host.OMConfig(settings)
 	if err != nil {
 		return nil, err

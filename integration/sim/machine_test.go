@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,7 +19,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/rs/zerolog"
+
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
@@ -32,11 +34,16 @@ import (
 // machine runs "ozone server", through standalone.Start. A cluster starts and stops it by name, like a server.
 type machine struct {
 	name     string
+	hostname string        // differs from name for a clone or a replaced machine, to which the name no longer leads
+	adminKey string        // of a cluster
+	ssd      string        // the folder for metadata, or ""
 	folders  []string      // of the command line
 	line     machines.Line // nil unless the machine belongs to a cluster
 	settings map[string]string
 	noOM     atomic.Bool // om's process fails to start
 }
+
+const passwordSetting = "mini.s3g.root.secret.key"
 
 // The keys of all stores on machines.
 const (
@@ -57,10 +64,10 @@ func newMachines(t *testing.T) *smallStore {
 // addDisks adds empty disks to the command line of a machine, which may be a new one. All durations have their
 // defaults. Sizes are smaller, as the disks are.
 func (c *cluster) addDisks(name string, count int, capacity int64) {
-	m := cmp.Or(c.machines[name], &machine{name: name, settings: map[string]string{
+	m := cmp.Or(c.machines[name], &machine{name: name, hostname: name, adminKey: adminKeyOfLine, settings: map[string]string{
 		"ozone.security.enabled":                               "true",
 		"mini.s3g.root.access.key":                             rootAccessKey,
-		"mini.s3g.root.secret.key":                             rootSecretKey,
+		passwordSetting:                                        rootSecretKey,
 		"ozone.om.address":                                     "127.0.0.1:9862",
 		"ozone.s3g.http-address":                               "0.0.0.0:9000",
 		"mini.memory":                                          "1GB",
@@ -75,9 +82,8 @@ func (c *cluster) addDisks(name string, count int, capacity int64) {
 	c.machines[name] = m
 	for range count {
 		folder := filepath.Join(c.root, name, fmt.Sprint("disk", len(m.folders)+1))
-		c.must(os.MkdirAll(folder, 0o750))
 		m.folders = append(m.folders, folder)
-		c.disks[c.diskIn(folder)] = &disk{files: vfstest.NewMem(capacity)}
+		c.insertEmptyDisk(folder, capacity)
 	}
 }
 
@@ -105,14 +111,18 @@ func (c *cluster) shareLine() {
 
 // optionsOf does what "ozone server" does with its arguments and variables.
 func (c *cluster) optionsOf(m *machine) standalone.Options {
-	o := standalone.Options{DataDir: m.folders[0], Conf: conf.Default(), Log: c.log(m.name)}
+	o := standalone.Options{DataDir: m.folders[0], TablesDir: m.ssd, Conf: conf.Default(), Log: c.log(m.name)}
 	c.must(o.Conf.SetDefaults(m.settings))
+	c.must(o.Conf.Set(passwordSetting, m.settings[passwordSetting], "MINIO_ROOT_PASSWORD"))
 	if c.backup.To != "" {
 		c.must(o.Conf.SetDefaults(map[string]string{"mini.backup.to": c.backup.To,
 			"mini.backup.password": c.backup.Password, "mini.backup.exclude": strings.Join(c.backup.Exclude, ",")}))
 	}
 	if m.line != nil {
-		o.Machine = &standalone.Machine{Line: m.line, Self: *m.line.Find(m.name), AdminKey: []byte(adminKeyOfLine)}
+		line := slices.Clone(m.line)
+		self := line.Find(m.hostname)
+		self.Folders = slices.Sorted(slices.Values(m.folders))
+		o.Machine = &standalone.Machine{Line: line, Self: *self, AdminKey: []byte(m.adminKey)}
 	} else if len(m.folders) > 1 {
 		o.DataDirs = m.folders
 	}
@@ -124,21 +134,26 @@ type boot struct {
 	machine  *machine
 	network  *simnet.Network
 	host     standalone.Host
+	files    *machineFiles
 	power    context.Context // ends when the power fails
 	cutPower context.CancelFunc
 
 	store atomic.Pointer[standalone.Cluster] // nil until S3 is served
 	om    atomic.Pointer[omProcess]          // the latest
 	oms   sync.WaitGroup
+
+	waitsFor atomic.Pointer[string] // the last reason to wait in the log
 }
 
 // startMachine returns at once, because a machine of a cluster waits for the others. See switchOnMachines.
 func (c *cluster) startMachine(m *machine, p *process) {
-	b, o := &boot{machine: m, network: c.net}, c.optionsOf(m)
+	b, o := &boot{machine: m, network: c.net, files: &machineFiles{}}, c.optionsOf(m)
+	b.files.mount(c)
 	b.power, b.cutPower = context.WithCancel(context.Background())
-	b.host = standalone.Host{Network: p.network, Transport: poweredLink{c.backup.Transport, b.power},
-		Files: c.filesOf(m), Name: m.name, BootID: fmt.Sprint(m.name, "-", rand.Uint64()), LaunchOM: b.launchOM}
-	o.Host = b.host
+	b.host = standalone.Host{Network: ownName{p.network, m}, Transport: poweredLink{c.backup.Transport, b.power},
+		Files: b.files, Fstab: c.fstab(), Name: m.hostname, BootID: fmt.Sprint(m.name, "-", rand.Uint64()),
+		LaunchOM: b.launchOM}
+	o.Host, o.Log = b.host, o.Log.Level(min(o.Log.GetLevel(), zerolog.WarnLevel)).Hook(zerolog.HookFunc(b.readLog))
 	failed := make(chan error, 1)
 	var closed error
 	stop := ticks.Go(b.power, func(ctx context.Context) { closed = b.serve(ctx, o, failed) })
@@ -149,6 +164,25 @@ func (c *cluster) startMachine(m *machine, p *process) {
 		b.oms.Wait()
 		return closed
 	}}
+}
+
+func (b *boot) readLog(_ *zerolog.Event, _ zerolog.Level, message string) {
+	if strings.HasPrefix(message, "waiting: ") {
+		b.waitsFor.Store(&message)
+	}
+}
+
+// ownName is the network of a machine that resolves its host name to itself, as Debian does.
+type ownName struct {
+	*simnet.Process
+	machine *machine
+}
+
+func (n ownName) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if port, isOwn := strings.CutPrefix(address, n.machine.hostname+":"); isOwn {
+		address = n.machine.name + ":" + port
+	}
+	return n.Process.Dial(ctx, address)
 }
 
 // serve runs the store until ctx ends or the store fails, and returns the error of its stop.
@@ -210,7 +244,7 @@ func (c *cluster) cutPower(names ...string) {
 	copies := map[string]string{}
 	for _, name := range names {
 		copies[name] = c.copyOf(filepath.Join(c.root, name))
-		for _, folder := range c.machines[name].folders {
+		for _, folder := range c.mountedIn(name) {
 			c.disks[c.diskIn(folder)] = c.disks[c.diskIn(folder)].afterPowerLoss(c.rng.Uint64())
 		}
 	}
@@ -226,20 +260,6 @@ func (c *cluster) cutPower(names ...string) {
 		c.must(os.RemoveAll(filepath.Join(c.root, name)))
 		c.must(os.Rename(saved, filepath.Join(c.root, name)))
 	}
-}
-
-// unmount takes the disk with a folder out of a machine that is off. A file takes the place of the folder, because all
-// folders share one real file system, on which the store would take an empty folder for a new disk.
-func (c *cluster) unmount(folder string) {
-	c.must(os.Rename(folder, folder+".away"))
-	c.must(os.WriteFile(folder, nil, 0o600))
-}
-
-// mount undoes unmount, also in a running machine.
-func (c *cluster) mount(folder string) {
-	synctest.Wait()
-	c.must(os.Remove(folder))
-	c.must(os.Rename(folder+".away", folder))
 }
 
 // stopAll stops the running machines at the same time, as a shutdown of the site does.

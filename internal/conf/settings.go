@@ -187,7 +187,8 @@ var keys = []Key{
 	{Name: "mini.om.undo.window", Kind: KindDuration, Default: "24h", Min: "0s", Max: "366d",
 		Doc: "How long deleted and overwritten objects can be brought back, " +
 			"in buckets without a window of their own; 0s turns it off. Their space is freed after this time, " +
-			"that of short-lived ones earlier if the disks become full. Should be the same on every metadata server."},
+			"that of short-lived ones earlier if the disks become full. Should be the same on every metadata server. " +
+			"Removing the setting does not shorten the window."},
 	{Name: "mini.published.ip", Kind: KindString, Default: "",
 		Doc: "In a container: the IP address of the host on which the ports are published. " +
 			"With a loopback address, the status does not warn that other machines can reach a store in open mode."},

@@ -33,6 +33,8 @@ const (
 type Config struct {
 	Window    time.Duration `conf:"mini.om.undo.window"`
 	Unwatched []string      `conf:"mini.om.mass.change.ignore"`
+	// WindowIsDefault says that nobody has chosen Window, which then never shortens the window of the store.
+	WindowIsDefault bool
 
 	Settle time.Duration // from the freeing of a block until its datanodes report the space
 }
@@ -93,6 +95,7 @@ func (s *Service) Batch(ctx context.Context) (more bool, err error) {
 }
 
 // Configure writes this om's default undo window to the raft log, unless the metadata already has that value.
+// An om that merely lacks the setting must not erase the history that another om was told to keep.
 func (s *Service) Configure(ctx context.Context) error {
 	var all *ompb.ClusterHistory
 	err := s.node.View(func(tx *table.Txn) error {
@@ -103,7 +106,8 @@ func (s *Service) Configure(ctx context.Context) error {
 		return err
 	}
 	want := &ompb.ConfigureHistory{DefaultWindowNs: int64(s.cfg.Window)}
-	if all.GetDefaultWindowNs() == want.DefaultWindowNs {
+	stored := all.GetDefaultWindowNs()
+	if stored == want.DefaultWindowNs || (s.cfg.WindowIsDefault && stored > want.DefaultWindowNs) {
 		return nil
 	}
 	_, err = s.node.Change(ctx, ompb.New(want))

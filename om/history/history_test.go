@@ -444,3 +444,15 @@ func (r *rig) fillAndDelete(name string) {
 	r.remove(name, "k")
 	r.change(&ompb.Request{Op: &ompb.Request_DeleteBucket{DeleteBucket: &ompb.DeleteBucket{Ref: ref(name)}}})
 }
+
+func TestLeaderWithoutTheSettingKeepsTheWindow(t *testing.T) {
+	r := newRig(t)
+	r.cfg.Window = 30 * 24 * time.Hour
+	r.work()
+	r.churn("one", 2)
+	r.reading = truetime.Certain(time.Now().Add(72 * time.Hour))
+	r.cfg.Window, r.cfg.WindowIsDefault = 24*time.Hour, true
+	r.wantPast("without the setting", 2, 0)
+	r.cfg.WindowIsDefault = false
+	r.wantPast("with the setting", 0, 0)
+}

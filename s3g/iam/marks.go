@@ -131,3 +131,23 @@ func (s *Service) RootPasswordChange() (name string, changed time.Time) {
 	}
 	return s.cfg.RootAccessKey, changed
 }
+
+// RootPasswordPast is what a store remembers of a root password.
+type RootPasswordPast struct {
+	IsKnown  bool      // a gateway has had this password
+	FirstUse time.Time // of a known password; zero for the first password of the store
+	IsChange bool      // the latest gateway to start had another password
+}
+
+// LookUpRootPassword returns what the store remembers of a password, before a gateway starts with that password.
+func (d *Directory) LookUpRootPassword(ctx context.Context, password string) (past RootPasswordPast, _ error) {
+	state, err := d.State(ctx, 0)
+	mark, exists := state.marks[RootMark]
+	if err != nil || !exists {
+		return past, err
+	}
+	proof := (&rootCredentials{password: password}).proofIn(mark)
+	past.FirstUse, past.IsKnown = mark.FirstUses[proof]
+	past.IsChange = string(mark.Proof) != proof
+	return past, nil
+}

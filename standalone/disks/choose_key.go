@@ -35,13 +35,22 @@ func sortKeyCopies(name, labelled string, disks []*Disk) keyCopies {
 		case !has:
 		case checksum(key) == labelled:
 			c.current = append(c.current, d)
-		case labelled != "" && checksum(key) == d.label.Keys[name], bytes.HasPrefix(key, []byte{0}):
+		case labelled == "" && checksum(key) == d.label.Keys[name]: // see dropRemovedKeys
+		case checksum(key) == d.label.Keys[name] && !ranApart(d, disks, name), bytes.HasPrefix(key, []byte{0}):
 			c.unusable = append(c.unusable, d)
 		default:
 			c.other = append(c.other, d)
 		}
 	}
 	return c
+}
+
+// ranApart reports whether a disk of a cluster's machine has last run without any of the disks that have another key.
+// Each disk can start that machine by itself, so their labels do not show which key is the newer one.
+func ranApart(d *Disk, all []*Disk, name string) bool {
+	return d.label.hasLeftJournal() && !slices.ContainsFunc(all, func(o *Disk) bool {
+		return checksum(o.keys[name]) != d.label.Keys[name] && slices.Contains(d.label.InUse, o.label.Disk)
+	})
 }
 
 // chooseKey returns the right content of a key file. labelled is its checksum in the newest label. found reports

@@ -24,6 +24,8 @@ const (
 	ListFile = "folders"
 	// NewFile is an empty file that an operator creates to confirm that the store may use an empty folder.
 	NewFile = "new"
+	// CopyFile says that the folder is a copy, and has the path of the original.
+	CopyFile = "copy-of"
 	// TablesPrefix begins the name of a folder with om's tables.
 	TablesPrefix = "tables-"
 	oldOM        = "om"
@@ -40,6 +42,7 @@ type contents struct {
 	hasOM         bool   // the folder has the state of an om with a log of its own
 	keys          map[string][]byte
 	markedNew     bool
+	isCopy        bool     // the folder has the CopyFile
 	others        []string // the folder's entries; nil if a store on several disks has written to the folder
 	minIO         bool
 	unmounted     error  // see CheckMounted
@@ -118,7 +121,7 @@ func (d *Disk) examine(o *Options) (err error) {
 			d.markedNew = err == nil && info.Size() == 0
 		}
 	}
-	d.resolved = resolve(d.Path)
+	d.isCopy, d.resolved = has[CopyFile], resolve(d.Path)
 	d.mount, d.device = mountOf(d.resolved)
 	d.minIO, d.unmounted = has[".minio.sys"], CheckMounted(d.Path, o.Fstab)
 	if has[labelFile] || has[oldOM] || has[firstDir] {

@@ -29,8 +29,9 @@ type Findings struct {
 	Absent   []string       // the disks that the labels name and that were not found, each with the reason
 	SSEKey   []byte         // the content of that key file; nil if there is no usable one
 
-	MarkedNew bool     // a folder has the NewFile
-	Nearby    []string // if no folder has data, other folders that have a store; see findNearby
+	HasOwnDisks bool     // no folder is on the disk of the operating system
+	MarkedNew   bool     // a folder has the NewFile
+	Nearby      []string // if no folder has data, other folders that have a store; see findNearby
 }
 
 // Survey examines the folders of o, and changes nothing. It returns the errors of Open for folders that contradict each
@@ -52,6 +53,7 @@ func Survey(ctx context.Context, o Options) (found Findings, err error) {
 	found.SSEKey, _, _ = chooseKey(SSEKey, s.auth.state.Keys[SSEKey], used) // Open deals with a damaged key
 	found.Absent = s.absent(labelled)
 	found.MarkedNew = slices.ContainsFunc(s.answering(), func(d *Disk) bool { return d.markedNew })
+	found.HasOwnDisks = !slices.ContainsFunc(s.answering(), (*Disk).isOnSystemDisk)
 	if len(used) == 0 {
 		found.Nearby = s.findNearby(ctx)
 	}

@@ -2,16 +2,16 @@ package disks
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 )
 
 // Names of the key files, of which every disk has a copy.
@@ -68,7 +68,8 @@ func (s *Set) isGiven(name string) bool { return s.o.Role != nil && name == Admi
 func (s *Set) checkKeysUnchanged(d *Disk) error {
 	for name, inUse := range s.keys {
 		own, recorded := d.keys[name], d.label.Keys[name]
-		if recorded != "" && checksum(own) != recorded && isOtherKey(name, own, inUse) && !s.isGiven(name) {
+		ranAlone := d.label.hasLeftJournal() && len(common(d.label.InUse, s.committed().InUse)) == 0 // see ranApart
+		if recorded != "" && (checksum(own) != recorded || ranAlone) && isOtherKey(name, own, inUse) && !s.isGiven(name) {
 			return fmt.Errorf("its %s was changed, and is not the key in use; "+
 				"put the right file on all disks, and restart the server", name)
 		}
@@ -81,10 +82,8 @@ func (s *Set) furnish(d *Disk) error {
 	if err := d.claim(); err != nil {
 		return err
 	}
-	for _, name := range keyFiles() {
-		if err := d.root.Remove(KeyCopy(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	if err := cmp.Or(s.dropKeyCopies(d), s.dropRemovedKeys(d)); err != nil {
+		return err
 	}
 	// The ListFile comes first, because it shows that the other files are the store's. But the only folder of a
 	// server that founds a cluster stays usable until it has its label.
@@ -107,10 +106,44 @@ func (s *Set) furnish(d *Disk) error {
 	return nil
 }
 
+// dropKeyCopies is an operation that deletes the copies that a store with one folder had of its key files. A copy stays
+// if it has a key that is not in use, because that copy may be the last one.
+func (s *Set) dropKeyCopies(d *Disk) error {
+	for name, inUse := range s.keys {
+		spare, err := d.root.ReadFile(KeyCopy(name))
+		if err != nil || (name != AdminKey && !keyfile.Keeps(inUse, spare)) {
+			continue
+		}
+		if err := d.root.Remove(KeyCopy(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropRemovedKeys is an operation that sets aside the keys that an operator has moved off the other disks while this
+// disk was absent. Otherwise the next start would take those keys for new ones, and put them back.
+func (s *Set) dropRemovedKeys(d *Disk) error {
+	for name, own := range d.keys {
+		if _, isInUse := s.keys[name]; isInUse || checksum(own) != d.label.Keys[name] {
+			continue
+		}
+		if err := cmp.Or(d.root.Rename(name, outvoted(name)), syncFile(d.root, filepath.Dir(name))); err != nil {
+			return err
+		}
+		s.o.Log.Error().Str("file", filepath.Join(d.Path, name)).
+			Msg("renamed a key file that was removed from the other disks")
+	}
+	return nil
+}
+
+// outvoted returns the name under which a key file is set aside.
+func outvoted(name string) string { return fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix()) }
+
 // replaceKey is an operation that writes a key to a disk. A damaged or outdated file is kept under another name.
 func (s *Set) replaceKey(d *Disk, name string, own []byte, has bool) error {
 	if has && !s.isGiven(name) {
-		aside := fmt.Sprintf("%s.outvoted-%d", name, time.Now().Unix())
+		aside := outvoted(name)
 		if err := replaceFile(d.root, aside, own); err != nil {
 			return err
 		}

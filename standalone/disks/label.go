@@ -28,15 +28,18 @@ type label struct {
 type state struct {
 	Store string
 	version
+	// Stamp is random, and tells the states of a store and its clone apart if their versions are equal.
+	Stamp   string `json:",omitempty"`
 	Members []Member
 	Former  []Former `json:",omitempty"` // the disks that have left most recently, limited to Most entries
 	// Before holds the ids of the previous voters while a membership change is in progress.
-	Before  []string          `json:",omitempty"`
-	InUse   []string          // ids of the disks to which this state was written
-	Journal []string          // of these, the ones with a complete copy of the journal
-	Tables  string            // name of the folder with om's tables, on whichever disk it is
-	Cluster string            // id that om has given to the store
-	Keys    map[string]string // checksums of the key files, by name
+	Before    []string          `json:",omitempty"`
+	InUse     []string          // ids of the disks to which this state was written
+	Journal   []string          // of these, the ones with a complete copy of the journal
+	Tables    string            // name of the folder with om's tables, on whichever disk it is
+	TablesDir string            `json:",omitempty"` // Options.TablesDir of the last start
+	Cluster   string            // id that om has given to the store
+	Keys      map[string]string // checksums of the key files, by name
 	// Role is set if the disks are those of one machine of a cluster. See in_cluster.go.
 	Role *machines.Role `json:",omitempty"`
 }

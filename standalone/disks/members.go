@@ -22,7 +22,7 @@ var (
 	errRemoved  = errors.New("its disk was removed from the store, but still has the keys and may have metadata")
 	errVacated  = errors.New(`its disk was removed from the store; "ozone admin disk add" uses the folder again`)
 	errClone    = errors.New("it is a copy of another disk of the store")
-	errDiverged = errors.New("its disk was given up, but has gone on as a store of its own")
+	errDiverged = errors.New("its disk has gone on as a store of its own")
 	errMinIO    = errors.New("it has data of MinIO, which only MinIO can read; " +
 		"use another folder, and copy the buckets with \"ozone s3 import\"")
 )
@@ -87,6 +87,7 @@ func (s *Set) tend(ctx context.Context) error {
 		}
 	}
 	err := s.change(ctx, func(next *state) {
+		next.TablesDir = s.o.TablesDir
 		for i, m := range next.Members {
 			for _, d := range s.working([]string{m.ID}) {
 				next.Members[i] = s.describe(d, m)
@@ -165,7 +166,7 @@ func (s *Set) checkLabel(l label) error {
 		return errForeign
 	case m == nil && !slices.Contains(now.Before, l.Disk):
 		return errRemoved
-	case l.Recovery > now.Recovery,
+	case l.Recovery > now.Recovery, s.isAhead(l),
 		m != nil && m.Lost != nil && l.Recovery != now.Recovery && l.compare(*m.Lost) > 0:
 		return errDiverged
 	}

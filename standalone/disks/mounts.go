@@ -20,8 +20,16 @@ const (
 // CheckMounted returns an error if the file system of a folder is listed in fstab, but is not mounted. If fstab is "",
 // /etc/fstab is used.
 func CheckMounted(dir, fstab string) error {
-	fstab = cmp.Or(fstab, fstabFile)
-	configured, err := os.ReadFile(fstab)
+	if points := MissingMounts([]string{resolve(dir)}, fstab); len(points) > 0 {
+		return fmt.Errorf("%s is not mounted although %s lists it", points[0], cmp.Or(fstab, fstabFile))
+	}
+	return nil
+}
+
+// MissingMounts returns the mount points of the folders that fstab lists, and that are not mounted. It follows no
+// symbolic links, and so never waits for a disk.
+func MissingMounts(dirs []string, fstab string) (points []string) {
+	configured, err := os.ReadFile(cmp.Or(fstab, fstabFile))
 	if err != nil {
 		return nil
 	}
@@ -29,11 +37,13 @@ func CheckMounted(dir, fstab string) error {
 	if err != nil {
 		return nil
 	}
-	point := missingMountPoint(resolve(dir), mountPoints(string(configured)), mountPoints(string(mounted)))
-	if point == "" {
-		return nil
+	for _, dir := range dirs {
+		point := missingMountPoint(dir, mountPoints(string(configured)), mountPoints(string(mounted)))
+		if point != "" && !slices.Contains(points, point) {
+			points = append(points, point)
+		}
 	}
-	return fmt.Errorf("%s is not mounted although %s lists it", point, fstab)
+	return points
 }
 
 var errNoOwnDisk = errors.New("it is empty and on no disk of its own; is its disk mounted?")
@@ -50,14 +60,17 @@ func checkFillable(d *Disk, others []*Disk, members []Member) error {
 	case !slices.ContainsFunc(members, func(m Member) bool { return m.Mount != "" && m.Mount != d.mount }) &&
 		slices.ContainsFunc(others, func(o *Disk) bool { return o.device == d.device }):
 		return nil
-	case slices.ContainsFunc(others, func(o *Disk) bool { return o.device == d.device }),
-		d.device == placeOf("/").device,
-		d.device == placeOf("/etc/hosts").device: // in a container, this is on the system disk of the host
+	case slices.ContainsFunc(others, func(o *Disk) bool { return o.device == d.device }), d.isOnSystemDisk():
 		return errNoOwnDisk
 	case d.mount == d.resolved, slices.ContainsFunc(members, func(m Member) bool { return m.Mount == d.mount }):
 		return nil
 	}
 	return errNoOwnDisk
+}
+
+// isOnSystemDisk also recognises the system disk of a container's host, on which the container has its /etc/hosts.
+func (d *Disk) isOnSystemDisk() bool {
+	return d.device == placeOf("/").device || d.device == placeOf("/etc/hosts").device
 }
 
 // sharingAFileSystem returns the paths of the disks that are on the same file system as another one.

@@ -3,7 +3,6 @@ package disks
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -56,18 +55,18 @@ func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
 			}
 		}
 	}
-	if len(earlier) == 0 {
-		return nil
-	}
-	switch twins := strings.Join(s.otherDisksAt(ctx, earlier), " "); {
-	case twins == "":
-	case hasStayed:
+	twins := strings.Join(s.otherDisksAt(ctx, earlier), " ")
+	if twins != "" && hasStayed {
 		return ozerr.New(ozerr.InvalidRequest, "the command line mixes the folders of a store with those of its "+
 			"copy. Nothing was changed. Name the folders of only one of the two. Only if the named folders replace "+
 			"their counterparts for good, first unmount or rename %s", twins)
-	case s.hasTablesDir(ctx):
-		return ozerr.New(ozerr.InvalidRequest, "the folders are copies of %s, whose store may also use %s. "+
-			"Nothing was changed. Give the copy an empty --metadata-dir, or none", twins, s.o.TablesDir)
+	}
+	wasCopied := slices.ContainsFunc(labelled, func(d *Disk) bool { return d.isCopy })
+	mayShareTablesDir := twins != "" || (wasCopied && s.o.TablesDir != s.auth.state.TablesDir)
+	if mayShareTablesDir && s.hasTablesDir(ctx) {
+		return ozerr.New(ozerr.InvalidRequest, "the folders are a copy of a store, which may also use %s. Nothing was "+
+			"changed. Copy its content into one of the folders, and give the copy an empty --metadata-dir, or none",
+			s.o.TablesDir)
 	}
 	return nil
 }
@@ -96,11 +95,15 @@ func (s *Set) otherDisksAt(ctx context.Context, paths []string) (found []string)
 	return found
 }
 
-// hasTablesDir reports whether Options.TablesDir has the tables that the labels name.
+// hasTablesDir reports whether Options.TablesDir has metadata, or may have some once its disk is mounted or answers.
 func (s *Set) hasTablesDir(ctx context.Context) bool {
-	tables := s.auth.state.Tables
-	return s.o.TablesDir != "" && tables != "" && s.Do(ctx, Folder(s.o.TablesDir), func() error {
-		_, err := os.Stat(filepath.Join(s.o.TablesDir, tables))
-		return err
-	}) == nil
+	isMetadata := func(e os.DirEntry) bool { return e.Name() == oldOM || strings.HasPrefix(e.Name(), TablesPrefix) }
+	checkUnused := func() error {
+		entries, _ := os.ReadDir(s.o.TablesDir) // om cannot use an unreadable folder either
+		if slices.ContainsFunc(entries, isMetadata) {
+			return os.ErrExist
+		}
+		return CheckMounted(s.o.TablesDir, s.o.Fstab)
+	}
+	return s.o.TablesDir != "" && s.Do(ctx, Folder(s.o.TablesDir), checkUnused) != nil
 }

@@ -198,6 +198,7 @@ func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	case !s.auth.propose(&next):
 		return errTooFew
 	}
+	next.Stamp = newID()
 	if err := s.writeLabels(ctx, disks, func(l *label) { l.Reserved = next.Generation }); err != nil {
 		return err
 	}

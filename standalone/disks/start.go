@@ -205,7 +205,7 @@ func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 		d.become(d.label.Disk)
 		members = append(members, d)
 	}
-	return members, nil
+	return members, s.checkOneHistory(members)
 }
 
 // prepare writes the right keys to the disks. A disk on which that fails is taken out of use.

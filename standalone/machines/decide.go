@@ -97,6 +97,11 @@ func join(own Greeting, members []Greeting) (Decision, error) {
 		if other.Cluster != first.Cluster {
 			return Decision{waitsFor: differentStores(first, other)}, nil
 		}
+		if other.HasOwnDisks && !own.HasOwnDisks && own.Data == "" && !own.MarkedNew {
+			// Without its mounts, a member would pass for its own empty replacement.
+			return Decision{}, refusal(fmt.Sprintf("%s has empty folders on its system disk, unlike %s. Mount all "+
+				"disks, then start again. To use the system disk, %s", own.Host, other.Host, howToMarkNew(own)))
+		}
 	}
 	if keysOf(members) == nil {
 		return Decision{waitsFor: first.Host + " is starting"}, nil

@@ -33,6 +33,8 @@ func answerOf(text string) answer {
 			a.Role.Host = value
 		case "om3":
 			a.Role.OMs[2].Host = value
+		case "disks":
+			a.HasOwnDisks = true
 		case "https":
 			a.HTTPS = true
 		case "password":
@@ -95,6 +97,10 @@ func TestDecide(t *testing.T) {
 		"x abx new, a abx member=1 starting, b abx member=1 om3=x":    "starts [{om1 a} {om2 b} {om3 x}]",
 		"c abc member=1, a abx member=1 om3=x, b abx member=1 om3=x":  "refused: only one of c and a has c:9000",
 		"c abcx member=1, a abx member=1 om3=x, b abx member=1 om3=x": "refused: c was replaced by x",
+
+		"a abc, b abc member=1 disks, c abc silent":       "refused: a has empty folders on its system disk",
+		"a abc new, b abc member=1 disks, c abc silent":   "starts",
+		"a abc disks, b abc member=1 disks, c abc silent": "starts",
 
 		"a abc nearby=/old, b abc, c abc":                 "refused: a has a store in /old, but",
 		"a abc, b abc nearby=/old, c abc":                 "waits: b has a store in /old, but",

@@ -34,8 +34,9 @@ type Greeting struct {
 	Cluster string // the id of that store, if it is known
 	Role    *Role  // nil unless the machine is a member of a cluster
 
-	Nearby    []string // if Data is "", the folders with a store that the line may have missed
-	MarkedNew bool     // the operator has confirmed with a file that the machine is meant to begin empty
+	HasOwnDisks bool     // no folder is on the disk of the operating system
+	Nearby      []string // if Data is "", the folders with a store that the line may have missed
+	MarkedNew   bool     // the operator has confirmed with a file that the machine is meant to begin empty
 
 	// Keys has the key files by name. It is nil until the machine's Role is on stable storage.
 	Keys map[string][]byte

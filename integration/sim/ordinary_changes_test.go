@@ -1,0 +1,215 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func TestMirrorGetsTwoNewDisks(t *testing.T) {
+	testenv.Slow(t)
+	withOperator(t, []int{2}, func(o *careless) {
+		m := o.machines["node1"]
+		old, fresh := m.folders, []string{o.newFolderOn(m), o.newFolderOn(m)}
+		o.insertNewDisk(fresh[0])
+		o.insertNewDisk(fresh[1])
+		o.must(o.changeDisks(m.name, fresh[0], old[0]))
+		refusal := fmt.Sprint(o.changeDisks(m.name, fresh[1], old[1]))
+		_, advised, _ := strings.Cut(refusal, "Restart the server with the folders")
+		if !strings.HasSuffix(advised, "then repeat the command") {
+			o.t.Fatal(refusal)
+		}
+		o.whileOff(m.name, func() { m.folders = o.pathsIn(message{text: advised}) })
+		o.switchAllOn()
+		o.must(o.changeDisks(m.name, fresh[1], old[1]))
+		o.putRight()
+		o.whileOff(m.name, func() {
+			o.unmount(old[0])
+			o.unmount(old[1])
+			m.folders = fresh
+		})
+		o.putRight()
+	})
+}
+
+// The steps are those of docs/cluster.md.
+func TestMachineWithMetadataIsReplacedUnderAnotherName(t *testing.T) {
+	testenv.Slow(t)
+	withOperator(t, []int{1, 1, 1}, func(o *careless) {
+		old := o.machines["node3"]
+		o.cutPower(old.name)
+		delete(o.machines, old.name)
+		o.must(o.setStateOf(old.name, ompb.Decommissioning))
+		o.stopAll()
+		o.addDisks("node4", 1, carelessCapacity)
+		o.must(os.WriteFile(filepath.Join(o.machines["node4"].folders[0], "new"), nil, 0o600))
+		o.shareLine()
+		o.switchAllOn()
+		o.runBriefly(old, func() { o.violation("the replaced machine serves") })
+		o.putRight()
+		o.cutPower("node1")
+		o.useMachine("node4")
+		o.wantAllObjects()
+		o.write()
+	})
+}
+
+func TestLateSSDIsWaitedFor(t *testing.T) {
+	testenv.Slow(t)
+	for late, disks := range map[time.Duration][]int{10 * time.Second: {2}, time.Minute: {1, 1, 1}} {
+		t.Run(fmt.Sprint(len(disks), " machines"), func(t *testing.T) {
+			withMachines(t, disks, func(a *assembly) {
+				a.moveInWithSSDs()
+				a.cutPower(a.machineNames()...)
+				for _, m := range a.machines {
+					a.unmount(m.ssd)
+				}
+				a.start(a.machineNames()...)
+				time.Sleep(late)
+				for _, m := range a.machines {
+					a.mount(m.ssd)
+				}
+				a.switchAllOn()
+				a.wantAllObjects()
+				a.await("the oms use the SSDs", time.Minute, a.checkOMsOnSSDs)
+			})
+		})
+	}
+}
+
+func (a *assembly) moveInWithSSDs() {
+	for _, m := range a.machines {
+		m.ssd = filepath.Join(a.cluster.root, m.name, "ssd")
+		a.insertEmptyDisk(m.ssd, 1<<30)
+	}
+	a.moveIn()
+	a.await("the oms use the SSDs", time.Minute, a.checkOMsOnSSDs)
+	time.Sleep(20 * time.Second) // the founder deletes its first directory
+}
+
+func (a *assembly) checkOMsOnSSDs() error {
+	for name, m := range a.machines {
+		if dir := a.running[name].boot.om.Load().dir; filepath.Dir(dir) != m.ssd {
+			return fmt.Errorf("an om uses %s", dir)
+		}
+	}
+	return nil
+}
+
+func TestReinstalledMachineServesNoPlainHTTP(t *testing.T) {
+	testenv.Slow(t)
+	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
+		certificate, key := certs.Write(a.t, a.newDir(), 1)
+		https := map[string]string{"mini.s3g.tls.cert.file": certificate, "mini.s3g.tls.key.file": key}
+		maps.Copy(a.machines["node1"].settings, https)
+		maps.Copy(a.machines["node2"].settings, https)
+		a.start("node3")
+		a.switchOnMachines("node1", "node2")
+		a.follow(advice.Quotes{"machine-not-serving": "Correct the settings, and restart"}, func() {
+			if a.running["node3"].boot.store.Load() != nil {
+				a.violation("a machine serves plain HTTP")
+			}
+			a.stop("node3")
+			maps.Copy(a.machines["node3"].settings, https)
+			a.switchOnMachines("node3")
+		})
+	})
+}
+
+func TestLateDisksAreWaitedFor(t *testing.T) {
+	testenv.Slow(t)
+	withEachLayout(t, func(a *assembly) {
+		a.moveIn()
+		a.cutPower("node1")
+		for _, folder := range a.machines["node1"].folders {
+			a.unmount(folder)
+		}
+		a.start("node1")
+		for _, folder := range a.machines["node1"].folders {
+			time.Sleep(20 * time.Second)
+			a.mount(folder)
+		}
+		a.switchAllOn()
+		a.wantAllObjects()
+	})
+}
+
+func TestMachineThatWasOffDoesNotReviveThePassword(t *testing.T) {
+	testenv.Slow(t)
+	withOperator(t, []int{1, 1, 1}, func(o *careless) {
+		o.switchOff("node3")
+		o.changePassword(o.machines["node1"], "")
+		o.lookAway(time.Minute)
+		o.start("node3")
+		o.lookAway(time.Minute)
+		if o.serves("node3") {
+			o.violation("a machine has started with the replaced password")
+		}
+		o.putRight()
+	})
+}
+
+// The copy is also the way to a bigger disk, for an operator who leaves the old folder where it is.
+func TestCopySparesTheBackupOfItsOriginal(t *testing.T) {
+	testenv.Slow(t)
+	withOperator(t, []int{1}, func(o *careless) {
+		v, m := newVault(o.t, false), o.machines["node1"]
+		o.whileOff(m.name, func() { o.backup = v.config() })
+		o.switchAllOn()
+		o.awaitBackup(3 * time.Minute)
+		o.stop(m.name)
+		_, before := v.points()
+		bigger := o.newFolderOn(m)
+		o.cloneDisk(m.folders[0], bigger)
+		m.folders = []string{bigger}
+		for range 2 {
+			o.whileOff(m.name, onlyWait)
+			o.lookAway(2 * time.Minute)
+		}
+		if _, after := v.points(); len(after) != len(before) {
+			o.violation("a copy has written to the backup of its original")
+		}
+		status := advice.Status{Problems: func() ([]*ompb.Problem, error) { return o.statusThrough(o.admin).Problems() }}
+		status.Follow(o.t, advice.Quotes{"store-is-a-copy": "delete these files, and restart"}, func() {
+			o.whileOff(m.name, func() { o.must(os.Remove(filepath.Join(bigger, "copy-of"))) })
+			o.switchAllOn()
+		})
+		o.awaitBackup(3 * time.Minute)
+		o.putRight()
+	})
+}
+
+func TestCopyOfAClusterSparesTheSSDOfItsOriginal(t *testing.T) {
+	testenv.Slow(t)
+	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
+		a.moveInWithSSDs()
+		a.stopAll()
+		for _, m := range a.machines {
+			a.cloneDisk(m.folders[0], m.folders[0]+"-copy")
+			m.folders[0] += "-copy"
+		}
+		a.shareLine()
+		a.start(a.machineNames()...)
+		time.Sleep(time.Minute)
+		for name, m := range a.machines {
+			if failed := a.running[name].failed; len(failed) == 0 || !strings.Contains((<-failed).Error(), m.ssd) {
+				a.violation("the copy of %s was not kept from the SSD", name)
+			}
+			a.stop(name)
+			mustRun(a.t, exec.Command("cp", "-a", m.ssd+"/.", m.folders[0]))
+			m.ssd = ""
+		}
+		a.switchAllOn()
+		a.wantAllObjects()
+	})
+}

@@ -1,0 +1,41 @@
+package disks
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// checkOneHistory refuses disks of a store together with disks of a clone that has run at the same paths. The newest
+// label may be that of the clone, whose journal would then replace the real one.
+//
+// No crash explains a disk that lacks the reservation of a state which lists the disk as in use. Such disks are taken
+// for older copies only while they are a minority. In a cluster, the labels do not decide about any data.
+func (s *Set) checkOneHistory(members []*Disk) error {
+	now := s.auth.state
+	var newest, others []string
+	hasForked := false
+	for _, d := range members {
+		switch {
+		case d.label.version == now.version && d.label.Stamp != now.Stamp:
+			others, hasForked = append(others, d.Path), true
+		case d.label.Reserved >= now.Generation:
+			newest = append(newest, d.Path)
+		case slices.Contains(now.InUse, d.label.Disk):
+			others = append(others, d.Path)
+		}
+	}
+	if now.hasLeftJournal() || len(others) == 0 || (!hasForked && len(others) < len(newest)) {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidRequest, "%s and %s are from different times or copies of the store. Nothing was "+
+		"changed. Mount the right disks, or unmount those that are from a snapshot or a test; then start again",
+		strings.Join(newest, " "), strings.Join(others, " "))
+}
+
+// isAhead reports whether a disk has a state that this running store has never written.
+func (s *Set) isAhead(l label) bool {
+	now := s.auth.state
+	return !now.hasLeftJournal() && l.Recovery == now.Recovery && l.Generation > s.auth.reserved
+}

@@ -1,0 +1,81 @@
+package disks
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/standalone/machines"
+)
+
+// shelfWithDiskOfAClone returns a stopped store, and the path of the first disk of a clone that has run at its paths.
+func shelfWithDiskOfAClone(t *testing.T, startsOfClone int) (s *shelf, clone string) {
+	s = newShelf(t, 3)
+	s.stop()
+	records := slices.Clone(s.records)
+	for _, path := range s.o.Paths {
+		s.must(os.CopyFS(path+".original", os.DirFS(path)))
+	}
+	for range startsOfClone {
+		s.starts()
+		s.append(1, 10)
+	}
+	s.stop()
+	for _, path := range s.o.Paths {
+		s.must(os.Rename(path, path+".clone"), os.Rename(path+".original", path))
+	}
+	s.records = records
+	s.starts()
+	s.append(1, 20)
+	s.stop()
+	return s, s.path(1) + ".clone"
+}
+
+func TestDiskOfACloneDoesNotOutvoteTheOriginal(t *testing.T) {
+	for _, startsOfClone := range []int{1, 5} { // the original has one more start too
+		s, clone := shelfWithDiskOfAClone(t, startsOfClone)
+		s.must(os.RemoveAll(s.path(1)), os.Rename(clone, s.path(1)))
+		s.refuses("different times or copies")
+		s.only(2, 3)
+		s.starts()
+	}
+}
+
+func TestDiskOfACloneDoesNotJoinTheRunningOriginal(t *testing.T) {
+	s, clone := shelfWithDiskOfAClone(t, 5)
+	s.only(2, 3)
+	s.starts()
+	if err := s.set.Add(t.Context(), clone, false); !strings.Contains(fmt.Sprint(err), errDiverged.Error()) {
+		t.Error(err)
+	}
+}
+
+func TestRemovedKeyDoesNotReturnWithAnAbsentDisk(t *testing.T) {
+	s, _, _ := shelfWithKey(t, SecretKey)
+	s.o.Keys = nil
+	s.only(1, 2)
+	s.must(os.Remove(s.path(1, SecretKey)), os.Remove(s.path(2, SecretKey)))
+	s.starts()
+	s.only(1, 2, 3)
+	s.starts()
+	s.starts()
+	if _, isBack := s.set.Keys()[SecretKey]; isBack {
+		t.Error("the key is in use again")
+	}
+}
+
+func TestStartsWithAStaleDiskDoNotPutItsKeyBack(t *testing.T) {
+	s, next := emptyShelf(t, 2), validKey(SSEKey, "4")
+	s.o.Role = &machines.Role{Cluster: "cluster", Host: "node1"}
+	s.must(s.start(t.Context()))
+	s.only(1)
+	s.putKey(SSEKey, next, 1)
+	s.must(s.start(t.Context()))
+	s.only(2)
+	s.must(s.start(t.Context()), s.start(t.Context()))
+	s.only(1, 2)
+	s.refuses("Copy the file that you want")
+	s.wantKey(SSEKey, next, 1)
+}
