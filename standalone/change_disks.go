@@ -105,7 +105,8 @@ func errLastNamed(old string, staying []string, replacement string) error {
 		others, then = []string{replacement}, "run: ozone admin disk remove "+old
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s stays, because the command line of the server names no other disk. "+
-		"Nothing was changed. Restart the server with the folders %[1]s %s, then %s", old, strings.Join(others, " "), then)
+		"Nothing was changed. Restart the server with the folders %[1]s %s, then %s",
+		old, strings.Join(others, " "), then)
 }
 
 func (s *diskStore) members() []disks.Info {

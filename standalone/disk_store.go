@@ -54,7 +54,9 @@ type diskServers struct {
 // diskOptions returns the options of the disks that all layouts share.
 func (s *diskStore) diskOptions() disks.Options {
 	o := s.c.opts
-	return disks.Options{Paths: o.DataDirs, TablesDir: o.TablesDir, Files: o.Host.Files, Fstab: o.Host.Fstab, Log: o.Log}
+	return disks.Options{
+		Paths: o.DataDirs, TablesDir: o.TablesDir, Files: o.Host.Files, Fstab: o.Host.Fstab, Log: o.Log,
+	}
 }
 
 // openSet locks the folders, identifies the disks by their labels, and gives each disk the key files.

@@ -74,7 +74,8 @@ func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 			Action:  `Run "ozone admin datanode recommission HOST", or replace the machine.`,
 		})
 	}
-	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: append(problems, m.servingProblems()...)}
+	problems = append(problems, m.servingProblems()...)
+	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: problems}
 	_, _ = m.leader.Submit(ctx, ompb.New(report)) // the next round reports again
 }
 

@@ -22,7 +22,8 @@ func (c *Cluster) lookUpRootPassword(ctx context.Context) (iam.RootPasswordPast,
 
 // checkDefaultPassword returns an error if the default password would take the place of a chosen one.
 func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
-	if settings := c.opts.Conf; !c.Secure() || settings.IsSet(rootPasswordKey) || settings.String(rootPasswordKey) == "" {
+	settings := c.opts.Conf
+	if !c.Secure() || settings.IsSet(rootPasswordKey) || settings.String(rootPasswordKey) == "" {
 		return nil
 	}
 	past, err := c.lookUpRootPassword(ctx)

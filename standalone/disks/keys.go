@@ -69,7 +69,8 @@ func (s *Set) checkKeysUnchanged(d *Disk) error {
 	for name, inUse := range s.keys {
 		own, recorded := d.keys[name], d.label.Keys[name]
 		ranAlone := d.label.hasLeftJournal() && len(common(d.label.InUse, s.committed().InUse)) == 0 // see ranApart
-		if recorded != "" && (checksum(own) != recorded || ranAlone) && isOtherKey(name, own, inUse) && !s.isGiven(name) {
+		mayBeNewer := recorded != "" && (checksum(own) != recorded || ranAlone)
+		if mayBeNewer && isOtherKey(name, own, inUse) && !s.isGiven(name) {
 			return fmt.Errorf("its %s was changed, and is not the key in use; "+
 				"put the right file on all disks, and restart the server", name)
 		}

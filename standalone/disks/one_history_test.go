@@ -35,11 +35,13 @@ func shelfWithDiskOfAClone(t *testing.T, startsOfClone int) (s *shelf, clone str
 
 func TestDiskOfACloneDoesNotOutvoteTheOriginal(t *testing.T) {
 	for _, startsOfClone := range []int{1, 5} { // the original has one more start too
-		s, clone := shelfWithDiskOfAClone(t, startsOfClone)
-		s.must(os.RemoveAll(s.path(1)), os.Rename(clone, s.path(1)))
-		s.refuses("different times or copies")
-		s.only(2, 3)
-		s.starts()
+		t.Run(fmt.Sprint(startsOfClone), func(t *testing.T) {
+			s, clone := shelfWithDiskOfAClone(t, startsOfClone)
+			s.must(os.RemoveAll(s.path(1)), os.Rename(clone, s.path(1)))
+			s.refuses("different times or copies")
+			s.only(2, 3)
+			s.starts()
+		})
 	}
 }
 

@@ -29,7 +29,7 @@ func contradiction(own Greeting, a answer) string {
 		return fmt.Sprintf("%s and %s have different root credentials: set the same MINIO_ROOT_USER and "+
 			"MINIO_ROOT_PASSWORD on every machine", own.Host, a.Host)
 	case successorOf(own, a.Greeting) != "":
-		return fmt.Sprintf("%s was replaced by %s: keep its server off, or empty its folders to add it as a new machine",
+		return fmt.Sprintf("%s was replaced by %s: keep its server off, or empty its folders to add it anew",
 			own.Host, successorOf(own, a.Greeting))
 	case !shareMasterKeys(own, a.Greeting):
 		return differentMasterKeys(own, a.Greeting)
