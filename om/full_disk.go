@@ -5,13 +5,16 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -22,7 +25,7 @@ const (
 	// spaceTick is the time between two checks of the free space.
 	spaceTick = time.Second
 	// handOverPause is how long an om whose disk is full waits before it transfers leadership again.
-	// If the disks of all oms are full, leadership must not move all the time.
+	// A transfer that fails holds up all requests.
 	handOverPause = 5 * time.Minute
 	// minInodes is how many files om must be able to create. With fewer inodes, its disk counts as full.
 	minInodes = 16
@@ -30,9 +33,10 @@ const (
 
 // space tracks the free space of the disk with om's state. If it is below the reserve, om refuses requests
 // that make the state grow. The reserve is for the log, and for requests that make the state smaller. If
-// the disk is completely full, the process exits.
+// another program takes the reserve, om lives on its ballast, and exits only when that is used up too.
 type space struct {
-	min uint64 // the reserve; a twentieth of the disk if that is less
+	min         uint64      // the reserve; a twentieth of the disk if that is less
+	noSuccessor atomic.Bool // this om leads with a full disk, and no other om has room
 
 	mu             sync.Mutex
 	capacity, free uint64
@@ -153,6 +157,7 @@ func (s *Server) watchSpace() {
 	for range ticks.Every(s.ctx, spaceTick) {
 		s.noteGrowth()
 		s.lookAtSpace()
+		s.noteForeignUse() // also in a follower, because a full disk moves the leadership
 		if err := s.spool.Tidy(); err != nil {
 			s.log.Warn().Err(err).Msg("remove backups that are no longer read")
 		}
@@ -172,17 +177,30 @@ func (s *Server) measureSpace() {
 		s.log.Error().Uint64("free", free).Msg("the metadata disk is full: nothing new is taken until there is room")
 	case changed:
 		s.log.Info().Uint64("free", free).Msg("the metadata disk has room again")
+		ballast.Keep(s.cfg.Dir)
 	}
 }
 
+// lookAtSpace measures the free space. A leader whose disk is full hands over to an om with room, if there is one.
 func (s *Server) lookAtSpace() {
 	s.measureSpace()
-	if _, leads := s.node.Leading(); !leads || s.member.Voters() < 2 || !s.space.handOver(time.Now()) {
+	_, _, low := s.space.figures()
+	_, leads := s.node.Leading()
+	if !low || !leads || s.member.Voters() < 2 {
+		s.space.noSuccessor.Store(false)
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
 	defer cancel()
-	if err := s.node.Transfer(ctx, ""); err != nil {
+	oms := s.member.Standings(ctx)
+	successor := slices.IndexFunc(oms, func(m membership.Standing) bool {
+		return m.ID != s.cfg.ID && m.Voter && m.Answers && m.Info.GetCaughtUp() && m.Disk == ""
+	})
+	s.space.noSuccessor.Store(successor < 0)
+	if successor < 0 || !s.space.handOver(time.Now()) {
+		return
+	}
+	if err := s.node.Transfer(ctx, oms[successor].ID); err != nil {
 		s.log.Warn().Err(err).Msg("leadership stays here although the disk is full")
 	}
 }
@@ -220,7 +238,7 @@ func (s *Server) room(req *ompb.Request) error {
 	if err != nil || !grows {
 		return err
 	}
-	return s.space.room(s.member.Voters() > 1)
+	return s.space.room(s.member.Voters() > 1 && !s.space.noSuccessor.Load())
 }
 
 // rescues reports whether a change restores or protects objects after an attack, which may have filled the disk.

@@ -3,6 +3,7 @@ package om
 import (
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/history"
@@ -13,7 +14,7 @@ import (
 func (s *Server) newHistory() *history.Service {
 	cfg := s.cfg.History
 	cfg.Settle = blocks.ShortGrace + 5*time.Second // for a round of the collector, and for a heartbeat
-	return history.New(cfg, s.log, s.node, &s.member.Clocks, s.freeSpace, s.metrics.registry)
+	return history.New(cfg, s.log, s.node, &s.member.Clocks, s.roomForHistory, s.metrics.registry)
 }
 
 // freeSpace returns the room on om's disk, and on the datanodes that can get new blocks.
@@ -37,4 +38,30 @@ func (s *Server) freeSpace() (r history.Room) {
 	room := t.blocks.Room(nodes, nil)
 	r.Capacity, r.Free, r.Least = room.Capacity, room.Free, room.Reserved
 	return r
+}
+
+// roomForHistory is freeSpace with the causes of a shortage. They are judged last, so that they cover the figures.
+func (s *Server) roomForHistory() history.Room {
+	r := s.freeSpace()
+	s.noteForeignUse()
+	r.Taken, r.MetadataTaken = s.foreignUse.data.Recent(), s.foreignUse.metadata.Recent()
+	return r
+}
+
+// noteForeignUse records the free space. om may share a disk with datanodes, so its files count there too.
+func (s *Server) noteForeignUse() {
+	nodes := s.view.Nodes()
+	own := func() uint64 {
+		bytes := dirsize.Of(s.cfg.Dir)
+		for _, n := range nodes {
+			for _, disk := range n.Disks {
+				bytes += disk.Used
+			}
+		}
+		return bytes
+	}
+	capacity, free := fleet.Space(nodes)
+	s.foreignUse.data.Note(time.Now(), capacity, free, own)
+	capacity, free, _ = s.space.figures()
+	s.foreignUse.metadata.Note(time.Now(), capacity, free, func() uint64 { return dirsize.Of(s.cfg.Dir) })
 }

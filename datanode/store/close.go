@@ -152,6 +152,9 @@ func (c *container) stop(ctx context.Context) error {
 			c.name, fileName(c.disk, c.name, ".log"))
 	} else if broken == nil && dirty && state != dnpb.ContainerState_UNHEALTHY {
 		err = c.checkpoint(ctx, state)
+		if isFull(err) { // the next start reads the log instead, as after a crash
+			err = nil
+		}
 	}
 	return errors.Join(err, c.release(ozerr.New(ozerr.Unavailable, "the datanode is stopping")))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
 // TestFullDisk fills the disk of om's state, a small tmpfs. Writes must fail with 507 while reads work, and must
@@ -145,4 +146,63 @@ func TestFullDatanode(t *testing.T) {
 		status := put(2 << 20)
 		return status, status == http.StatusOK
 	})
+}
+
+// Another program takes every byte, and takes the free space again before each start.
+func TestStoreWorksWithoutAFreeByte(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
+	for name, folders := range map[string]string{"one folder": "store", "several disks": "disk{1...4}", "separate": ""} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o, disks := harness.Options{Dir: t.TempDir()}, []string{"shared"}
+			if folders == "" {
+				o.Kind, o.Datanodes, disks = harness.Separate, 1, []string{"om", "datanode0"}
+			} else {
+				o.Folders = filepath.Join(o.Dir, "shared", folders)
+			}
+			var fillers []string
+			for _, disk := range disks {
+				check(t, os.Mkdir(filepath.Join(o.Dir, disk), 0o755))
+				testenv.MountTmpfs(t, filepath.Join(o.Dir, disk), "256m")
+				fillers = append(fillers, filepath.Join(o.Dir, disk, "filler"))
+			}
+			workWithoutAFreeByte(t, harness.Start(t, o), fillers)
+		})
+	}
+}
+
+func workWithoutAFreeByte(t *testing.T, c *harness.Store, fillers []string) {
+	s3 := s3raw.New(c.Endpoint)
+	await := func(method, path string, status int) {
+		t.Helper()
+		testenv.EventuallyWithin(t, time.Minute, method+" "+path, func() (any, bool) {
+			resp := s3.Do(t.Context(), method, path, nil)
+			return resp.Status, resp.Status == status
+		})
+	}
+	fill := func() {
+		for _, filler := range fillers {
+			fillDisk(t, filler, 0)
+		}
+	}
+	s3.MustPut(t, "/full", nil)
+	s3.MustPut(t, "/full/kept", []byte("content"))
+	s3.MustPut(t, "/full/deleted", make([]byte, 5<<20))
+	await(http.MethodDelete, "/full/deleted", http.StatusNoContent)
+	fill()
+	await(http.MethodPut, "/full/new", http.StatusInsufficientStorage)
+	stop := func() { check(t, c.Stop()) }
+	for _, end := range []func(){c.Kill, stop, c.Kill, c.Kill, stop} {
+		end()
+		fill()
+		check(t, c.Start(t.Context()))
+		await(http.MethodGet, "/full/kept", http.StatusOK)
+		await(http.MethodPut, "/full/new", http.StatusInsufficientStorage)
+	}
+	for _, filler := range fillers {
+		check(t, os.Remove(filler))
+	}
+	await(http.MethodPut, "/full/new", http.StatusOK)
+	c.Admin(t).Says("undo full/deleted --yes")
+	await(http.MethodGet, "/full/deleted", http.StatusOK)
 }

@@ -52,6 +52,14 @@ func TestExcludedBucketIsLeftOut(t *testing.T) {
 	})
 }
 
+func TestMisspeltExclusionIsNotShownAsLeftOut(t *testing.T) {
+	withBackup(t, false, excludeCache, func(c *cluster, _ *vault) {
+		c.createBucket("caches", "", time.Hour)
+		c.awaitBackup(2 * time.Minute)
+		c.wantBackupStatus(`B stored; finds no bucket cache to leave out`)
+	})
+}
+
 func TestStatusNamesTheBucketWhoseChurnFillsTheBackup(t *testing.T) {
 	testenv.Slow(t)
 	withBackup(t, false, nil, func(c *cluster, _ *vault) {

@@ -24,6 +24,9 @@ type Room struct {
 	Least          uint64 // what full datanodes must get back before they take blocks again
 	Metadata       uint64 // on om's disk, beyond its reserve
 	MetadataFull   bool   // om refuses requests that make its state grow
+
+	// Whether the space of the datanodes, or of om's disk, has just gone to something else. See ForeignUse.
+	Taken, MetadataTaken bool
 }
 
 // Short reports whether space is so low that freed blocks should be deleted promptly. This threshold
@@ -36,11 +39,11 @@ func (r Room) Short() bool { return r.Free < r.Capacity*15/100 }
 // The history may use as much space as remains free. On the datanodes, this rule applies only if less than
 // 10% of the capacity is free. If at most 1% is free, the whole history counts as excess.
 func (r Room) excess(objects, bytes, coming uint64) (tooMany, tooLarge uint64) {
-	if fit := r.Metadata / rowBytes; objects > fit {
+	if fit := r.Metadata / rowBytes; objects > fit && !r.MetadataTaken {
 		tooMany = objects - fit
 	}
 	switch free, wanted := r.Free+coming, r.Capacity/10; {
-	case r.Capacity == 0:
+	case r.Capacity == 0, r.Taken:
 	case r.Free <= r.Capacity/100:
 		tooLarge = bytes
 	case free < wanted && free < bytes:

@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
 // If the limit of open files is too low or the disk is full, the state is not damaged and must stay
@@ -40,7 +42,8 @@ func TestDamageTells(t *testing.T) {
 	}
 }
 
-// A node that starts while its disk is full says so. To say that its state is damaged would make people delete it.
+// A node that starts on a full disk without ballast says so. To say that its state is damaged would make people
+// delete it.
 func TestStartWithAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	testenv.MountTmpfs(t, dir, "100m")
@@ -48,17 +51,10 @@ func TestStartWithAFullDisk(t *testing.T) {
 	n := openOne(t, cfg)
 	mustPropose(t, n, createVolume("kept"))
 	closeNode(t, n)
-	filler := filepath.Join(dir, "filler")
-	f, err := os.Create(filler)
-	if err != nil {
+	if err := os.Remove(filepath.Join(dir, ballast.Name)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.Copy(f, zeros{}); !errors.Is(err, syscall.ENOSPC) {
-		t.Fatal(err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
+	filler := fillUp(t, dir)
 	if _, err := Open(cfg); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "is full: free some space") {
 		t.Errorf("opened: %v", err)
 	}
@@ -70,6 +66,41 @@ func TestStartWithAFullDisk(t *testing.T) {
 	if !hasVolume(t, n, "kept") {
 		t.Error("the state is gone")
 	}
+}
+
+func TestLogGetsNewSegmentsOnAFullDisk(t *testing.T) {
+	testenv.NeedPatch(t, table.Patched())
+	dir := t.TempDir()
+	testenv.MountTmpfs(t, dir, "200m")
+	cfg := oneConfig(t, dir)
+	cfg.SegmentBytes = 64 << 10
+	n := openOne(t, cfg)
+	fillUp(t, dir)
+	for i := range 1500 {
+		mustPropose(t, n, createVolume(fmt.Sprint("volume", i)))
+	}
+	closeNode(t, n)
+	n = openOne(t, cfg)
+	defer closeNode(t, n)
+	if !hasVolume(t, n, "volume1499") {
+		t.Error("the last change is gone")
+	}
+}
+
+// fillUp takes all free space of the disk of dir, and returns the file that has the space.
+func fillUp(t *testing.T, dir string) string {
+	filler := filepath.Join(dir, "filler")
+	f, err := os.Create(filler)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.Copy(f, zeros{}); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return filler
 }
 
 type zeros struct{}

@@ -15,6 +15,7 @@
 // # Directory
 //
 //	in_use.lock    held while the node is open
+//	ozone-ballast  space for the time when the disk is full
 //	log/           raft-wal segments; votes: the term and the vote
 //	snapshot/      marker.json; spool.snap and incoming.snap while in use
 //	table/         om/table; table.restore/ while a snapshot is installed
@@ -40,6 +41,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
@@ -106,6 +108,7 @@ func Open(cfg Config) (*Node, error) {
 		n.cancel()
 		return nil, errors.Join(n.blameBadSector(err), n.closeStores())
 	}
+	ballast.Keep(cfg.Dir)
 	workers := inFlight
 	if len(cfg.Peers) == 1 {
 		workers = 1

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"os"
 	"path/filepath"
 	"sync"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/system/fileid"
 )
 
@@ -52,10 +54,31 @@ func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 		return nil, err
 	}
 	file, err := s.VFS.Create(dir, name, size)
+	if ballast.IsFull(err) {
+		file, err = s.createSparse(dir, name, size)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return s.wrap(file, filepath.Join(dir, name))
+}
+
+// createSparse creates a segment on a disk that has no room for all of it. Each write then allocates its own space.
+func (s *segmentFiles) createSparse(dir, name string, size uint64) (types.WritableFile, error) {
+	path := filepath.Join(dir, name)
+	err := ballast.Retry(path, func() error {
+		if err := os.WriteFile(path, nil, 0o644); err != nil {
+			return err
+		}
+		return os.Truncate(path, int64(size))
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(atomicfile.Sync(path), atomicfile.Sync(dir)); err != nil {
+		return nil, err
+	}
+	return s.VFS.OpenWriter(dir, name)
 }
 
 // OpenWriter implements types.VFS.
@@ -90,6 +113,15 @@ func (f *segmentFile) ReadAt(p []byte, offset int64) (int, error) {
 	f.replacing.RLock()
 	defer f.replacing.RUnlock()
 	return f.WritableFile.ReadAt(p, offset)
+}
+
+// WriteAt implements io.WriterAt.
+func (f *segmentFile) WriteAt(p []byte, offset int64) (n int, err error) {
+	err = ballast.Retry(f.path, func() (err error) {
+		n, err = f.WritableFile.WriteAt(p, offset)
+		return err
+	})
+	return n, err
 }
 
 // Sync makes the content durable under the segment's name. It fails if the path leads to another log, as after a mount

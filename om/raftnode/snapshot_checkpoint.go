@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -49,6 +50,7 @@ func (n *Node) checkpointLoop() {
 		case err == nil:
 			last = now
 			retries.Reset()
+			ballast.Keep(n.cfg.Dir)
 		case n.cfg.Journal != nil && n.fsm.db.Failed():
 			n.cfg.Fatal(err) // the table can be built again on another disk
 			return
@@ -81,7 +83,13 @@ func (n *Node) isCheckpointDue(last, now activity) bool {
 	return entries >= n.cfg.CheckpointEntries ||
 		(n.cfg.CheckpointRequests > 0 && now.requests-last.requests >= n.cfg.CheckpointRequests) ||
 		now.logBytes-last.logBytes >= n.cfg.Memory.Log() ||
-		now.at.Sub(last.at) >= n.cfg.CheckpointPeriod
+		(now.at.Sub(last.at) >= n.cfg.CheckpointPeriod && !n.livesOnBallast())
+}
+
+// livesOnBallast reports whether the disk is so full that the files of a checkpoint may need ballast.
+func (n *Node) livesOnBallast() bool {
+	free, err := freeBytes(n.cfg.Dir)
+	return err == nil && free < 1<<20
 }
 
 // Checkpoint makes everything applied durable and shortens the log. raft calls this a snapshot.

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 )
 
 // patchedOptions is badger.Options with the method that patches/badger.patch adds. Programs that import this module get
@@ -39,13 +41,19 @@ type failure struct {
 }
 
 // openBadger opens badger, which then reports its failures to db.
-func (db *DB) openBadger(o Options) (err error) {
-	options := badgerOptions(db.dir, o)
+func (db *DB) openBadger(o Options) error {
+	options := db.withFullDisk(badgerOptions(db.dir, o))
 	if patched, ok := any(options).(patchedOptions); ok {
-		options = patched.WithOnFailure(func(err error) { _ = db.fail(fmt.Errorf("%w: %w", ErrCorrupt, err)) })
+		options = patched.WithOnFailure(func(err error) {
+			if !strings.Contains(err.Error(), errClosedWhileFull.Error()) { // badger does not wrap errors
+				_ = db.fail(fmt.Errorf("%w: %w", ErrCorrupt, err))
+			}
+		})
 	}
-	db.b, err = badger.OpenManaged(options)
-	return err
+	return ballast.Retry(filepath.Join(db.dir, "LOCK"), func() (err error) { // badger writes that file first
+		db.b, err = badger.OpenManaged(options)
+		return err
+	})
 }
 
 // fail makes all transactions fail, and the next Open verify everything. It returns the first failure.

@@ -33,11 +33,13 @@ func (w *pendingWrite) wait() error {
 }
 
 // awaitWrite waits until badger has the rows of all commits so far.
-func (db *DB) awaitWrite() error {
+func (db *DB) awaitWrite() error { return db.pending().wait() }
+
+// pending returns the commit whose rows badger is inserting, or nil.
+func (db *DB) pending() *pendingWrite {
 	db.mu.Lock()
-	w := db.behind
-	db.mu.Unlock()
-	return w.wait()
+	defer db.mu.Unlock()
+	return db.behind
 }
 
 // publish makes rows the state at p, and begins to write them. The write before must have succeeded. If this one fails,

@@ -73,12 +73,14 @@ func (w *Writer) Check(ctx context.Context) (Checked, error) {
 
 func (w *Writer) beginCheck() *check {
 	w.checked, w.checkPause = time.Now(), min(max(2*w.checkPause, 30*time.Second), day)
+	w.checking = true
 	return &check{store: w.store, at: w.at, keep: w.keep, last: w.last, knownSince: w.knownSince,
 		packs: slices.Clone(w.catalog.packs), incomplete: w.damaged}
 }
 
 // endCheck takes over the results of a check that has run.
 func (w *Writer) endCheck(c *check) (Checked, error) {
+	w.checking = false
 	c.renewal.record()
 	if len(c.Damage) > 0 {
 		w.doWithout(c.damaged)

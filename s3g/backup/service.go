@@ -63,6 +63,7 @@ type Service struct {
 	verified time.Time
 	oldest   time.Time
 	size     string // describes the size of the repository
+	excluded string // describes the buckets that are left out
 	failure  error
 	damage   string // what the last check has found, and the round after it has replaced
 }
@@ -207,6 +208,8 @@ func (s *Service) step(ctx, regular context.Context) error {
 	if err != nil {
 		return err
 	}
+	excluded := w.DescribeExcluded(ctx)
+	s.note(func() { s.excluded = excluded })
 	s.advanceCheck(regular, w)
 	w.interval, w.stopped = s.cfg.Interval, regular.Err() != nil
 	if w.stopped {
@@ -332,8 +335,8 @@ func (s *Service) report() client.JobReport {
 	if s.size != "" {
 		text = append(text, s.size)
 	}
-	if len(s.cfg.Exclude) > 0 {
-		text = append(text, "leaves out "+strings.Join(s.cfg.Exclude, ", "))
+	if s.excluded != "" {
+		text = append(text, s.excluded)
 	}
 	if !s.oldest.IsZero() {
 		text = append(text, "restore points back to "+s.oldest.UTC().Format(time.DateOnly))

@@ -84,6 +84,9 @@ type Writer struct {
 	checked    time.Time       // when it began, with whatever result
 	checkPause time.Duration   // grows while checks or rounds fail, because each check reads many packs
 
+	checking bool   // a check has begun, and relies on the packs that the catalog had then
+	needs    *needs // nil unless the repository is full
+
 	supersedes map[uint64]uint64 // see backuppb.Point
 	rivals     rivals
 
@@ -208,7 +211,25 @@ func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.need
 //
 // Invariant: a point is written only after all other blocks that have a reference at its index are in its packs. om
 // lists them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
-func (w *Writer) Round(ctx context.Context, acceptLost bool) (err error) {
+func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
+	err := w.tryRound(ctx, acceptLost)
+	if !place.IsFull(err) {
+		return err
+	}
+	freed, failure := w.freeUnneeded(ctx)
+	if failure != nil {
+		return fmt.Errorf("%w, and no space could be freed: %w", err, failure)
+	}
+	if freed {
+		err = w.tryRound(ctx, acceptLost)
+	}
+	if place.IsFull(err) {
+		return fmt.Errorf("%w; give the repository more room, or leave a bucket out (mini.backup.exclude)", err)
+	}
+	return err
+}
+
+func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	defer func() {
 		w.failed = err != nil
 		w.packs.Store(new(w.catalog.packs))
@@ -358,7 +379,7 @@ func (w *Writer) advanceTo(point Point, file *backuppb.Point, h ombackup.Header)
 	}
 	w.chainFiles = append(w.chainFiles, &backuppb.Pack{Name: point.Name(), Size: uint64(proto.Size(file))})
 	w.chainFiles = append(w.chainFiles, file.GetMetadata()...)
-	w.damaged = false
+	w.damaged, w.needs = false, nil
 	w.locked.Store(w.locks)
 }
 

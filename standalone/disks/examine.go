@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
@@ -59,7 +60,8 @@ func (c *contents) blank() bool { return c.label.Generation == 0 && c.node == ""
 // or om that was still running when its disk went away may have left a subfolder behind, which is ignored.
 func (c *contents) checkEmpty() error {
 	for _, name := range c.others {
-		harmless := slices.Contains([]string{"lost+found", "in_use.lock", ListFile + ".tmp", firstDir}, name)
+		harmless := slices.Contains([]string{"lost+found", "in_use.lock", ListFile + ".tmp", firstDir, ballast.Name},
+			name)
 		if !harmless && !strings.HasPrefix(name, TablesPrefix) && (name != NewFile || !c.markedNew) {
 			return fmt.Errorf("it is not empty: it has %q, which is not the store's; is the right disk mounted?", name)
 		}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -30,6 +31,10 @@ func (s *Set) Journal(ctx context.Context) Journal { return Journal{s, ctx} }
 
 // retryPause is the time between two attempts to write the journal while too few disks work.
 const retryPause = 500 * time.Millisecond
+
+// entriesOfAStart is how many entries a new om may write into the ballast of a full disk. It serves no reads without
+// its first entries. Later entries wait for room.
+const entriesOfAStart = 64
 
 // durably waits until all copies that the label names are current, and runs f. If f succeeds, durably waits until all
 // named copies are current again.
@@ -88,6 +93,7 @@ func (s *Set) onCopies(ctx context.Context, hurry bool, f func(*Disk) error) {
 func (j Journal) Bounds() (base, last uint64, err error) {
 	err = j.durably(func(files *journal) error {
 		base, last = files.base(), files.last
+		files.startEnds = last + entriesOfAStart
 		return nil
 	})
 	return base, last, err
@@ -113,7 +119,14 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 		name, offset := files.tail, len(files.content)
 		files.content, files.last = appendRecord(files.content, name, last, record), last
 		added := files.content[offset:]
-		j.set.onCopies(j.ctx, true, func(d *Disk) error { return d.wrote(d.appendLog(name, added, offset)) })
+		starting := last <= files.startEnds
+		j.set.onCopies(j.ctx, true, func(d *Disk) error {
+			write := func() error { return d.appendLog(name, added, offset) }
+			if starting {
+				return d.wrote(ballast.Retry(filepath.Join(d.Path, journalDir), write))
+			}
+			return d.wrote(write())
+		})
 		return nil
 	})
 	return baseDue, err
@@ -143,6 +156,7 @@ func (d *Disk) store(name string, content []byte) error {
 	if d.full.Load() {
 		return syscall.ENOSPC
 	}
+	ballast.KeepIn(d.root)
 	return replaceFile(d.root, filepath.Join(journalDir, name), content)
 }
 

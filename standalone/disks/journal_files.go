@@ -30,6 +30,8 @@ type journal struct {
 	listed  uint64           // the value of last when findDeleted most recently checked the copies
 	current map[*Disk]bool   // the copies that are up to date and synced
 	asked   int64            // size of the log when a new base was last asked for
+
+	startEnds uint64 // index of the last entry that may use ballast
 }
 
 const (

@@ -90,7 +90,8 @@ func (s *Set) furnish(d *Disk) error {
 	// server that founds a cluster stays usable until it has its label.
 	founds := s.o.Role != nil && d.hasOM && d.label.Generation == 0
 	if list, _ := d.root.ReadFile(ListFile); string(list) != listText && !founds {
-		if err := replaceFile(d.root, ListFile, []byte(listText)); err != nil {
+		err := replaceFile(d.root, ListFile, []byte(listText))
+		if err != nil && (!isFull(err) || d.label.Generation == 0) { // a label shows the same, until there is room
 			return err
 		}
 	}

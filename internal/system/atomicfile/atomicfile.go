@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 )
 
 // Sync makes the content of a file, or the names in a directory, durable.
@@ -40,8 +42,17 @@ func MkdirAll(dir string, mode fs.FileMode) error {
 
 // ReplaceFile atomically replaces the content of the file at path. After a crash the file has
 // its old or its new content. When ReplaceFile returns nil, the new content is durable. It uses
-// the temporary file path+".tmp". sync is Sync, or a replacement in tests.
+// the temporary file path+".tmp". sync is Sync, or a replacement in tests. On a full disk, a small
+// file takes its space from the ballast of its folder.
 func ReplaceFile(path string, data []byte, sync func(path string) error) error {
+	const smallFile = 16 << 10
+	if len(data) > smallFile {
+		return replaceFile(path, data, sync)
+	}
+	return ballast.Retry(path, func() error { return replaceFile(path, data, sync) })
+}
+
+func replaceFile(path string, data []byte, sync func(path string) error) error {
 	temp := path + ".tmp"
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {

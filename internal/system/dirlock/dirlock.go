@@ -51,7 +51,8 @@ func Acquire(dir string) (*Lock, error) {
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
 	l := &Lock{Dir: dir, file: f, stop: func() {}}
-	if err := l.sign(); err != nil {
+	err = l.sign()
+	if err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) { // the lock holds without the name
 		return nil, errors.Join(err, l.Release())
 	}
 	return l, nil

@@ -28,6 +28,15 @@ func (p *Place) Expect(name string) {
 	p.written.due = []version{{name: name}}
 }
 
+// Forget keeps CheckSame from looking for files that are deleted on purpose.
+func (p *Place) Forget(files Files) {
+	p.written.mu.Lock()
+	defer p.written.mu.Unlock()
+	isDeleted := func(v version) bool { return files[v.name] != nil }
+	p.written.due = slices.DeleteFunc(slices.Concat(p.written.due, p.written.next), isDeleted)
+	p.written.next = nil
+}
+
 // CheckSame fails with ErrSwapped if the place lacks one of the files that were new at the previous call, or at the
 // last one that had any. Names that are equal up to their last dash cost one request together.
 //

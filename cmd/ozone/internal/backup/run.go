@@ -9,7 +9,6 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -171,7 +170,7 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Plac
 		case err == nil:
 			bar.Close()
 			if len(cfg.Exclude) > 0 {
-				fmt.Fprintf(s.Err, "Note: the backup leaves out %s.\n", strings.Join(cfg.Exclude, ", "))
+				fmt.Fprintf(s.Err, "Note: the backup %s.\n", w.DescribeExcluded(ctx))
 			}
 			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), at,
 				humanize.IBytes(total))

@@ -1,0 +1,110 @@
+// Package ballast sets a little disk space aside in a file. A server must write some bytes in order to start and to
+// serve reads. If another program has filled the disk, the server takes these bytes from the file.
+//
+// The space is given back in small steps, each just before the write that needs it, because the other program may take
+// whatever becomes free. An unused file has the length 0, so it adds nothing to a copy of its folder.
+package ballast
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Name is the name of the file.
+const Name = "ozone-ballast"
+
+const (
+	// firstStep is how many bytes are released after the first failure of a write. Each further failure doubles them.
+	firstStep = 16 << 10
+	// depth is how many folders above a written file are searched for ballast.
+	depth = 3
+)
+
+// Keep creates or refills the ballast in a folder, if the disk has plenty of room. A server works without ballast, and
+// some file systems cannot allocate space in advance, so errors are ignored.
+func Keep(dir string) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return
+	}
+	defer root.Close()
+	KeepIn(root)
+}
+
+// KeepIn is Keep for an open folder.
+func KeepIn(root *os.Root) {
+	f, err := root.OpenFile(Name, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	var disk unix.Statfs_t
+	if unix.Fstatfs(int(f.Fd()), &disk) != nil {
+		return
+	}
+	capacity, free := int64(disk.Blocks)*int64(disk.Bsize), int64(disk.Bavail)*int64(disk.Bsize)
+	wanted := sizeFor(capacity)
+	if allocated(f) < wanted && free > 4*wanted && f.Truncate(0) == nil {
+		allocate(f, wanted)
+	}
+}
+
+// sizeFor returns the bytes of ballast on a disk: between 8 and 64 MiB, but at most 0.5% of the disk.
+func sizeFor(capacity int64) int64 { return min(max(capacity/16_000, 8<<20), 64<<20, capacity/200) }
+
+func allocated(f *os.File) int64 {
+	info, err := f.Stat()
+	if err != nil {
+		return 0
+	}
+	return info.Sys().(*syscall.Stat_t).Blocks * 512
+}
+
+// IsFull reports whether an error says that a disk or a quota is full. It searches the message, because badger and
+// raft-wal do not wrap errors.
+func IsFull(err error) bool {
+	return err != nil &&
+		(strings.Contains(err.Error(), syscall.ENOSPC.Error()) || strings.Contains(err.Error(), syscall.EDQUOT.Error()))
+}
+
+// Retry calls write, which writes the file at path, and repeats the call while the disk is full and ballast is left.
+func Retry(path string, write func() error) error {
+	for failures := 0; ; failures++ {
+		err := write()
+		if !IsFull(err) || !Release(path, failures) {
+			return err
+		}
+	}
+}
+
+// Release frees some of the nearest ballast for a write to the file at path, and reports whether there was any.
+// failures counts the earlier calls for the same write.
+func Release(path string, failures int) bool {
+	for range depth {
+		path = filepath.Dir(path)
+		if shrink(filepath.Join(path, Name), firstStep<<min(failures, 6)) {
+			return true
+		}
+	}
+	return false
+}
+
+func shrink(path string, bytes int64) bool {
+	f, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	if unix.Flock(int(f.Fd()), unix.LOCK_EX) != nil {
+		return false
+	}
+	// Only a truncation to a shorter length frees space, and ext4 hands that space out only after a sync.
+	before := allocated(f)
+	err = errors.Join(f.Truncate(before), f.Truncate(max(before-bytes, 0)), f.Sync())
+	return err == nil && allocated(f) < before
+}

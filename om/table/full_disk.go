@@ -1,0 +1,105 @@
+// badger writes through mapped files. Our patch catches the fault that a full disk causes there, and asks this file
+// what to do. The logs are needed for every commit, and take their space from the ballast. Tables wait for real room.
+
+package table
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+	"golang.org/x/sys/unix"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
+)
+
+const (
+	// largestFault is the most space that one access to a mapped file can need, in bytes.
+	largestFault = 4 << 20
+	// blindRetries is how often a write is repeated although the disk has room, which it may have got just now.
+	blindRetries = 3
+	// roomPoll is how often a waiting table looks for room.
+	roomPoll = 200 * time.Millisecond
+	// longestStall is how long a commit may be held up by a waiting table. Then another om or disk has to take over.
+	longestStall = 30 * time.Second
+)
+
+// errClosedWhileFull ends the wait of a table. Its rows are still in the logs or in older tables.
+var errClosedWhileFull = errors.New("the database was closed while its disk was full")
+
+// retryingOptions is badger.Options with a method that patches/badger.patch adds.
+type retryingOptions interface {
+	WithRetries(log func(string, int, error) error, table func(string, int, error, func() bool) error) badger.Options
+}
+
+// withFullDisk returns options with which badger opens and works on a full disk.
+func (db *DB) withFullDisk(options badger.Options) badger.Options {
+	// Each start on a full disk leaves a small log behind, and badger opens only if all logs fit into its queue.
+	logs, _ := fs.Glob(os.DirFS(db.dir), "*.mem") // fails only for a bad pattern
+	options.NumMemtables = max(options.NumMemtables, len(logs))
+	patched, ok := any(options).(retryingOptions)
+	if !ok {
+		return options
+	}
+	return patched.WithRetries(db.retryLog, db.retryTable)
+}
+
+func mayMeanFull(err error) bool { return errors.Is(err, syscall.EFAULT) || ballast.IsFull(err) }
+
+// lacksRoom reports whether the disk is known to be too full for a file of some bytes.
+func (db *DB) lacksRoom(bytes int64) bool {
+	var disk unix.Statfs_t
+	return unix.Statfs(db.dir, &disk) == nil && int64(disk.Bavail)*int64(disk.Bsize) < bytes+largestFault
+}
+
+// retryLog returns nil if a failed write to a log should be repeated.
+func (db *DB) retryLog(path string, failures int, cause error) error {
+	switch {
+	case !mayMeanFull(cause):
+		return cause
+	case ballast.Release(path, failures), failures < blindRetries:
+		return nil
+	case db.lacksRoom(0):
+		return fmt.Errorf("write %s: %w", path, syscall.ENOSPC)
+	}
+	return fmt.Errorf("write %s: %w", path, syscall.EIO)
+}
+
+// retryTable waits until the disk has room for a new table, and returns nil if the table should be written again.
+func (db *DB) retryTable(path string, failures int, cause error, closed func() bool) error {
+	if !mayMeanFull(cause) {
+		return cause
+	}
+	size, err := deallocate(path)
+	if err != nil || (!db.lacksRoom(size) && failures >= blindRetries) {
+		return errors.Join(cause, err)
+	}
+	commit, since := db.pending(), time.Now()
+	for db.lacksRoom(size) {
+		switch current := db.pending(); {
+		case closed():
+			return errClosedWhileFull
+		case current == nil || current != commit:
+			commit, since = current, time.Now()
+		case time.Since(since) > longestStall:
+			return db.fail(fmt.Errorf("write %s: %w", path, syscall.ENOSPC))
+		}
+		time.Sleep(roomPoll)
+	}
+	return nil
+}
+
+// deallocate frees the space of a partly written file, and returns the length, which stays. The file may be missing.
+func deallocate(path string) (int64, error) {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	return info.Size(), errors.Join(os.Truncate(path, 0), os.Truncate(path, info.Size()))
+}

@@ -1,0 +1,17 @@
+package place
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"syscall"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// IsFull reports whether a write has failed because the disk, the store or a quota of the place is full.
+func IsFull(err error) bool {
+	refusal, _ := errors.AsType[minio.ErrorResponse](err)
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
+		refusal.StatusCode == http.StatusInsufficientStorage || strings.HasSuffix(refusal.Code, "QuotaExceeded")
+}
