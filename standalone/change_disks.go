@@ -244,3 +244,9 @@ func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo, ow
 		}
 	}
 }
+
+// wasRemoved reports whether a datanode is on a disk that has left this machine.
+func (s *diskStore) wasRemoved(n client.NodeInfo) bool {
+	return slices.ContainsFunc(s.set.Status().Former,
+		func(f disks.Former) bool { return slices.Contains(f.Nodes, n.ID) })
+}

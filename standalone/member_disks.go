@@ -108,11 +108,6 @@ func (m *member) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
 	return err == nil
 }
 
-func (m *member) wasRemoved(n client.NodeInfo) bool {
-	return slices.ContainsFunc(m.set.Status().Former,
-		func(f disks.Former) bool { return slices.Contains(f.Nodes, n.ID) })
-}
-
 // reclaimDatanodes puts the datanodes of this machine back into service if a replacement has retired them. That happens
 // if the machine has run with other disks in the meantime, for example because its own were not mounted.
 func (m *member) reclaimDatanodes(ctx context.Context) error {
@@ -121,7 +116,8 @@ func (m *member) reclaimDatanodes(ctx context.Context) error {
 		return err
 	}
 	for _, n := range nodes {
-		if m.owns(n) && n.OpState != string(ompb.InService) {
+		isRetired := n.OpState == string(ompb.Decommissioning) || n.OpState == string(ompb.Decommissioned)
+		if m.owns(n) && isRetired {
 			err = errors.Join(err, m.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}))
 		}
 	}

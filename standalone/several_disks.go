@@ -150,8 +150,11 @@ func (s *severalDisks) renewDamagedJournal(ctx context.Context) {
 	}
 }
 
-// These methods implement diskOwner. All datanodes belong to this machine.
+// These methods implement diskOwner.
 
 func (s *severalDisks) beginRound(context.Context, []client.NodeInfo) bool { return true }
-func (s *severalDisks) mayRetire(client.NodeInfo) bool                     { return true }
 func (s *severalDisks) vacate(path string) bool                            { return s.om.vacate(path) }
+
+func (s *severalDisks) mayRetire(n client.NodeInfo) bool {
+	return s.wasRemoved(n) || n.Health == "DEAD"
+}

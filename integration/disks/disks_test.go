@@ -90,6 +90,7 @@ func TestSeveralDisks(t *testing.T) {
 	restart(func() { // every copy of the metadata is lost
 		for i := 2; i <= 5; i++ {
 			check(t, os.RemoveAll(disk(i)+"/journal"))
+			check(t, os.RemoveAll(disk(i)+"/datanode-1/om-backup"))
 		}
 		refuses(dir+"/disk{1...4}", "restore a backup")
 		admin.Run("admin om restore " + dir + "/backup --to " + dir + "/restored")

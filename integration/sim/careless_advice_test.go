@@ -37,6 +37,7 @@ func remedies() []remedy {
 		{"free space|make room|delete objects", (*careless).deleteOtherFiles},
 		{"unmount those that are from a snapshot", (*careless).unmountSnapshots},
 		{"lost for good, run: ozone admin disk recover", (*careless).recoverIfLost},
+		{"to check again now", (*careless).checkAgain},
 		{"datanode recommission", (*careless).recommission},
 		{"then delete these directories", (*careless).deleteNamed},
 	}
@@ -162,4 +163,10 @@ func (o *careless) recoverIfLost(m message) {
 	_, folders, _ := strings.Cut(m.text, "ozone admin disk recover")
 	_, err := disks.Recover(o.ctx(), disks.Options{Paths: o.pathsIn(message{text: folders}), Fstab: o.fstab()}, "")
 	o.must(err)
+}
+
+func (o *careless) checkAgain(message) {
+	if len(o.readMessages()) == 1 { // the other problems would fail the check again
+		o.check()
+	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -10,10 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 func TestMirrorGetsTwoNewDisks(t *testing.T) {
@@ -211,5 +215,31 @@ func TestCopyOfAClusterSparesTheSSDOfItsOriginal(t *testing.T) {
 		}
 		a.switchAllOn()
 		a.wantAllObjects()
+	})
+}
+
+func TestRecoveryNamesANewerBackupOfTheMetadata(t *testing.T) {
+	testenv.Slow(t)
+	withOperator(t, []int{2}, func(o *careless) {
+		folders := o.machines["node1"].folders
+		time.Sleep(2 * time.Minute)
+		path, _, _, err := ombackup.Find(filepath.Join(folders[0], "datanode-1", "om-backup"))
+		o.must(err)
+		_, stream, err := ombackup.Open(path)
+		o.must(err)
+		older := o.newDir()
+		o.must(errors.Join(raftnode.Restore(older, "om1", stream, time.Now()), stream.Close()))
+		time.Sleep(2 * time.Minute)
+		o.stopAll()
+		for range folders {
+			_, err := disks.Recover(o.ctx(), disks.Options{Paths: folders}, older)
+			if !strings.Contains(fmt.Sprint(err), "rename the folder") {
+				o.violation("older metadata has replaced newer: %v", err)
+			}
+			named := o.pathsIn(message{text: err.Error()})[0]
+			o.must(os.Rename(named, named+".newer"))
+		}
+		_, err = disks.Recover(o.ctx(), disks.Options{Paths: folders}, older)
+		o.must(err)
 	})
 }

@@ -32,11 +32,16 @@ type process struct {
 
 	rival uint64 // another process that asks to be admitted; 0: none
 	beats int    // heartbeats of the admitted process since the rival first asked
+	clone string // another address at which a second process was proven to run; "": none
 }
 
 // ProvenBeats is how many heartbeats of the admitted process prove that it still runs. A single one may
 // have been sent before it ended.
 const ProvenBeats = 2
+
+// cloneBan is how long a known clone stays refused after the last heartbeat of its original. A supervisor starts the
+// clone again and again, which would otherwise take the place of the original during a reboot.
+const cloneBan = 10 * time.Minute
 
 func NewProcesses(stale time.Duration, now func() time.Time) *Processes {
 	return &Processes{stale: stale, now: now, nodes: map[string]*process{}}
@@ -53,6 +58,9 @@ func (i *Processes) Admit(hb *dnpb.Heartbeat, closed <-chan struct{}) error {
 	n := i.nodes[id]
 	if n != nil && n.number != hb.Process && n.running(now, i.stale) {
 		return n.refuse(hb)
+	}
+	if n != nil && n.clone == hb.Node.Address && n.clone != "" && now.Sub(n.seen) < cloneBan {
+		return n.errDuplicate(hb)
 	}
 	if n == nil || n.number != hb.Process {
 		n = &process{number: hb.Process}
@@ -80,6 +88,13 @@ func (n *process) refuse(hb *dnpb.Heartbeat) error {
 		return ozerr.New(ozerr.Unavailable, "datanode %s at %s waits until its earlier process at %s has ended",
 			hb.Node.Id, hb.Node.Address, n.address)
 	}
+	if hb.Node.Address != n.address {
+		n.clone = hb.Node.Address
+	}
+	return n.errDuplicate(hb)
+}
+
+func (n *process) errDuplicate(hb *dnpb.Heartbeat) error {
 	return ozerr.New(ozerr.DuplicateNode, "datanode %s runs twice, at %s and at %s: the second is refused; "+
 		"if its data directory is a copy, start it with an empty one", hb.Node.Id, n.address, hb.Node.Address)
 }

@@ -22,10 +22,16 @@ func (n *Node) noteOrigin(recovery, index uint64) error {
 // RecoveryLacks reports whether the last recovery has started from an older state than that at an index of an earlier
 // recovery. It reports false if the recovery was made in another directory.
 func (n *Node) RecoveryLacks(recovery, index uint64) bool {
-	var own, from, last uint64
-	text, _ := os.ReadFile(filepath.Join(n.cfg.Dir, originFile)) // a missing file does not parse
+	own, lacks := OriginLacks(n.cfg.Dir, recovery, index)
+	return lacks && own == n.Identity().Recovery
+}
+
+// OriginLacks is RecoveryLacks for the directory of a stopped om. It also returns the id of that last recovery.
+func OriginLacks(dir string, recovery, index uint64) (own uint64, lacks bool) {
+	var from, last uint64
+	text, _ := os.ReadFile(filepath.Join(dir, originFile)) // a missing file does not parse
 	if _, err := fmt.Sscanf(string(text), originFormat, &own, &from, &last); err != nil {
-		return false
+		return 0, false
 	}
-	return own == n.Identity().Recovery && (recovery > from || (recovery == from && index > last))
+	return own, recovery > from || (recovery == from && index > last)
 }

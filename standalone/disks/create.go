@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 )
@@ -159,6 +160,9 @@ func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) err
 		return ozerr.New(ozerr.InvalidArgument, "%s has the metadata of cluster %s, but the disks belong to %s",
 			dir, at.Cluster, own)
 	}
+	if err := checkNoNewerBackup(disks, dir); err != nil {
+		return err
+	}
 	aside := fmt.Sprintf("%s.replaced-%d", journalDir, time.Now().UnixMilli())
 	err = onAll(ctx, s.o.patience, disks, func(d *Disk) error {
 		if err := d.root.Rename(journalDir, aside); !errors.Is(err, fs.ErrNotExist) {
@@ -170,6 +174,25 @@ func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) err
 		return err
 	}
 	return s.beginJournal(ctx, disks, dir)
+}
+
+// checkNoNewerBackup returns an error if a disk has a backup with changes that the restored metadata in dir lacks.
+func checkNoNewerBackup(disks []*Disk, dir string) error {
+	var newest ombackup.Header
+	var folder string
+	for _, d := range disks {
+		path := filepath.Join(d.Path, firstDir, "om-backup")
+		_, h, _, err := ombackup.Find(path)
+		if err == nil && cmp.Or(cmp.Compare(h.Recovery, newest.Recovery), cmp.Compare(h.Index, newest.Index)) > 0 {
+			newest, folder = h, path
+		}
+	}
+	if _, lacks := raftnode.OriginLacks(dir, newest.Recovery, newest.Index); !lacks {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidRequest, "%s has a metadata backup of %s, with changes that %s lacks. Nothing was "+
+		"changed. Restore that folder instead. To give those changes up, rename the folder",
+		folder, newest.Time.UTC().Format(time.RFC3339), dir)
 }
 
 // DropOldOM deletes the state of the om that the journal has replaced. Call it after a complete start.

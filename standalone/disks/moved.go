@@ -20,7 +20,9 @@ func (s *Set) checkMoved(ctx context.Context, labelled []*Disk, added []string) 
 	if i < 0 {
 		return added, nil
 	}
-	if unnamed := s.otherDisksAt(ctx, added); len(unnamed) > 0 {
+	unnamed := s.otherDisksAt(ctx, added, func(string) bool { return true })
+	unnamed = append(unnamed, s.otherDisksAt(ctx, s.earlierPaths(labelled), s.isMissingFrom(labelled))...)
+	if len(unnamed) > 0 {
 		return nil, ozerr.New(ozerr.InvalidRequest, "%s was at %s before, and its store also has disks that the "+
 			"command line does not name: %s. Nothing was changed. If this is a copy of the store, copy those "+
 			"folders too, and name their copies. If the store has moved, name all its disks",
@@ -42,20 +44,34 @@ func (s *Set) earlierPath(d *Disk, recorded state) string {
 	return m.Path
 }
 
-// checkUnmixed refuses a command line with folders of both a store and its copy. Every label has a say, because a copy
-// that has run may have the newest label.
-func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
-	var earlier []string
-	hasStayed := false
+// earlierPaths returns the former paths of the named disks. Every label has a say, because a copy that has run may have
+// the newest label.
+func (s *Set) earlierPaths(labelled []*Disk) (earlier []string) {
 	for _, d := range labelled {
-		hasStayed = hasStayed || s.earlierPath(d, d.label.state) == ""
 		for _, witness := range labelled {
 			if path := s.earlierPath(d, witness.label.state); path != "" && !slices.Contains(earlier, path) {
 				earlier = append(earlier, path)
 			}
 		}
 	}
-	twins := strings.Join(s.otherDisksAt(ctx, earlier), " ")
+	return earlier
+}
+
+// isMissingFrom returns a test for the ids of the members that are not among the disks.
+func (s *Set) isMissingFrom(disks []*Disk) func(id string) bool {
+	return func(id string) bool {
+		isThere := slices.ContainsFunc(disks, func(d *Disk) bool { return d.label.Disk == id })
+		return s.auth.state.member(id) != nil && !isThere
+	}
+}
+
+// checkUnmixed refuses a command line with folders of both a store and its copy. A missing member at the former path of
+// another member shows no copy: the two disks have changed places.
+func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
+	hasStayed := slices.ContainsFunc(labelled, func(d *Disk) bool { return s.earlierPath(d, d.label.state) == "" })
+	isMissing := s.isMissingFrom(labelled)
+	isTwin := func(id string) bool { return !isMissing(id) }
+	twins := strings.Join(s.otherDisksAt(ctx, s.earlierPaths(labelled), isTwin), " ")
 	if twins != "" && hasStayed {
 		return ozerr.New(ozerr.InvalidRequest, "the command line mixes the folders of a store with those of its "+
 			"copy. Nothing was changed. Name the folders of only one of the two. Only if the named folders replace "+
@@ -71,9 +87,9 @@ func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
 	return nil
 }
 
-// otherDisksAt returns the paths that have a disk of this store, and are no second name of an examined folder. It only
-// reads, and skips a path that hangs.
-func (s *Set) otherDisksAt(ctx context.Context, paths []string) (found []string) {
+// otherDisksAt returns the paths that have a matching disk of this store, and are no second name of an examined folder.
+// It only reads, and skips a path that hangs.
+func (s *Set) otherDisksAt(ctx context.Context, paths []string, matches func(id string) bool) (found []string) {
 	var folders []*Disk
 	for _, path := range paths {
 		folders = append(folders, Folder(path))
@@ -87,7 +103,7 @@ func (s *Set) otherDisksAt(ctx context.Context, paths []string) (found []string)
 		}), err
 	}
 	for _, o := range each(ctx, s.o.patience, false, folders, isOtherDisk) {
-		if o.value {
+		if o.value && matches(o.label.Disk) {
 			found = append(found, o.Path)
 		}
 	}

@@ -81,3 +81,15 @@ func TestStartsWithAStaleDiskDoNotPutItsKeyBack(t *testing.T) {
 	s.refuses("Copy the file that you want")
 	s.wantKey(SSEKey, next, 1)
 }
+
+func TestSwapWithAnAddedDiskIsNoCopy(t *testing.T) {
+	s := newShelf(t, 2)
+	added := s.path(2) + "-added"
+	s.must(s.set.Add(t.Context(), added, false))
+	s.stop()
+	s.must(os.Rename(added, added+"-hand"), os.Rename(s.path(2), added), os.Rename(added+"-hand", s.path(2)))
+	s.refuses("does not name: " + added)
+	s.o.Paths = append(s.o.Paths, added)
+	s.starts()
+	s.want("+++")
+}

@@ -1,0 +1,33 @@
+package fleet
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+func TestCloneDoesNotTakeThePlaceOfARebootingDatanode(t *testing.T) {
+	now, connection := time.Now(), make(chan struct{})
+	processes := NewProcesses(time.Minute, func() time.Time { return now })
+	beat := func(address string, process uint64) error {
+		hb := &dnpb.Heartbeat{Node: &commonpb.Node{Id: "id", Address: address}, Process: process}
+		return processes.Admit(hb, connection)
+	}
+	for range 1 + ProvenBeats {
+		if beat("original", 1) != nil || beat("clone", 2) == nil {
+			t.Fatal("the wrong process is admitted")
+		}
+	}
+	close(connection)
+	if err := beat("clone", 3); !errors.Is(err, ozerr.DuplicateNode) {
+		t.Errorf("during the reboot: %v", err)
+	}
+	now = now.Add(cloneBan)
+	if err := beat("clone", 4); err != nil {
+		t.Errorf("after the original has gone for good: %v", err)
+	}
+}
