@@ -81,6 +81,20 @@ func (s *Server) register(r *rpc.Server) {
 	rpc.Unary(r, "dn.ListBlocks", s.ListBlocks)
 	rpc.Unary(r, "dn.ScrubBackup", s.scrubBackup)
 	rpc.Unary(r, "dn.Probe", s.probe)
+	rpc.Bulk(r, "dn.TestSpeed", s.testSpeedRemote)
+}
+
+// TestSpeed implements client.TestedBlocks.
+func (s *Server) TestSpeed(ctx context.Context, bytes int) error { return s.set.TestSpeed(ctx, bytes) }
+
+// testSpeedRemote answers with as many bytes as it has got, because a link can be slow in one direction only.
+func (s *Server) testSpeedRemote(ctx context.Context, req *dnpb.ProbeRequest,
+	in []byte) (*dnpb.ProbeResponse, rpc.Payload, error) {
+	if err := s.checkNode(req.GetNode()); err != nil {
+		return nil, rpc.Payload{}, err
+	}
+	err := s.TestSpeed(ctx, len(in))
+	return &dnpb.ProbeResponse{}, rpc.Payload{Bytes: make([]byte, len(in))}, err
 }
 
 // ListBlocks returns a page of a container's committed blocks.

@@ -186,6 +186,12 @@ func (g gauges) encoding() {
 
 // limits adds what limits the speed of the store.
 func (g gauges) limits() {
+	g.metrics.registry.MustRegister(status.SlowCollector(func() ([]fleet.Status, []*ompb.AnnounceGateway) {
+		if t := g.currentTerm(); t != nil {
+			return g.view.Nodes(), t.gateways.Heard()
+		}
+		return g.view.Nodes(), nil
+	}))
 	for _, resource := range status.Resources() {
 		g.ofLeader("limited", "1 while this resource limits the speed of the store (leader).",
 			prometheus.Labels{"by": resource}, func(t *leaderState) int {

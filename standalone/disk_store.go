@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
@@ -166,7 +167,6 @@ func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, n
 			break
 		}
 		r.nodes = append(r.nodes, d.ID())
-		r.disk.CountProgress(d.LastFlush)
 		running.Go(func() {
 			select {
 			case err := <-d.Failed():
@@ -196,6 +196,7 @@ func (s *diskStore) openDatanode(r *diskServers, i int, name string) (*datanode.
 		return nil, err
 	}
 	cfg.Files, cfg.ReadOnly = r.disk.Files(), r.readOnly
+	cfg.Watches = map[string]*diskprogress.Watch{cfg.Dirs[0]: &r.disk.Watch}
 	s.adapt(&cfg)
 	return s.c.openDatanode(cfg, name+strings.Repeat("+", i-1))
 }

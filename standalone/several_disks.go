@@ -118,6 +118,7 @@ func (s *severalDisks) openClient() {
 	cfg.OwnsOM, cfg.OMProgress = true, s.set.SlowProgress
 	cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
 	s.c.openClient(cfg)
+	s.set.SharePace(s.c.client.Pace())
 }
 
 // startFirstDatanodes starts the datanodes, waits until om has heard from them, and writes their ids to the labels.

@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: "The disk with {{ $labels.dir }} on {{ $labels.instance }} failed"
           description: "Replace it: docs/operate.md."
+      - alert: OzoneDiskSlow
+        expr: max by (host, dir) (ozone_om_datanode_slow) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk with {{ $labels.dir }} on {{ $labels.host }} is far slower than the others"
+          description: "Check the disk, its cable and the network link of its machine: docs/overload.md."
       - alert: OzoneRedundancyLow
         expr: max(ozone_om_redundancy_low) > 0 or max(ozone_om_may_fail_unknown) > 0
         for: 30m

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"sync"
@@ -29,6 +30,8 @@ type Disk struct {
 	// ReadOnly says that the file system refuses all writes. The containers are opened as they are, and the disk is
 	// isolated from the beginning, so it is only read.
 	ReadOnly bool
+	// Watch is shared with the other users of the disk; nil: there are none.
+	Watch *diskprogress.Watch
 }
 
 // disk is a disk of a Set. An operation on a disk may never return, so it runs in do, and only
@@ -42,9 +45,8 @@ type disk struct {
 	onFail    func(error)
 	checkSoon chan<- struct{} // receives when the disks should be checked
 
-	reads   *fairqueue.Queue // see awaitRead
-	window  atomic.Int64     // bytes, see minWindow
-	backlog diskprogress.Watch
+	reads  *fairqueue.Queue // see awaitRead
+	window atomic.Int64     // bytes, see minWindow
 
 	runMemory    int64         // its share of Options.RunMemory
 	inRuns       atomic.Int64  // bytes of that in use
@@ -57,6 +59,7 @@ type disk struct {
 	maintaining atomic.Bool
 	checking    atomic.Bool
 	checkTurn   ticks.Mutex               // checks and probes use the same file
+	speedTurn   ticks.Mutex               // guards speedFile
 	lastClient  atomic.Pointer[time.Time] // see giveWay; nil: none yet
 	importing   chan struct{}             // semaphore, see importSteps
 	picked      time.Time                 // for a new log; guarded by Set.picking
@@ -74,7 +77,6 @@ type disk struct {
 	opSeq        uint64
 	load         load
 	lastProgress time.Time     // end of the last operation that waited for the disk
-	lastFlush    time.Time     // end of the last such operation that wrote out data
 	tasks        int           // running goroutines of start
 	idle         chan struct{} // closed when there are none; nil: no caller waits
 
@@ -90,6 +92,7 @@ func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail f
 		hung:  make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
 	}
 	opened.manifests, _ = lru.New[manifestKey, format.Manifest](maxManifests) // fails only without a size
+	opened.Watch = cmp.Or(d.Watch, new(diskprogress.Watch))
 	opened.window.Store(firstWindow)
 	opened.FS = monitored{d.FS, opened}
 	return opened

@@ -42,7 +42,7 @@ func (s *Set) CheckDisks(ctx context.Context) (again bool) {
 			defer d.checking.Store(false)
 			d.checkTurn.Lock()
 			defer d.checkTurn.Unlock()
-			return d.check(s.opt.Check.Size)
+			return d.check(checkFile, s.opt.Check.Size)
 		})
 		if ctx.Err() == nil {
 			s.opt.OnCheck(d.Dir, time.Since(start), err)
@@ -115,12 +115,12 @@ func (d *disk) recordCheck(err error, c Check) (again bool) {
 
 // check writes, syncs, reads back and removes a file. It uses the raw file system, because
 // a single error must not isolate the disk, but counts as an operation for IsolateHanging.
-func (d *disk) check(size int) error {
+func (d *disk) check(file string, size int) error {
 	defer d.startOp()()
 	if err := d.checkMark(); err != nil {
 		return err
 	}
-	name, data := path.Join(d.Dir, checkFile), make([]byte, size)
+	name, data := path.Join(d.Dir, file), make([]byte, size)
 	rand.Read(data) // never fails
 	if err := vfs.WriteFile(d.raw, name, data); err != nil {
 		return err

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"path"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
@@ -26,6 +27,32 @@ func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
 	})
 }
 
+// TestSpeed writes, syncs, reads and removes a file of so many bytes on each disk in use.
+func (s *Set) TestSpeed(ctx context.Context, bytes int) error {
+	return s.eachDisk(func(d *disk) error {
+		if d.usable() != nil {
+			return nil
+		}
+		return d.do(ctx, func() error { return d.testSpeed(ctx, bytes) })
+	})
+}
+
+// speedFile differs from checkFile, so that probes do not wait for the test of a slow disk.
+const speedFile = "disk-speed.tmp"
+
+func (d *disk) testSpeed(ctx context.Context, bytes int) error {
+	if d.speedTurn.LockContext(ctx) != nil {
+		return ozerr.Ended(ctx, "waiting for another test of the disk")
+	}
+	defer d.speedTurn.Unlock()
+	err := d.check(speedFile, bytes)
+	if isFull(err) {
+		_ = d.raw.Remove(path.Join(d.Dir, speedFile)) // it may not exist
+		return nil
+	}
+	return ozerr.Wrap(ozerr.DiskFailed, err, "disk %s", d.Dir)
+}
+
 func (d *disk) probe(ctx context.Context, write bool, size int) error {
 	if d.checkTurn.LockContext(ctx) != nil {
 		return ozerr.Ended(ctx, "waiting for a check of the disk")
@@ -33,7 +60,7 @@ func (d *disk) probe(ctx context.Context, write bool, size int) error {
 	defer d.checkTurn.Unlock()
 	err := d.checkMark()
 	if err == nil && write {
-		err = d.check(size)
+		err = d.check(checkFile, size)
 	}
 	if err == nil || isFull(err) {
 		return nil

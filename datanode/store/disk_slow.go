@@ -45,45 +45,27 @@ func (d *disk) workedSince(t time.Time) bool {
 	return last.After(t) || d.deviceProgress().After(t)
 }
 
-// deviceProgress returns when the kernel last saw the disk working through a backlog.
+// deviceProgress returns when the watcher of the disk last saw progress.
 func (d *disk) deviceProgress() time.Time {
 	d.mu.Lock()
 	device := d.usage.Device
 	d.mu.Unlock()
-	return d.backlog.Last(device)
+	return d.Watch.Last(device)
 }
 
 // silence returns for how long an operation has been running while the disk has made no progress. Reads do not count
 // as progress here, because they may come from the page cache.
 func (d *disk) silence(now time.Time) time.Duration {
 	age := d.oldestOp(now)
-	if age == 0 || age > diskprogress.LongestWait {
-		return age
+	if age == 0 {
+		return 0
 	}
-	return min(age, now.Sub(d.flushed()), now.Sub(d.deviceProgress()))
+	return diskprogress.Silence(age, now.Sub(d.deviceProgress()))
 }
 
 // noteFlush records the end of an operation that has written out data.
 func (d *disk) noteFlush(began time.Time) {
-	if now := time.Now(); now.Sub(began) >= deviceTime {
-		d.opsMu.Lock()
-		defer d.opsMu.Unlock()
-		d.lastFlush = now
+	if time.Since(began) >= deviceTime {
+		d.Watch.NoteFlush()
 	}
-}
-
-func (d *disk) flushed() time.Time {
-	d.opsMu.Lock()
-	defer d.opsMu.Unlock()
-	return d.lastFlush
-}
-
-// LastFlush returns when a disk last finished writing out data, or the zero time.
-func (s *Set) LastFlush() (last time.Time) {
-	for _, d := range s.disks {
-		if t := d.flushed(); t.After(last) {
-			last = t
-		}
-	}
-	return last
 }

@@ -115,7 +115,6 @@ type monitoredFile struct {
 func (f monitoredFile) ReadAt(p []byte, off int64) (int, error) {
 	defer f.d.startOp()()
 	n, err := f.File.ReadAt(p, off)
-	f.d.noteTransfer(n)
 	return n, f.d.noteReadError(err)
 }
 
@@ -140,7 +139,6 @@ func (f monitoredFile) ReadCached(p []byte, off int64) (int, error) {
 func (f monitoredFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.d.startOp()()
 	n, err := f.File.WriteAt(p, off)
-	f.d.noteTransfer(n)
 	return n, f.noteChangeError(err, off)
 }
 

@@ -90,7 +90,7 @@ func (s *Set) Disks() []*dnpb.Disk {
 // report describes the disk, whose containers use used bytes, for a heartbeat.
 func (d *disk) report(used uint64) *dnpb.Disk {
 	r := &dnpb.Disk{Path: d.Dir, Used: used}
-	r.BusyPercent, r.Speed = d.recentLoad()
+	r.BusyPercent = d.busyPercent()
 	u, room, err := d.space(true)
 	r.Capacity, r.Remaining, r.Device = u.Capacity, room, u.Device
 	if u.NoInodes { // existing containers still take data, but there will be no new ones

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -101,16 +103,18 @@ func TestAdviceForTheDisksOfADatanode(t *testing.T) {
 	})
 }
 
-// The load goes on after the remedy, because an idle disk is never called slow.
+// The load goes on after the remedy, because the disks of an idle store are not tested.
 func TestAdviceForASlowDisk(t *testing.T) {
 	withSite(t, 3, func(c *cluster) {
+		c.start("s3g1")
+		s3 := s3raw.Client{Endpoint: "http://s3g1:9878", HTTP: newUndoClient(c.t, 1, c.net.Process("users")).http}
 		var writing sync.WaitGroup
 		defer writing.Wait()
 		ctx, stop := context.WithCancel(context.Background())
 		defer stop()
 		writing.Go(func() {
 			for ticks.Sleep(ctx, 200*time.Millisecond) {
-				c.store("load", 10<<10)
+				s3raw.Read(s3.Open(ctx, "PUT", "/"+bucket.Bucket+"/load", bytes.NewReader(make([]byte, 10<<10)), 10<<10))
 			}
 		})
 		c.disks["dn1"].slowDown(time.Second)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/pace"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -27,6 +29,7 @@ type call struct {
 	c     *Client
 	node  *commonpb.Node
 	peer  *peer
+	kind  direction
 	bytes int // sent or expected
 	// abandon, if it is not nil, gets the error when the datanode is silent, even if the request never returns.
 	abandon func(error)
@@ -36,11 +39,12 @@ type call struct {
 	mu     sync.Mutex
 	window *fairqueue.Grant
 	timer  *time.Timer
+	paced  pace.Call
 	ended  bool
 }
 
 func (c *Client) newCall(n *commonpb.Node, d direction, bytes int) *call {
-	return &call{c: c, node: n, peer: c.peerOf(n, d), bytes: bytes}
+	return &call{c: c, node: n, peer: c.peerOf(n, d), kind: d, bytes: bytes}
 }
 
 // ReadBlock is Blocks.Read on a datanode, however slow that is. It returns ozerr.Timeout if the datanode is silent.
@@ -73,13 +77,15 @@ func (k *call) run(caller context.Context, send func(context.Context) error) (er
 	ctx, cancel := context.WithCancelCause(caller)
 	defer cancel(nil)
 	limit := k.c.cfg.Silence
-	if k.peer.begin(k) {
+	if k.peer.begin(k) && k.c.cfg.SpinUp > 0 {
 		limit = max(limit, k.c.cfg.SpinUp)
+	} else { // a disk that spins up is not slow
+		k.paced = k.c.Pace().Begin(pace.Source{Member: k.node.GetId(), Kind: k.kind})
 	}
 	k.mu.Lock()
 	k.timer = time.AfterFunc(limit, func() { k.checkSilence(limit, cancel) })
 	k.mu.Unlock()
-	defer k.end(nil)
+	defer func() { k.end(err == nil, nil) }()
 	for {
 		err := send(ctx)
 		working := errors.Is(err, ozerr.InProgress) || isBusy(err)
@@ -92,6 +98,9 @@ func (k *call) run(caller context.Context, send func(context.Context) error) (er
 		}
 		if err != nil && ctx.Err() != nil && caller.Err() == nil {
 			return context.Cause(ctx)
+		}
+		if rpc.IsUnreachable(err) {
+			k.c.health.machineFailed(k.node)
 		}
 		return err
 	}
@@ -108,7 +117,7 @@ func (k *call) checkSilence(limit time.Duration, cancel context.CancelCauseFunc)
 		return
 	}
 	err := ozerr.New(ozerr.Timeout, "datanode %s has made no progress for %v", k.node.GetAddress(), limit)
-	k.end(err)
+	k.end(false, err)
 	cancel(err)
 	if k.abandon != nil {
 		k.abandon(err)
@@ -116,13 +125,14 @@ func (k *call) checkSilence(limit time.Duration, cancel context.CancelCauseFunc)
 }
 
 // end gives back the call's part of the window. silence is the error if the datanode has not answered.
-func (k *call) end(silence error) {
+func (k *call) end(success bool, silence error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.ended {
 		k.ended = true
 		k.timer.Stop()
 		k.peer.end(k, silence)
+		k.paced.End(k.bytes, success)
 		k.window.Release()
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/pace"
 )
 
 // Client stores and reads objects. It is safe for concurrent use; a process
@@ -53,6 +54,7 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 		reports: make(chan struct{}, maxReports), calls: make(chan func()),
 		uploads: fairqueue.New(cfg.Memory.Uploads()), inTransit: fairqueue.New(cfg.Memory.InTransit()),
 	}
+	c.health.pace = pace.New(pacedNodes{c})
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}
 	c.inFlight.charged = map[UsageScope]int64{}
 	c.buckets, _ = lru.New[BucketRef, bucketEntry](maxBuckets) // fails only for a size below 1
@@ -70,6 +72,7 @@ func (c *Client) Close() error {
 	c.cancel()
 	ended := make(chan struct{})
 	go func() { // ends with the last call
+		c.Pace().Close()
 		c.wg.Wait()
 		close(ended)
 	}()

@@ -41,6 +41,12 @@ type RemoteBlocks interface {
 	LastSlowTransfer() time.Time
 }
 
+// TestedBlocks is a Blocks whose speed can be measured without a block.
+type TestedBlocks interface {
+	// TestSpeed moves so many bytes to the disks of the datanode and back. Nothing stays stored.
+	TestSpeed(ctx context.Context, bytes int) error
+}
+
 // Nodes returns the Blocks of a datanode. It is a *dnclient.Pool, or a map of the datanodes in
 // this process.
 type Nodes interface {

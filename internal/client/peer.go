@@ -6,10 +6,12 @@ package client
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/pace"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -24,11 +26,11 @@ const (
 const spinDownAfter = 2 * time.Minute
 
 // direction separates reads from writes, because links and caches can be full in one direction only.
-type direction int
+type direction = pace.Kind
 
 const (
-	reading direction = iota
-	writing
+	reading = pace.Reads
+	writing = pace.Writes
 )
 
 type peerKey struct {
@@ -38,7 +40,8 @@ type peerKey struct {
 
 // peer is the state of the reads from one datanode, or of the writes to it.
 type peer struct {
-	queue *fairqueue.Queue // bytes in flight
+	queue *fairqueue.Queue              // bytes in flight
+	node  atomic.Pointer[commonpb.Node] // with the latest address
 
 	mu       sync.Mutex
 	window   int64 // the capacity of queue
@@ -57,6 +60,7 @@ func (c *Client) peerOf(n *commonpb.Node, d direction) *peer {
 	if !ok {
 		p := &peer{queue: fairqueue.New(minWindow), window: minWindow, running: map[*call]struct{}{}, heard: c.started}
 		p.alive, p.silenced = context.WithCancelCause(context.Background())
+		p.node.Store(n)
 		known, _ = c.peers.LoadOrStore(key, p)
 	}
 	return known.(*peer)
@@ -92,6 +96,7 @@ func (p *peer) begin(k *call) (spinUp bool) {
 	if len(p.running) == 0 {
 		p.spinUp, p.heard = now.Sub(p.heard) > spinDownAfter, now
 	}
+	p.node.Store(k.node)
 	k.begun, k.heard = now, now
 	p.running[k] = struct{}{}
 	return p.spinUp

@@ -13,7 +13,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
 // pauseAfter is the time without a read after which a caller counts as pausing.
@@ -129,7 +128,7 @@ func (c *Client) memoryToFetch(p piece) int64 {
 	switch {
 	case !p.encoded():
 		return memory
-	case slices.ContainsFunc(p.replicas.GetNodes(), func(n *commonpb.Node) bool { return c.health.isSlow(n.GetId()) }):
+	case slices.ContainsFunc(p.replicas.GetNodes(), c.health.isSlow):
 		return memory * int64(1+p.replicas.GetEncoding().GetData())
 	}
 	return 2 * memory

@@ -92,7 +92,7 @@ func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) err
 // bestFirst returns the holders in the order in which to ask them: those of the wanted shard, then the others. Slow
 // ones come last, if the rest are enough.
 func (c *Client) bestFirst(r shardRange) []Holder {
-	slow := func(h Holder) bool { return c.health.isSlow(h.Node.GetId()) }
+	slow := func(h Holder) bool { return c.health.isSlow(h.Node) }
 	quick := len(slices.DeleteFunc(slices.Clone(r.Holders), slow))
 	rank := func(h Holder) (n int) {
 		if h.Number != r.Want {

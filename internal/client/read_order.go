@@ -25,9 +25,9 @@ func (c *Client) readOrder(nodes []*commonpb.Node) []*commonpb.Node {
 
 func (c *Client) readRank(n *commonpb.Node) int {
 	switch {
-	case c.health.failed.has(n.GetId()):
+	case c.health.hasFailed(n):
 		return math.MaxInt
-	case c.health.slow.has(n.GetId()):
+	case c.health.isSlow(n):
 		return math.MaxInt - 1
 	case c.localAndIdle(n):
 		return -1

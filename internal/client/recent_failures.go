@@ -2,8 +2,13 @@ package client
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/pace"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
 // closedFor is how long the client remembers that a container accepts no more writes. It is much
@@ -86,13 +91,18 @@ func (r *recent[K]) left(k K) time.Duration {
 // preference: a failed datanode is still used if there is no other.
 type health struct {
 	avoidFor time.Duration
+	pace     *pace.Watch
 
 	failed   recent[string] // nodes
 	full     recent[string] // those of the failed nodes that only had no room
 	slow     recent[string] // nodes from which a read took so long that another replica was tried
 	closed   recent[uint64] // containers
 	reported recent[replicaKey]
+
+	unreachable recent[nodeAtHost] // those of the failed nodes whose whole machine did not answer
 }
+
+type nodeAtHost struct{ node, host string }
 
 type replicaKey struct {
 	container uint64
@@ -101,6 +111,26 @@ type replicaKey struct {
 }
 
 func (h *health) nodeFailed(id string) { h.failed.add(id, h.avoidFor) }
+
+// machineFailed records that the machine of a node does not answer, so that none of its other disks has to be tried.
+func (h *health) machineFailed(n *commonpb.Node) {
+	h.nodeFailed(n.GetId())
+	h.unreachable.add(nodeAtHost{n.GetId(), rpc.HostOf(n.GetAddress())}, h.avoidFor)
+}
+
+// hasFailed reports whether the node or its machine has failed recently.
+func (h *health) hasFailed(n *commonpb.Node) bool {
+	sameHost := func(u nodeAtHost) bool { return u.host == rpc.HostOf(n.GetAddress()) }
+	return h.failed.has(n.GetId()) || slices.ContainsFunc(h.unreachable.keys(), sameHost)
+}
+
+// unreachableNodes returns the ids of the nodes that machineFailed was recently called with.
+func (h *health) unreachableNodes() (ids []string) {
+	for _, u := range h.unreachable.keys() {
+		ids = append(ids, u.node)
+	}
+	return ids
+}
 
 // failedAgo returns how many nanoseconds ago each of the nodes has failed. It leaves out those that are only full.
 func (h *health) failedAgo(nodes []string) map[string]int64 {
@@ -126,7 +156,14 @@ func (h *health) nodeSlow(id string) { h.slow.add(id, h.avoidFor) }
 func (h *health) nodeWorks(id string) {
 	h.failed.remove(id)
 	h.slow.remove(id)
+	for _, u := range h.unreachable.keys() {
+		if u.node == id {
+			h.unreachable.remove(u)
+		}
+	}
 }
 
-// isSlow reports whether a recent call to the node failed, or a read was slow.
-func (h *health) isSlow(id string) bool { return h.slow.has(id) || h.failed.has(id) }
+// isSlow reports whether reads should avoid the node: it has failed, was late, or is far slower than the others.
+func (h *health) isSlow(n *commonpb.Node) bool {
+	return h.slow.has(n.GetId()) || h.pace.IsSlow(n.GetId()) || h.hasFailed(n)
+}

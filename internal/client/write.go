@@ -144,6 +144,9 @@ func (w *writer) add(ch *chunk) error {
 // flush writes the waiting bytes, except those that wait for the rest of their stripe.
 func (w *writer) flush() error {
 	for w.bytes > 0 {
+		if err := w.leaveSlowNodes(); err != nil {
+			return err
+		}
 		if err := w.open(); err != nil || w.waitsForStripe() {
 			return err
 		}
@@ -185,7 +188,7 @@ func (w *writer) open() error {
 		return err
 	}
 	good := slices.DeleteFunc(slices.Clone(l.replicas), func(n *commonpb.Node) bool {
-		return w.c.health.failed.has(n.GetId()) && !w.c.health.full.has(n.GetId())
+		return w.c.health.hasFailed(n) && !w.c.health.full.has(n.GetId())
 	})
 	w.cur = &openBlock{lease: l, replicas: l.replicas}
 	failpoint.Hit("client/after-alloc")
@@ -220,7 +223,12 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	}
 	b.commitSent = b.commitSent || commit
 	w.alive.block.Store(new(*b))
-	acked, lost := w.c.replicate(w.ctx, b.replicas, out)
+	ctx, stop := w.untilQuickerLease(b, n)
+	acked, lost := w.c.replicate(ctx, b.replicas, out)
+	stop()
+	if len(lost) > 0 && context.Cause(ctx) == errNodeSlow {
+		return len(lost), errNodeSlow
+	}
 	for _, node := range acked {
 		w.c.health.nodeWorks(node.GetId())
 	}

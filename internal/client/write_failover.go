@@ -76,7 +76,7 @@ func (w *writer) place() (int, error) {
 				continue
 			}
 		}
-		if errors.Is(err, errLeaseClosed) || errors.Is(err, errNodeStopping) {
+		if errors.Is(err, errLeaseClosed) || errors.Is(err, errNodeStopping) || errors.Is(err, errNodeSlow) {
 			closed++
 			i-- // no datanode failed
 		}

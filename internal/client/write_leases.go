@@ -31,6 +31,7 @@ type lease struct {
 	ends     time.Time // the block must be complete before this time; zero: no limit
 	// onFailedNodes allows replicas on nodes that failed recently: om had no leases without them.
 	onFailedNodes bool
+	knownSlow     []string // the nodes that were slow when om chose the replicas
 }
 
 // tokenExpires reports whether the block must be committed now, while its token is still valid.
@@ -128,8 +129,10 @@ func (p *leasePool) usable(l lease, now time.Time) bool {
 	if !now.Before(l.expires) || p.c.health.closed.has(l.id.GetContainer()) {
 		return false
 	}
-	failed := func(n *commonpb.Node) bool { return p.c.health.failed.has(n.GetId()) }
-	return l.onFailedNodes || !slices.ContainsFunc(l.replicas, failed)
+	if !slices.Equal(l.knownSlow, p.c.Pace().Slow()) {
+		return false
+	}
+	return l.onFailedNodes || !slices.ContainsFunc(l.replicas, p.c.health.hasFailed)
 }
 
 // forget drops all leases, so that the next writes get new ones.
@@ -161,6 +164,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 		Count: uint32(count), Replication: kind.Replication, Scheme: kind.Scheme, FixedScheme: kind.fixed,
 		ExcludeNodes: nodes, FailedAgoNs: p.c.health.failedAgo(nodes), ExcludeContainers: p.c.health.closed.keys(),
 		ExcludesFullNodes: slices.ContainsFunc(nodes, p.c.health.full.has), Small: kind.small,
+		UnreachableNodes: p.c.health.unreachableNodes(), SlowNodes: p.c.Pace().Slow(),
 	}
 	if len(nodes) > 0 {
 		short, cancel := context.WithTimeout(ctx, excludeTimeout)
@@ -169,12 +173,21 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 		if err == nil {
 			return leases, nil
 		}
+		if err == errNoUsableLease && p.isOutdated(op) {
+			return nil, err // take asks again
+		}
 		if !errors.Is(err, ozerr.Unavailable) && !errors.Is(err, ozerr.Timeout) && !errors.Is(err, ozerr.DiskFull) {
 			return nil, err
 		}
 		op.ExcludeNodes = nil
 	}
 	return p.request(ctx, op, len(nodes) > 0)
+}
+
+// isOutdated reports whether the client has learnt more about the datanodes since it made a request.
+func (p *leasePool) isOutdated(op *ompb.AllocateBlocks) bool {
+	return !slices.Equal(op.SlowNodes, p.c.Pace().Slow()) ||
+		(len(op.UnreachableNodes) == 0 && len(p.c.health.unreachableNodes()) > 0)
 }
 
 // errNoUsableLease also occurs if another writer has found a container closed while om was asked for blocks in it.
@@ -201,6 +214,7 @@ func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFail
 			id: g.GetId(), replicas: g.GetReplicas(), size: size, scheme: ompb.SchemeOf(g.GetEncoding()),
 			min:     min(max(int(g.GetMinReplicas()), 1), len(g.GetReplicas())),
 			expires: asked.Add(time.Duration(granted.GetValidNs())), onFailedNodes: onFailedNodes, token: g.GetToken(),
+			knownSlow: op.SlowNodes,
 		}
 		if valid := time.Duration(granted.GetTokenValidNs()); valid > 0 {
 			l.expires = asked.Add(min(time.Duration(granted.GetValidNs()), valid/2))

@@ -16,8 +16,7 @@ func Advertised(ctx context.Context, listener string, peers []string) (string, e
 	}
 	last := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of a metadata server"))
 	for _, peer := range peers {
-		var d net.Dialer
-		c, err := d.DialContext(ctx, "udp", peer) // sends nothing
+		c, err := dialByName(ctx, "udp", peer, systemResolver) // sends nothing
 		if err != nil {
 			last = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to the metadata server %s", peer)
 			continue

@@ -2,7 +2,9 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"net"
+	"syscall"
 )
 
 // Network opens connections between servers. Tests replace TCP with a network in memory.
@@ -19,7 +21,21 @@ func (TCP) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", 
 
 // Dial implements Network. Go sets TCP_NODELAY on the connection.
 func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	return dialByName(ctx, "tcp", addr, systemResolver)
+}
+
+// IsUnreachable reports whether err means that a whole machine does not answer. The kernel of a running machine accepts
+// or refuses a connection even if the server or its disk hangs.
+func IsUnreachable(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial" &&
+		(op.Timeout() || errors.Is(op, syscall.EHOSTUNREACH) || errors.Is(op, syscall.ENETUNREACH))
+}
+
+// HostOf returns the host of host:port, or "" if the address has another form.
+func HostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
 }
 
 // sameHost reports whether two addresses differ at most in their ports.

@@ -4,7 +4,10 @@
 package blocks
 
 import (
+	"slices"
+
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -22,6 +25,21 @@ func (a *allocator) leastAcks(r allocRequest, nodes []*commonpb.Node) int {
 		most = max(most, copies[machine])
 	}
 	return most + max(r.layout.Data, 1)
+}
+
+// withNeighbours adds to the excluded datanodes all that share a host with an excluded one that is unreachable.
+func (a *allocator) withNeighbours(excluded, unreachable []string) []string {
+	for _, lost := range a.nodes.Find(unreachable) {
+		if !slices.Contains(excluded, lost.Id) {
+			continue
+		}
+		for _, n := range a.nodes.All() {
+			if rpc.HostOf(n.Node.Address) == rpc.HostOf(lost.Address) && !slices.Contains(excluded, n.Node.Id) {
+				excluded = append(excluded, n.Node.Id)
+			}
+		}
+	}
+	return excluded
 }
 
 // explainOneMachine returns the error for a request whose blocks would depend on one machine.

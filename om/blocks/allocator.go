@@ -96,6 +96,7 @@ type allocRequest struct {
 	excludesFull       bool // some of these are only full
 	excludedContainers []uint64
 	restartedNodes     []string // not excluded, because they have started again since they failed
+	slowNodes          []string // see avoidSlow
 
 	small  bool        // the blocks are small ones
 	wanted ompb.Scheme // what the scheme stands for; zero: replicas
@@ -103,7 +104,7 @@ type allocRequest struct {
 }
 
 func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
-	r := allocRequest{count: int(max(req.Count, 1)),
+	r := allocRequest{count: int(max(req.Count, 1)), slowNodes: req.SlowNodes,
 		excludesFull: req.ExcludesFullNodes, excludedContainers: req.ExcludeContainers}
 	for _, id := range req.ExcludeNodes {
 		if a.view.RestartedWithin(id, time.Duration(req.FailedAgoNs[id])) {
@@ -112,6 +113,7 @@ func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
 			r.excludedNodes = append(r.excludedNodes, id)
 		}
 	}
+	r.excludedNodes = a.withNeighbours(r.excludedNodes, req.UnreachableNodes)
 	if req.Count > maxLeases {
 		return r, ozerr.New(ozerr.InvalidArgument, "%d blocks requested, at most %d are allowed at once", req.Count,
 			maxLeases)
@@ -171,11 +173,11 @@ func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.Block
 	if r.layout, err = a.layout(r); err != nil {
 		return nil, err
 	}
+	target := a.target(r)
+	r = a.avoidSlow(r)
 	if r.layout.Shards() > 0 {
 		r.min = r.layout.Data + 1
 	}
-	target := a.target(r)
-	r = a.avoidSlow(r)
 	usable := a.usable(r)
 	if len(usable) < target {
 		if usable, err = a.grow(ctx, r, target); err != nil {

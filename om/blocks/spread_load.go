@@ -1,4 +1,4 @@
-// This file spreads the work over the disks: slow disks get fewer writes, and all disks get reads.
+// This file spreads the work over the disks: slow disks are left out, and all disks get reads.
 
 package blocks
 
@@ -10,24 +10,31 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 )
 
-// avoidSlow excludes the datanodes with slow disks from a request, if its blocks are then stored in the same way and
-// survive the same failures.
+// avoidSlow excludes each slow datanode without which the blocks of a request survive the loss of as many disks,
+// machines and racks. The scheme may become narrower.
 func (a *allocator) avoidSlow(r allocRequest) allocRequest {
-	slow := a.view.SlowNodes()
-	if len(slow) == 0 || len(r.excludedNodes) > 0 {
-		return r
+	for _, id := range r.slowNodes {
+		without := r
+		without.excludedNodes = append(slices.Clone(r.excludedNodes), id)
+		var err error
+		without.layout, err = a.layout(without)
+		if err == nil && a.isAsSafe(without, r) {
+			r = without
+		}
 	}
-	without := r
-	without.excludedNodes, without.excludesFull = slow, true // like full nodes, they never justify fewer replicas
-	if layout, err := a.layout(without); err != nil || layout != r.layout {
-		return r
-	}
-	all, others := a.view.Candidates(nil, a.cfg.MinFree), a.view.Candidates(slow, a.cfg.MinFree)
-	if len(others) < r.factor || !r.toleranceOn(others).Covers(r.toleranceOn(all)) {
-		return r
-	}
-	return without
+	return r
 }
+
+// isAsSafe reports whether the blocks of r get all their copies or shards, and survive what those of other survive.
+func (a *allocator) isAsSafe(r, other allocRequest) bool {
+	own := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
+	others := a.view.Candidates(other.excludedNodes, a.cfg.MinFree)
+	return len(own) >= cmp.Or(r.layout.Shards(), r.factor) && r.losableDisks() >= other.losableDisks() &&
+		r.toleranceOn(own).Covers(other.toleranceOn(others))
+}
+
+// losableDisks returns how many of its copies or shards a block of the request can lose.
+func (r allocRequest) losableDisks() int { return cmp.Or(r.layout.Parity, r.factor-1) }
 
 // toleranceOn returns which failures the blocks of the request survive if they are spread over the candidates.
 func (r allocRequest) toleranceOn(candidates []fleet.Candidate) fleet.Tolerance {

@@ -9,21 +9,22 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// leasesOn returns many leases on busy datanodes. The datanode with the name "slow" has a tenth of the others' speed.
+// leasesOn returns many leases for a writer that finds the datanode with the name "slow" slow.
 func leasesOn(t *testing.T, names, scheme string) []*ompb.BlockLease {
 	cfg, log := DefaultConfig(), agreeable()
 	view, nodes := healthyNodes(strings.Fields(names)...)
 	for _, n := range view.Nodes() {
-		disk := &dnpb.Disk{Remaining: n.Remaining, BusyPercent: 90, Speed: 100e6}
+		disk := &dnpb.Disk{Remaining: n.Remaining}
 		if n.ID == "slow" {
-			disk.Speed, disk.Remaining = 10e6, n.Capacity // the emptiest disk would be preferred
+			disk.Remaining = n.Capacity // the emptiest disk would be preferred
 		}
 		view.Heartbeat(&dnpb.Heartbeat{Node: n.Node, Capacity: n.Capacity, Remaining: disk.Remaining,
 			Disks: []*dnpb.Disk{disk}})
 	}
 	m := &Manager{cfg: cfg, view: view, nodes: nodes,
 		alloc: newAllocator(&cfg, view, nodes, ids.New("block", 1000, log), log)}
-	leases, err := m.Allocate(t.Context(), &ompb.AllocateBlocks{Count: 100, Replication: "THREE", Scheme: scheme})
+	leases, err := m.Allocate(t.Context(), &ompb.AllocateBlocks{Count: 100, Replication: "THREE", Scheme: scheme,
+		SlowNodes: []string{"slow"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,9 +39,11 @@ func TestSlowDiskIsAvoidedOnlyWithFullRedundancy(t *testing.T) {
 	}{
 		{"slow b c", "none", 3, true},
 		{"slow b c d", "none", 3, false},
-		{"slow b c d", "rs-2-2-1024k", 4, true},
+		{"slow b c d", "rs-2-2-1024k", 3, false},
+		{"slow b c", "rs-2-2-1024k", 3, true},
+		{"slow b c d", "rs-2-3-1024k", 4, true},
 		{"slow b c d e", "rs-2-2-1024k", 4, false},
-		{"slow b c d e", "rs-3-2-1024k", 5, true},
+		{"slow b c d e", "rs-3-2-1024k", 4, false},
 	} {
 		for _, l := range leasesOn(t, c.names, c.scheme) {
 			used := false

@@ -33,10 +33,10 @@ func (n *Node) stallLoop() {
 			n.noteProgress(*synced)
 		}
 		d := took // without progress
-		if took > 0 && took < diskprogress.LongestWait {
+		if took > 0 {
 			progress := lastProgress()
 			n.noteProgress(progress)
-			d = min(took, time.Since(progress))
+			d = diskprogress.Silence(took, time.Since(progress))
 		}
 		silent := d >= n.cfg.StallSilence && !n.alone()
 		if n.trans.muted.Swap(silent) && !silent {

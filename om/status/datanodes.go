@@ -76,20 +76,6 @@ func failedDisks(f *Facts) *ompb.Problem {
 		failed)
 }
 
-func slowDisks(f *Facts) *ompb.Problem {
-	var slow []string
-	typical := fleet.TypicalSpeed(f.Datanodes)
-	for _, n := range f.working() {
-		for _, d := range fleet.SlowDisks(n, f.Datanodes, typical) {
-			slow = append(slow, fmt.Sprintf("%s on %s: %.1f MB/s, while others reach %.1f", d.Path, n.Node.GetHost(),
-				float64(d.Speed)/1e6, float64(typical)/1e6))
-		}
-	}
-	return warning("disks-slow", plural(len(slow), "disk")+" far slower than the others",
-		"A slow disk keeps all its copies, and requests wait for it.",
-		"If it lasts, check the disk and its cable, or replace the disk.", slow)
-}
-
 func unadoptedDatanodes(f *Facts) *ompb.Problem {
 	if f.Unused != nil {
 		return problem("metadata-not-followed", ompb.Problem_ERROR, "The datanodes do not follow this metadata",

@@ -70,13 +70,14 @@ func TestReplacedDiskIsNotCounted(t *testing.T) {
 func TestSlowDiskIsNamed(t *testing.T) {
 	f := healthy()
 	for _, n := range f.Datanodes {
-		n.Disks[0].BusyPercent, n.Disks[0].Speed = 90, 15e6
+		n.Disks[0].BusyPercent = 90
 	}
 	if s := Assess(f); len(s.Problems) > 0 {
 		t.Errorf("equal disks: %v", s.Problems)
 	}
 	slow := f.Datanodes[0].Disks[0]
-	slow.Path, slow.Speed = "/shingled", 1e6
+	slow.Path = "/shingled"
+	f.Gateways = append(f.Gateways, &ompb.AnnounceGateway{SlowDatanodes: []string{f.Datanodes[0].ID}})
 	if p := Assess(f).Problems; len(p) != 1 || p[0].Count != 1 || !strings.HasPrefix(p[0].Items[0], "/shingled") {
 		t.Errorf("one slow disk: %v", p)
 	}

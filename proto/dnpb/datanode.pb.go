@@ -10,12 +10,14 @@
 package dnpb
 
 import (
-	commonpb "github.com/mini-ozone/mini-ozone/proto/commonpb"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
+	commonpb "github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
 const (
@@ -1503,7 +1505,6 @@ type Disk struct {
 	Device uint64 `protobuf:"varint,7,opt,name=device,proto3" json:"device,omitempty"`
 	// The load of about the last ten seconds. Older releases send zeros.
 	BusyPercent   uint32 `protobuf:"varint,8,opt,name=busy_percent,json=busyPercent,proto3" json:"busy_percent,omitempty"` // the share of the time in which an operation was running
-	Speed         uint64 `protobuf:"varint,9,opt,name=speed,proto3" json:"speed,omitempty"`                                // bytes read and written per second of that busy time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1590,13 +1591,6 @@ func (x *Disk) GetDevice() uint64 {
 func (x *Disk) GetBusyPercent() uint32 {
 	if x != nil {
 		return x.BusyPercent
-	}
-	return 0
-}
-
-func (x *Disk) GetSpeed() uint64 {
-	if x != nil {
-		return x.Speed
 	}
 	return 0
 }
@@ -2480,7 +2474,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\breadable\x18y \x01(\bR\breadable\"O\n" +
 	"\bBadBlock\x12+\n" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xe9\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xd9\x01\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12\x16\n" +
@@ -2489,8 +2483,8 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x04used\x18\x04 \x01(\x04R\x04used\x12\x1c\n" +
 	"\tremaining\x18\x05 \x01(\x04R\tremaining\x12\x16\n" +
 	"\x06device\x18\a \x01(\x04R\x06device\x12!\n" +
-	"\fbusy_percent\x18\b \x01(\rR\vbusyPercent\x12\x14\n" +
-	"\x05speed\x18\t \x01(\x04R\x05speed\"\xbe\x03\n" +
+	"\fbusy_percent\x18\b \x01(\rR\vbusyPercentJ\x04\b\t\x10\n" +
+	"\"\xbe\x03\n" +
 	"\x11HeartbeatResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +

@@ -10,14 +10,16 @@
 package ompb
 
 import (
-	commonpb "github.com/mini-ozone/mini-ozone/proto/commonpb"
-	dnpb "github.com/mini-ozone/mini-ozone/proto/dnpb"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
+
+	commonpb "github.com/mini-ozone/mini-ozone/proto/commonpb"
+	dnpb "github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 const (
@@ -10309,7 +10311,11 @@ type AllocateBlocks struct {
 	ExcludesFullNodes bool `protobuf:"varint,340,opt,name=excludes_full_nodes,json=excludesFullNodes,proto3" json:"excludes_full_nodes,omitempty"`
 	Small             bool `protobuf:"varint,202,opt,name=small,proto3" json:"small,omitempty"` // each block has at most SmallBlock bytes
 	// How long ago each of exclude_nodes has failed. A datanode that has started again since then is not excluded.
-	FailedAgoNs   map[string]int64 `protobuf:"bytes,341,rep,name=failed_ago_ns,json=failedAgoNs,proto3" json:"failed_ago_ns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	FailedAgoNs map[string]int64 `protobuf:"bytes,341,rep,name=failed_ago_ns,json=failedAgoNs,proto3" json:"failed_ago_ns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Those of exclude_nodes whose machine does not answer. All datanodes at the same host are excluded with them.
+	UnreachableNodes []string `protobuf:"bytes,342,rep,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
+	// Datanodes that are far slower than the others. They are left out if the blocks are as safe without them.
+	SlowNodes     []string `protobuf:"bytes,343,rep,name=slow_nodes,json=slowNodes,proto3" json:"slow_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10403,6 +10409,20 @@ func (x *AllocateBlocks) GetSmall() bool {
 func (x *AllocateBlocks) GetFailedAgoNs() map[string]int64 {
 	if x != nil {
 		return x.FailedAgoNs
+	}
+	return nil
+}
+
+func (x *AllocateBlocks) GetUnreachableNodes() []string {
+	if x != nil {
+		return x.UnreachableNodes
+	}
+	return nil
+}
+
+func (x *AllocateBlocks) GetSlowNodes() []string {
+	if x != nil {
+		return x.SlowNodes
 	}
 	return nil
 }
@@ -23600,7 +23620,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0fcommon_prefixes\x18\x02 \x03(\tR\x0ecommonPrefixes\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x19\n" +
 	"\bnext_key\x18\x04 \x01(\tR\anextKey\x12$\n" +
-	"\x0enext_upload_id\x18\x05 \x01(\tR\fnextUploadId\"\xb1\x03\n" +
+	"\x0enext_upload_id\x18\x05 \x01(\tR\fnextUploadId\"\xff\x03\n" +
 	"\x0eAllocateBlocks\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12 \n" +
 	"\vreplication\x18\x02 \x01(\tR\vreplication\x12#\n" +
@@ -23610,7 +23630,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\ffixed_scheme\x18\xc9\x01 \x01(\bR\vfixedScheme\x12/\n" +
 	"\x13excludes_full_nodes\x18\xd4\x02 \x01(\bR\x11excludesFullNodes\x12\x15\n" +
 	"\x05small\x18\xca\x01 \x01(\bR\x05small\x12N\n" +
-	"\rfailed_ago_ns\x18\xd5\x02 \x03(\v2).ozone.om.AllocateBlocks.FailedAgoNsEntryR\vfailedAgoNs\x1a>\n" +
+	"\rfailed_ago_ns\x18\xd5\x02 \x03(\v2).ozone.om.AllocateBlocks.FailedAgoNsEntryR\vfailedAgoNs\x12,\n" +
+	"\x11unreachable_nodes\x18\xd6\x02 \x03(\tR\x10unreachableNodes\x12\x1e\n" +
+	"\n" +
+	"slow_nodes\x18\xd7\x02 \x03(\tR\tslowNodes\x1a>\n" +
 	"\x10FailedAgoNsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xc4\x01\n" +

@@ -9,11 +9,12 @@
 package ompb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -352,6 +353,7 @@ type AnnounceGateway struct {
 	WaitsForProcessors bool                   `protobuf:"varint,14,opt,name=waits_for_processors,json=waitsForProcessors,proto3" json:"waits_for_processors,omitempty"` // its goroutines were ready to run, but found no processor
 	RootName           string                 `protobuf:"bytes,15,opt,name=root_name,json=rootName,proto3" json:"root_name,omitempty"`                                  // the access key of its root credentials
 	RootPasswordNs     int64                  `protobuf:"varint,16,opt,name=root_password_ns,json=rootPasswordNs,proto3" json:"root_password_ns,omitempty"`             // when its root password was new to the store; 0: it is the first one, or unknown
+	SlowDatanodes      []string               `protobuf:"bytes,20,rep,name=slow_datanodes,json=slowDatanodes,proto3" json:"slow_datanodes,omitempty"`                   // the ids of those that it finds far slower than the others
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -498,6 +500,13 @@ func (x *AnnounceGateway) GetRootPasswordNs() int64 {
 	return 0
 }
 
+func (x *AnnounceGateway) GetSlowDatanodes() []string {
+	if x != nil {
+		return x.SlowDatanodes
+	}
+	return nil
+}
+
 // Place is where an om keeps its metadata.
 type Place struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -591,7 +600,7 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"neighbours\x12\x18\n" +
 	"\areasons\x18\x04 \x03(\tR\areasons\x12+\n" +
 	"\x11stopping_gateways\x18\x05 \x03(\tR\x10stoppingGateways\x12-\n" +
-	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\xd5\x04\n" +
+	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\xfc\x04\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
@@ -609,7 +618,8 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\x13has_local_datanodes\x18\r \x01(\bR\x11hasLocalDatanodes\x120\n" +
 	"\x14waits_for_processors\x18\x0e \x01(\bR\x12waitsForProcessors\x12\x1b\n" +
 	"\troot_name\x18\x0f \x01(\tR\brootName\x12(\n" +
-	"\x10root_password_ns\x18\x10 \x01(\x03R\x0erootPasswordNs\"Y\n" +
+	"\x10root_password_ns\x18\x10 \x01(\x03R\x0erootPasswordNs\x12%\n" +
+	"\x0eslow_datanodes\x18\x14 \x03(\tR\rslowDatanodes\"Y\n" +
 	"\x05Place\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x16\n" +

@@ -22,8 +22,9 @@ import (
 // A call to a disk may never return. The Disk therefore runs its operations in sequence, each in a separate goroutine,
 // and callers wait while the disk makes progress (see each). Nothing waits for an operation that is overdue.
 type Disk struct {
-	Path string
-	fs   vfs.FS // Options.Files
+	Path  string
+	Watch diskprogress.Watch // shared with the datanodes of the disk
+	fs    vfs.FS             // Options.Files
 
 	// These fields are set by the first operation, examine.
 	contents
@@ -34,7 +35,6 @@ type Disk struct {
 	log         *os.File // the newest log file of the journal
 	logReplaced bool     // another program has replaced that file, and checkFiles has not said so yet
 
-	backlog  diskprogress.Watch
 	watching atomic.Bool
 	full     atomic.Bool // for tests: store finds no room
 
@@ -50,8 +50,7 @@ type Disk struct {
 	changed        bool
 	capacity, free uint64
 
-	witnesses    []func() time.Time // see CountProgress; guarded by mu
-	slowProgress time.Time          // see Set.SlowProgress; guarded by mu
+	slowProgress time.Time // see Set.SlowProgress; guarded by mu
 }
 
 var errNoAnswer = errors.New("it does not answer")

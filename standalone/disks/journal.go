@@ -81,10 +81,9 @@ func (s *Set) durable() bool { return !s.auth.open && len(s.copies()) == len(s.a
 func (s *Set) copies() []*Disk { return s.journal.currentOf(s.working(s.auth.state.Journal)) }
 
 // onCopies runs f on the current copies. A copy stays current only if f succeeds on it.
-func (s *Set) onCopies(ctx context.Context, hurry bool, f func(*Disk) error) {
-	copies := s.copies()
+func (s *Set) onCopies(ctx context.Context, copies []*Disk, f func(*Disk) error) {
 	clear(s.journal.current)
-	for _, o := range each(ctx, s.o.patience, hurry, copies, func(d *Disk) (bool, error) { return true, f(d) }) {
+	for _, o := range each(ctx, s.o.patience, true, copies, func(d *Disk) (bool, error) { return true, f(d) }) {
 		s.journal.current[o.Disk] = o.err == nil
 	}
 }
@@ -119,8 +118,10 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 		name, offset := files.tail, len(files.content)
 		files.content, files.last = appendRecord(files.content, name, last, record), last
 		added := files.content[offset:]
-		starting := last <= files.startEnds
-		j.set.onCopies(j.ctx, true, func(d *Disk) error {
+		starting, copies := last <= files.startEnds, j.set.copies()
+		calls := j.set.beginAppends(copies)
+		j.set.onCopies(j.ctx, copies, func(d *Disk) (err error) {
+			defer func() { calls[d].End(len(added), err == nil) }()
 			write := func() error { return d.appendLog(name, added, offset) }
 			if starting {
 				return d.wrote(ballast.Retry(filepath.Join(d.Path, journalDir), write))

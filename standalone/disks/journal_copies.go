@@ -257,7 +257,7 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 		if err := s.writing.LockContext(ctx); err != nil {
 			return err
 		}
-		to, sources, files := s.nextCopy(leaving), s.copies(), maps.Clone(s.journal.files)
+		to, sources, files := s.nextCopy(leaving), s.withoutSlow(s.copies(), 2), maps.Clone(s.journal.files)
 		s.journalBytes.Store(s.journal.totalSize() + uint64(len(s.journal.content)))
 		if to == nil {
 			s.writing.Unlock()
@@ -291,7 +291,11 @@ func (s *Set) nextCopy(leaving string) (to *Disk) {
 	now := s.auth.state.clone()
 	now.drop(leaving)
 	var free []*Disk
-	if s.durable() && len(now.Journal) < wantedCopies(len(now.Members), s.o.Parity) {
+	wanted := wantedCopies(len(now.Members), s.o.Parity)
+	if s.durable() && len(s.quick(s.working(now.Journal))) < wanted {
+		free = s.quickSpares(now)
+	}
+	if s.durable() && len(now.Journal) < wanted && len(free) == 0 {
 		free = s.spares(now)
 	}
 	if len(free) > 0 {
@@ -369,7 +373,7 @@ func (s *Set) findDeleted(ctx context.Context) {
 	}
 	var again atomic.Bool
 	names := s.journal.names()
-	s.onCopies(ctx, true, func(d *Disk) error {
+	s.onCopies(ctx, s.copies(), func(d *Disk) error {
 		err := d.checkFiles(names)
 		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
 			again.Store(true) // that says nothing about the disk

@@ -26,7 +26,7 @@ func TestACopyCannotMissAWriteAndStayCurrent(t *testing.T) {
 	if s.set.addBasePart(t.Context(), 3, 0, []byte("part"), false) == nil && s.set.journal.current[s.disk(1)] {
 		t.Error("the copy has missed a part of a base")
 	}
-	s.set.onCopies(t.Context(), true, func(*Disk) error { return nil })
+	s.set.onCopies(t.Context(), s.set.copies(), func(*Disk) error { return nil })
 	if s.set.journal.current[s.disk(1)] {
 		t.Error("the copy has missed an entry")
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/pace"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
@@ -75,7 +76,8 @@ type Set struct {
 	// later base resets it to 0. Status reads it without the lock.
 	damagedAt atomic.Uint64
 
-	journalBytes atomic.Uint64 // of one copy, in the last round of keepCopies
+	journalBytes atomic.Uint64              // of one copy, in the last round of keepCopies
+	pace         atomic.Pointer[pace.Watch] // see SharePace
 
 	mu            sync.Mutex // never held while a disk is used
 	disks         []*Disk    // one for each path
@@ -183,6 +185,7 @@ func (s *Set) step(ctx context.Context, next state) error {
 			return errNoAnswer // the next step decides anew
 		}
 	}
+	copies = s.withoutSlow(copies, wantedCopies(len(next.Members), s.o.Parity))
 	if next.Journal = common(idsOf(copies), next.InUse); len(next.Journal) == 0 {
 		return errNoJournal
 	}

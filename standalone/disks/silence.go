@@ -83,26 +83,15 @@ func (d *Disk) noteAnswer() {
 	d.used = time.Now()
 }
 
-// CountProgress adds a source of evidence that the disk works. last returns when another user of the disk, such as a
-// datanode, last saw progress. It must not block.
-func (d *Disk) CountProgress(last func() time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.witnesses = append(d.witnesses, last)
-}
-
 // silent reports whether the disk has made no progress for the time limit, during a wait that began at the given time.
 func (d *Disk) silent(began time.Time, limit time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	last := later(d.used, d.backlog.Last(d.place.device))
-	for _, witness := range d.witnesses {
-		last = later(last, witness())
-	}
+	last := later(d.used, d.Watch.Last(d.place.device))
 	if last.After(began) {
 		d.slowProgress = last
 	}
-	return time.Since(later(began, last)) >= limit || time.Since(began) > max(limit, diskprogress.LongestWait)
+	return diskprogress.Silence(time.Since(began), time.Since(last)) >= limit
 }
 
 // SlowProgress returns when a disk last made progress while the store was waiting noticeably for that disk.

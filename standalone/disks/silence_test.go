@@ -19,7 +19,9 @@ func TestOnlyASilentDiskLosesItsCopy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			disks := []*Disk{{used: began}, {used: began}, {used: began}}
-			disks[0].CountProgress(func() time.Time { return began.Add(min(time.Since(began), c.works)) })
+			for at := time.Second; at <= c.works; at += time.Second {
+				defer time.AfterFunc(at, disks[0].Watch.NoteFlush).Stop()
+			}
 			last := each(t.Context(), defaultPatience(), true, disks, func(d *Disk) (bool, error) {
 				if d == disks[0] {
 					time.Sleep(2 * time.Minute)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -143,6 +144,19 @@ func (n *Node) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*dn
 	}
 	return &resp, nil
 }
+
+// TestSpeed implements client.TestedBlocks.
+func (n *Node) TestSpeed(ctx context.Context, bytes int) error {
+	req := &dnpb.ProbeRequest{Node: n.id}
+	_, err := n.rpc.CallBulk(ctx, "dn.TestSpeed", req, make([]byte, bytes), &dnpb.ProbeResponse{}, nil)
+	if errors.Is(err, ozerr.NotSupported) { // an older release; the bytes have at least passed the link
+		return nil
+	}
+	return err
+}
+
+// Local reports whether the datanode is known to be on this machine.
+func (n *Node) Local() bool { return n.rpc.Local() }
 
 // LocalAndIdle implements client.LocalBlocks.
 func (n *Node) LocalAndIdle() bool { return n.rpc.Local() && n.rpc.Idle() }

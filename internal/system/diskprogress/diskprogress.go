@@ -20,7 +20,8 @@ const (
 	longestInterval  = 5 * time.Second
 )
 
-// Watch observes one block device. The zero value is ready, and is safe for concurrent use.
+// Watch knows when one disk last made progress. The users of the disk in a process share it, and each has its own limit
+// for the silence. A Watch never accesses the disk. The zero value is ready, and is safe for concurrent use.
 type Watch struct {
 	mu       sync.Mutex
 	previous sample
@@ -43,9 +44,26 @@ func DeviceOf(dir string) uint64 {
 	return uint64(stat.Dev) //nolint:unconvert // the type differs between systems
 }
 
-// Last returns when the device was last seen working through a backlog. Call Last about once a second while an
-// operation is waiting. Last never accesses the disk. It returns the zero time if the kernel has no counters for the
-// device, as with ZFS, Btrfs, network file systems and macOS.
+// NoteFlush records that the disk has just finished writing out data. Reads are no evidence of progress, because they
+// may come from the page cache.
+func (w *Watch) NoteFlush() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.progress = time.Now()
+}
+
+// Silence returns for how much of its waiting time an operation has seen no progress, if the last progress of its disk
+// was the given time ago.
+func Silence(waited, sinceProgress time.Duration) time.Duration {
+	if waited > LongestWait {
+		return waited
+	}
+	return min(waited, sinceProgress)
+}
+
+// Last returns when the disk last finished a flush, or was seen working through a backlog. Call Last about once a
+// second while an operation is waiting. Only flushes count if the kernel has no counters for the device, as with ZFS,
+// Btrfs, network file systems and macOS.
 func (w *Watch) Last(device uint64) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -158,8 +158,7 @@ func probe(ctx context.Context, oms []string) (string, error) {
 }
 
 func dialOnce(ctx context.Context, address string) error {
-	var d net.Dialer
-	c, err := d.DialContext(ctx, "tcp", address)
+	c, err := rpc.TCP{}.Dial(ctx, address)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,95 @@
+// This file connects the client to package pace, which finds the datanodes that are far slower than the others.
+
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/pace"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+)
+
+// speedTestBytes is the size of the test that a slow datanode has to pass.
+const speedTestBytes = 1 << 20
+
+// Pace returns the judge of the datanodes' speed, so that other users of the same disks can share it.
+func (c *Client) Pace() *pace.Watch { return c.health.pace }
+
+// pacedNodes implements pace.Members.
+type pacedNodes struct{ c *Client }
+
+func (p pacedNodes) find(id string) Blocks {
+	for _, d := range []direction{writing, reading} {
+		if known, ok := p.c.peers.Load(peerKey{id, d}); ok {
+			return p.c.nodes.Node(known.(*peer).node.Load())
+		}
+	}
+	return p.c.nodes.Node(&commonpb.Node{Id: id}) // a datanode in this process needs no address
+}
+
+func (p pacedNodes) IsRemote(id string) bool {
+	node, ok := p.find(id).(interface{ Local() bool })
+	return ok && !node.Local()
+}
+
+func (p pacedNodes) Test(ctx context.Context, id string) error {
+	if node, ok := p.find(id).(TestedBlocks); ok {
+		return node.TestSpeed(ctx, speedTestBytes)
+	}
+	return nil
+}
+
+// errNodeSlow means that a block was given up before its first bytes were stored, because a datanode has become slow.
+var errNodeSlow = errors.New("a datanode is far slower than the others")
+
+// hasQuickerLease reports whether a datanode has become slow since l was granted, and a new block would be without it.
+func (w *writer) hasQuickerLease(ctx context.Context, l *lease) bool {
+	slow := w.c.Pace().Slow()
+	now := countAmong(l.replicas, slow)
+	if now == 0 || slices.Equal(l.knownSlow, slow) {
+		return false
+	}
+	next, err := w.c.leases.peek(ctx, w.kind)
+	return err == nil && countAmong(next.replicas, slow) < now
+}
+
+// leaveSlowNodes ends the open block if there is a quicker lease. The bytes so far keep all their copies.
+func (w *writer) leaveSlowNodes() error {
+	if w.cur != nil && w.hasQuickerLease(w.ctx, &w.cur.lease) {
+		return w.interrupt()
+	}
+	return nil
+}
+
+// untilQuickerLease returns the context for a write of n bytes to b. During a large first write, the context ends with
+// errNodeSlow when there is a quicker lease, because the writer still holds all bytes of the block.
+func (w *writer) untilQuickerLease(b *openBlock, n int) (_ context.Context, stop func()) {
+	if b.off > 0 || n <= SmallBody {
+		return w.ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(w.ctx)
+	wait := ticks.Go(ctx, func(ctx context.Context) {
+		for ticks.Sleep(ctx, probeEvery) {
+			if w.hasQuickerLease(ctx, &b.lease) {
+				cancel(errNodeSlow)
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		wait()
+	}
+}
+
+// countAmong returns how many of the nodes have one of the ids.
+func countAmong(nodes []*commonpb.Node, ids []string) (count int) {
+	for _, n := range nodes {
+		if slices.Contains(ids, n.GetId()) {
+			count++
+		}
+	}
+	return count
+}

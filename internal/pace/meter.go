@@ -1,0 +1,95 @@
+package pace
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	slowFactor = 4   // how many times as long as the typical member a slow member needs
+	leastBusy  = 0.5 // the share of the time in which callers wait for a slow member
+
+	// A member that reaches one of these values is never slow, so a healthy hard disk can work beside SSDs.
+	goodLatency = 75 * time.Millisecond
+	goodSpeed   = 25e6 // bytes per second
+
+	memory     = 5                // intervals, after which a measurement counts about a third as much
+	comparedIn = 30 * time.Second // a member without an answer in this time is no yardstick for others
+)
+
+// Kind is a sort of calls. Only calls of the same kind are compared.
+type Kind int
+
+// The kinds of calls.
+const (
+	Reads Kind = iota
+	Writes
+	Journal
+)
+
+// Source identifies the calls of one kind on one member.
+type Source struct {
+	Member string
+	Kind   Kind
+}
+
+// meter holds the recent calls of a Source, as sums that fade.
+type meter struct {
+	Source
+	running           int
+	updated, answered time.Time
+	remote            bool
+	behindFor         time.Duration // without interruption
+
+	busy         float64 // seconds in which at least one call was running
+	waited       float64 // seconds, added up over all calls
+	calls, bytes float64 // completed
+}
+
+// advance accounts for the time since the last change.
+func (m *meter) advance(now time.Time) {
+	if m.running > 0 {
+		elapsed := now.Sub(m.updated).Seconds()
+		m.busy += elapsed
+		m.waited += elapsed * float64(m.running)
+	}
+	m.updated = now
+}
+
+// fade is called once in each interval.
+func (m *meter) fade() {
+	const kept = 1 - 1.0/memory
+	m.busy, m.waited, m.calls, m.bytes = m.busy*kept, m.waited*kept, m.calls*kept, m.bytes*kept
+}
+
+// delaysCallers reports whether the member is slow enough to matter, whatever the others do.
+func (m *meter) delaysCallers() bool {
+	return m.busy >= leastBusy*memory*interval.Seconds() &&
+		m.waited > m.calls*goodLatency.Seconds() && m.bytes < m.busy*goodSpeed
+}
+
+// isBehind reports whether the member needs far more time than another, both for a call and for a byte.
+//
+// Busy time is compared, not latency. In a saturated store the whole queue forms before the slowest member, so its
+// latency is many times that of the others even if its speed is nearly the same.
+func (m *meter) isBehind(other *meter) bool {
+	return m.busy*other.calls > slowFactor*other.busy*m.calls && m.busy*other.bytes > slowFactor*other.busy*m.bytes
+}
+
+// typical returns the median of the meters with which m can be compared, or nil if there are none. A member behind a
+// link is not compared with members on the caller's machine, because the caller's own link may be the limit.
+func (m *meter) typical(all map[Source]*meter) *meter {
+	var others []*meter
+	for _, o := range all {
+		alike := o.Kind == m.Kind && (o.remote || !m.remote)
+		if alike && o.Member != m.Member && time.Since(o.answered) < comparedIn {
+			others = append(others, o)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	slices.SortFunc(others, func(a, b *meter) int { return cmp.Compare(a.busy/a.calls, b.busy/b.calls) })
+	return others[len(others)/2]
+}

@@ -1,0 +1,126 @@
+package pace
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const ms = time.Millisecond
+
+// store has the members a, b and c, which serve one call at a time. Only the speed of a differs.
+type store struct {
+	*Watch
+	remote   string
+	testTime atomic.Int64 // of a, in nanoseconds
+	tested   atomic.Int32
+}
+
+func (s *store) IsRemote(id string) bool { return id == s.remote }
+
+func (s *store) Test(_ context.Context, id string) error {
+	s.tested.Add(1)
+	if id == "a" {
+		time.Sleep(time.Duration(s.testTime.Load()))
+	}
+	return nil
+}
+
+func withStore(t *testing.T, test func(*store)) {
+	synctest.Test(t, func(*testing.T) {
+		s := &store{}
+		s.Watch = New(s)
+		defer s.Close()
+		test(s)
+	})
+}
+
+// load lets eight writers send each MiB to all members for some time, and returns the slow members.
+func (s *store) load(length, ofA, ofOthers time.Duration) string {
+	end := time.Now().Add(length)
+	turns := map[string]chan bool{"a": make(chan bool, 1), "b": make(chan bool, 1), "c": make(chan bool, 1)}
+	var writers sync.WaitGroup
+	for range 8 {
+		writers.Go(func() {
+			for time.Now().Before(end) {
+				var calls sync.WaitGroup
+				for id, takes := range map[string]time.Duration{"a": ofA, "b": ofOthers, "c": ofOthers} {
+					calls.Go(func() {
+						defer s.Begin(Source{id, Writes}).End(1<<20, true)
+						turns[id] <- true
+						time.Sleep(takes)
+						<-turns[id]
+					})
+				}
+				calls.Wait()
+			}
+		})
+	}
+	writers.Wait()
+	return strings.Join(s.Slow(), " ")
+}
+
+func TestWhoIsSlow(t *testing.T) {
+	for name, c := range map[string]struct {
+		a, others    time.Duration
+		remote, want string
+	}{
+		"a dying disk":                  {a: 2000 * ms, others: 10 * ms, want: "a"},
+		"a tenth of the link":           {a: 85 * ms, others: 9 * ms, want: "a"},
+		"all are slow":                  {a: 2000 * ms, others: 2000 * ms},
+		"half as fast, with the queue":  {a: 200 * ms, others: 100 * ms},
+		"a hard disk beside SSDs":       {a: 15 * ms, others: ms},
+		"the only member behind a link": {a: 200 * ms, others: ms, remote: "a"},
+	} {
+		withStore(t, func(s *store) {
+			s.remote = c.remote
+			s.load(10*time.Second, 10*ms, 10*ms)
+			if got := s.load(30*time.Second, c.a, c.others); got != c.want {
+				t.Errorf("%s: %q is slow, want %q", name, got, c.want)
+			}
+		})
+	}
+}
+
+func TestOnePauseIsNotSlow(t *testing.T) {
+	withStore(t, func(s *store) {
+		s.load(ms, 800*ms, ms)
+		time.Sleep(15 * time.Second)
+		if s.IsSlow("a") {
+			t.Error("a is slow after a pause of six seconds")
+		}
+	})
+}
+
+func TestSlowMemberReturnsOnlyAfterTests(t *testing.T) {
+	withStore(t, func(s *store) {
+		wantAfter := func(d time.Duration, want, when string) {
+			if got := s.load(d, 50*ms, 50*ms); got != want {
+				t.Errorf("%s: %q is slow, want %q", when, got, want)
+			}
+		}
+		s.testTime.Store(int64(time.Second))
+		s.load(20*time.Second, time.Second, ms)
+		wantAfter(2*time.Minute, "a", "while the tests are slow")
+
+		time.Sleep(2 * time.Minute)
+		before := s.tested.Load()
+		for range 100 {
+			s.Begin(Source{"b", Reads}).End(1, true)
+			time.Sleep(10 * time.Second)
+		}
+		if s.tested.Load() != before {
+			t.Error("tests wake the disks of a store without writes")
+		}
+
+		s.testTime.Store(0)
+		wantAfter(40*time.Second, "", "after quick tests")
+		s.load(30*time.Second, time.Second, ms)
+		wantAfter(time.Minute, "a", "soon after a relapse")
+		wantAfter(2*time.Minute, "", "long after a relapse")
+	})
+}

@@ -1,0 +1,90 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"net"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+// answerWithLoopback answers one query in the format of DNS over TCP. Every name has the address 127.0.0.1.
+func answerWithLoopback(c net.Conn) {
+	defer c.Close()
+	const header, typeAndClass = 12, 4
+	query := make([]byte, 512)
+	if _, err := c.Read(query); err != nil {
+		return
+	}
+	m := query[2:]
+	m = m[:header+bytes.IndexByte(m[header:], 0)+1+typeAndClass]
+	copy(m[2:], []byte{0x81, 0x80, 0, 1, 0, 1, 0, 0, 0, 0}) // a response with one question and one answer
+	m = append(m, 0xc0, header, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
+	_, _ = c.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(m))), m...))
+}
+
+func TestSilentNameServersDoNotPreventAConnection(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	for silent := range maxNameServers {
+		c, err := dialByName(t.Context(), "tcp4", "node.test.:"+port, func(skip int) *net.Resolver {
+			return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				if skip < silent {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				client, server := net.Pipe()
+				go answerWithLoopback(server)
+				return client, nil
+			}}
+		})
+		if err != nil {
+			t.Fatalf("with %d silent name servers: %v", silent, err)
+		}
+		_ = c.Close()
+	}
+}
+
+func TestResolverSkipsTheFirstNameServer(t *testing.T) {
+	resolver := systemResolver(1)
+	for _, server := range []string{"127.0.0.1:1", "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:1"} {
+		c, err := resolver.Dial(t.Context(), "udp", server)
+		if errors.Is(err, errSkipped) != (server == "127.0.0.1:1") {
+			t.Errorf("%s: %v", server, err)
+		} else if err == nil {
+			_ = c.Close()
+		}
+	}
+}
+
+// A server that hangs or has stopped says nothing about the other servers on its machine.
+func TestOnlyAMachineWithoutAnswerIsUnreachable(t *testing.T) {
+	frozen, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	call := func(dialTimeout time.Duration) error {
+		c := NewClient(frozen.Addr().String(),
+			ClientOptions{DialTimeout: dialTimeout, PingEvery: time.Millisecond, PingTimeout: time.Millisecond})
+		defer c.Close()
+		return c.Call(t.Context(), "any", &emptypb.Empty{}, &emptypb.Empty{})
+	}
+	if err := call(-1); !IsUnreachable(err) {
+		t.Errorf("no connection in time: %v", err)
+	}
+	if err := call(time.Minute); err == nil || IsUnreachable(err) {
+		t.Errorf("a frozen server: %v", err)
+	}
+	_ = frozen.Close()
+	if err := call(time.Minute); err == nil || IsUnreachable(err) {
+		t.Errorf("a stopped server: %v", err)
+	}
+}

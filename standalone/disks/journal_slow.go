@@ -1,0 +1,62 @@
+// This file moves the journal away from a disk that is far slower than the others.
+//
+// Invariant: a slow disk loses its copy only in a state that has all wanted copies on other disks. Without a spare
+// disk, appends wait for the slow one.
+
+package disks
+
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/pace"
+)
+
+// SharePace makes the journal report its appends to w, and follow the verdicts of w. There, a disk has the id of its
+// datanode.
+func (s *Set) SharePace(w *pace.Watch) { s.pace.Store(w) }
+
+// nodesOf returns the ids of the datanodes of a disk.
+func (s *Set) nodesOf(d *Disk) []string {
+	now := s.committed()
+	if m := now.member(d.ID()); m != nil {
+		return m.Nodes
+	}
+	return nil
+}
+
+// beginAppends begins to measure an append on each of the disks, except those that may have to spin up first.
+func (s *Set) beginAppends(disks []*Disk) map[*Disk]pace.Call {
+	w, calls := s.pace.Load(), map[*Disk]pace.Call{}
+	for _, d := range disks {
+		if nodes := s.nodesOf(d); w != nil && len(nodes) > 0 && !s.Asleep(d) {
+			calls[d] = w.Begin(pace.Source{Member: nodes[0], Kind: pace.Journal})
+		}
+	}
+	return calls
+}
+
+func (s *Set) isSlow(d *Disk) bool {
+	w := s.pace.Load()
+	return w != nil && slices.ContainsFunc(s.nodesOf(d), w.IsSlow)
+}
+
+// quick returns the disks that are not slow.
+func (s *Set) quick(disks []*Disk) []*Disk { return slices.DeleteFunc(slices.Clone(disks), s.isSlow) }
+
+// withoutSlow leaves out slow disks, as long as more than keep disks remain.
+func (s *Set) withoutSlow(disks []*Disk, keep int) (kept []*Disk) {
+	surplus := len(disks) - keep
+	for _, d := range disks {
+		if surplus > 0 && s.isSlow(d) {
+			surplus--
+		} else {
+			kept = append(kept, d)
+		}
+	}
+	return kept
+}
+
+// quickSpares returns the quick disks with room for a copy of the journal. The caller holds s.writing.
+func (s *Set) quickSpares(now state) []*Disk {
+	return slices.DeleteFunc(s.quick(s.spares(now)), func(d *Disk) bool { return !s.journal.fitsOn(d) })
+}

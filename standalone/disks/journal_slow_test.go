@@ -1,0 +1,47 @@
+package disks
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/pace"
+)
+
+type localMembers struct{}
+
+func (localMembers) IsRemote(string) bool               { return false }
+func (localMembers) Test(context.Context, string) error { return nil }
+
+func TestJournalLeavesASlowDiskOnlyForASpare(t *testing.T) {
+	for disks, stays := range map[int]bool{3: true, 4: false} {
+		synctest.Test(t, func(t *testing.T) {
+			s, watch := emptyShelf(t, disks), pace.New(localMembers{})
+			defer watch.Close()
+			s.starts()
+			nodes := map[string][]string{}
+			for _, d := range s.set.InUse() {
+				nodes[d.ID()] = []string{d.Path}
+			}
+			s.must(s.set.SetNodes(t.Context(), "cluster", nodes))
+			s.set.SharePace(watch)
+			s.set.o.patience.awake = time.Hour
+			slow := s.copies()[0]
+			for range 10 {
+				time.AfterFunc(2*time.Second, s.hang(slow))
+				s.append(1, 10)
+			}
+			if !slices.Equal(watch.Slow(), []string{s.path(slow)}) {
+				t.Errorf("disk %d is slow, but the verdict is %v", slow, watch.Slow())
+			}
+			s.must(s.set.addCopies(t.Context(), ""))
+			if got := s.copies(); len(got) != 3 || slices.Contains(got, slow) != stays {
+				t.Errorf("disk %d of %d is slow, and the journal is on %v", slow, disks, got)
+			}
+			s.append(1, 10)
+			s.starts()
+		})
+	}
+}
