@@ -71,7 +71,11 @@ func TestSlowMemberIsLeftOutAndReturns(t *testing.T) {
 	const usualSync = 100 * time.Millisecond // keeps the number of uploads small
 	for name, slowDown := range map[string]func(*cluster){
 		"disk": func(c *cluster) { c.disks["dn1"].slowDown(3 * time.Second) },
-		"link": func(c *cluster) { c.net.Narrow("dn1", 20e3) },
+		"link": func(c *cluster) {
+			for _, gateway := range gateways {
+				c.net.Delay(gateway, "dn1", time.Second)
+			}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simnet.Run(t, func(t *testing.T) {
