@@ -207,7 +207,8 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 		return s.leaseJob(ctx, t, op.LeaseJob)
 	case *ompb.Request_ChangeDisks: // package standalone answers it
 		return nil, ozerr.New(ozerr.NotSupported, "this store was not started with several folders. "+
-			`To move it to a bigger disk, stop the server, copy its folder with "cp -a", and start with the copy. `+
+			`To move it to a bigger disk, stop the server, copy its folder with "cp -a", `+
+			"rename the old folder, and start with the copy. "+
 			"For redundancy, start it with further folders: a second disk becomes a mirror, and adds no room. "+
 			"Separate datanodes have the setting hdds.datanode.dir instead")
 	case *ompb.Request_ListenEvents:

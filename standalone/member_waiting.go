@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
@@ -59,6 +60,8 @@ func (m *member) checkMayServe(ctx context.Context) error {
 	err := m.checkPasswordNotReplaced(ctx)
 	if err == nil {
 		err = m.greeter.CheckMayServe(ctx)
+	} else if !errors.Is(err, ozerr.InvalidRequest) {
+		return err // om has not answered, which says nothing about the settings
 	}
 	m.whyNotServing.Store(&err)
 	return err

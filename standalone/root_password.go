@@ -4,8 +4,8 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -34,19 +34,23 @@ func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
 		"credentials would open it to everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, to old or new values")
 }
 
-// checkPasswordNotReplaced returns an error while a running gateway has a newer root password than this machine.
+// checkPasswordNotReplaced returns an InvalidRequest while all running gateways have newer root passwords than this
+// machine. As long as one gateway has the password, the change is incomplete or a typing error, and the status says so.
 func (m *member) checkPasswordNotReplaced(ctx context.Context) error {
 	gateways, err := m.c.client.RunningGateways(ctx)
-	gateways = slices.DeleteFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootPasswordNs == 0 })
 	if err != nil || len(gateways) == 0 {
 		return err
 	}
-	past, err := m.c.lookUpRootPassword(ctx)
-	for _, g := range gateways {
-		if past.IsKnown && past.FirstUse.Before(time.Unix(0, g.RootPasswordNs)) {
-			return fmt.Errorf("gateway %s has replaced the root password of %s: set the same "+
-				"MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every machine", g.Title(), m.Self.Host)
-		}
+	oldest := slices.MinFunc(gateways,
+		func(a, b *ompb.AnnounceGateway) int { return cmp.Compare(a.RootPasswordNs, b.RootPasswordNs) })
+	if oldest.RootPasswordNs == 0 {
+		return nil
 	}
-	return err
+	past, err := m.c.lookUpRootPassword(ctx)
+	if !past.IsKnown || !past.FirstUse.Before(time.Unix(0, oldest.RootPasswordNs)) {
+		return err
+	}
+	return ozerr.New(ozerr.InvalidRequest, "the other machines have replaced the root password of %s: set the same "+
+		"MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every machine. To return to an earlier password, stop all machines",
+		m.Self.Host)
 }

@@ -53,12 +53,12 @@ func TestMachineWithMetadataIsReplacedUnderAnotherName(t *testing.T) {
 		old := o.machines["node3"]
 		o.cutPower(old.name)
 		delete(o.machines, old.name)
-		o.must(o.setStateOf(old.name, ompb.Decommissioning))
 		o.stopAll()
 		o.addDisks("node4", 1, carelessCapacity)
 		o.must(os.WriteFile(filepath.Join(o.machines["node4"].folders[0], "new"), nil, 0o600))
 		o.shareLine()
 		o.switchAllOn()
+		o.must(o.setStateOf(old.name, ompb.Decommissioning))
 		o.runBriefly(old, func() { o.violation("the replaced machine serves") })
 		o.putRight()
 		o.cutPower("node1")
@@ -153,6 +153,7 @@ func TestMachineThatWasOffDoesNotReviveThePassword(t *testing.T) {
 	withOperator(t, []int{1, 1, 1}, func(o *careless) {
 		o.switchOff("node3")
 		o.changePassword(o.machines["node1"], "")
+		o.whileOff("node2", func() { o.machines["node2"].settings[passwordSetting] = o.root.Secret })
 		o.lookAway(time.Minute)
 		o.start("node3")
 		o.lookAway(time.Minute)

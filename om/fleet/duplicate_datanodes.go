@@ -60,7 +60,8 @@ func (i *Processes) Admit(hb *dnpb.Heartbeat, closed <-chan struct{}) error {
 		return n.refuse(hb)
 	}
 	if n != nil && n.clone == hb.Node.Address && n.clone != "" && now.Sub(n.seen) < cloneBan {
-		return n.errDuplicate(hb)
+		return ozerr.New(ozerr.Unavailable, "datanode %s at %s has run beside its twin at %s, "+
+			"and takes over only if that twin stays away for %s", id, n.clone, n.address, cloneBan)
 	}
 	if n == nil || n.number != hb.Process {
 		n = &process{number: hb.Process}
@@ -91,10 +92,6 @@ func (n *process) refuse(hb *dnpb.Heartbeat) error {
 	if hb.Node.Address != n.address {
 		n.clone = hb.Node.Address
 	}
-	return n.errDuplicate(hb)
-}
-
-func (n *process) errDuplicate(hb *dnpb.Heartbeat) error {
 	return ozerr.New(ozerr.DuplicateNode, "datanode %s runs twice, at %s and at %s: the second is refused; "+
 		"if its data directory is a copy, start it with an empty one", hb.Node.Id, n.address, hb.Node.Address)
 }

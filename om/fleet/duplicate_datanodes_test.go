@@ -23,7 +23,7 @@ func TestCloneDoesNotTakeThePlaceOfARebootingDatanode(t *testing.T) {
 		}
 	}
 	close(connection)
-	if err := beat("clone", 3); !errors.Is(err, ozerr.DuplicateNode) {
+	if err := beat("clone", 3); !errors.Is(err, ozerr.Unavailable) {
 		t.Errorf("during the reboot: %v", err)
 	}
 	now = now.Add(cloneBan)

@@ -35,7 +35,7 @@ func (f *ForeignUse) Note(now time.Time, capacity, free uint64, own func() uint6
 	next := level{free, own(), now}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.levels) == 0 && free <= capacity/200 && next.own < capacity/4*3 {
+	if len(f.levels) == 0 && free <= capacity/10 && next.own+free < capacity/100*85 {
 		// The disks are full of other files, which may have come just before the start.
 		f.levels = append(f.levels, level{capacity - next.own, next.own, now})
 	}

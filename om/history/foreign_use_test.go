@@ -15,6 +15,7 @@ func TestOnlyAShortageFromOutsideIsWaitedFor(t *testing.T) {
 		"another program after uploads": {[][2]uint64{{900, 0}, {200, 700}, {0, 700}}, true},
 		"another program takes a rest":  {[][2]uint64{{30, 870}, {0, 870}}, true},
 		"a start on a full disk":        {[][2]uint64{{0, 100}}, true},
+		"a start on a nearly full disk": {[][2]uint64{{30, 780}}, true},
 		"a start of a full store":       {[][2]uint64{{0, 900}}, false},
 	} {
 		var use ForeignUse

@@ -81,8 +81,8 @@ func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
 	mayShareTablesDir := twins != "" || (wasCopied && s.o.TablesDir != s.auth.state.TablesDir)
 	if mayShareTablesDir && s.hasTablesDir(ctx) {
 		return ozerr.New(ozerr.InvalidRequest, "the folders are a copy of a store, which may also use %s. Nothing was "+
-			"changed. Copy its content into one of the folders, and give the copy an empty --metadata-dir, or none",
-			s.o.TablesDir)
+			"changed. Copy its content into one of the folders, and give the copy an empty --metadata-dir, or none. "+
+			"If the store has moved for good, unmount or rename its old folders instead", s.o.TablesDir)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func checkMasterKeys(own Greeting, answers []answer) error {
 }
 
 // checkHTTPS returns an error if this machine has no certificate, although at least half of the running members have
-// one. So a rolling restart can turn HTTPS on or off, but a reinstalled machine does not fall back to plain HTTP.
+// one. So a rolling restart can turn HTTPS on, but a reinstalled machine does not fall back to plain HTTP.
 func checkHTTPS(own Greeting, answers []answer) error {
 	plain := 1
 	var secure []string

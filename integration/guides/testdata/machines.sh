@@ -33,7 +33,7 @@ start_service() {
 	local name line value command variables=(HOME="$ROOT/var/lib/ozone" MINIO_ADDRESS="$S3_ADDRESS")
 	while IFS== read -r name value; do
 		case $name in
-		ExecStart) command=$value ;;
+		ExecStart) command=${value% \$MINIO_OPTS} ;; # no guide sets options
 		Environment) variables+=("$value") ;;
 		EnvironmentFile) while read -r line; do variables+=("$line"); done < <(grep '^[A-Z]' "${value#-}") ;;
 		esac

@@ -195,14 +195,14 @@ func (e *environment) settings() (map[string]string, error) {
 var harmless = []string{
 	"MINIO_UPDATE", "MINIO_CI_CD", "MINIO_HTTP_TRACE", "MINIO_SKIP_CLIENT", "MINIO_UPDATE_MINISIGN_PUBKEY",
 	"MINIO_CONFIG_ENV_FILE", "MINIO_USERNAME", "MINIO_GROUPNAME",
-	"MINIO_OPTS", // the systemd service puts these options on the command line, as MinIO's does
 }
 
 // unsupported returns the names of MinIO's variables that are set and were not read.
 func (e *environment) unsupported() []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
-		if strings.HasPrefix(name, "MINIO_") && !e.read[name] && !slices.Contains(harmless, name) {
+		isExpanded := name == "MINIO_OPTS" && e.values["INVOCATION_ID"] != "" // by the unit of systemd
+		if strings.HasPrefix(name, "MINIO_") && !e.read[name] && !slices.Contains(harmless, name) && !isExpanded {
 			names = append(names, name)
 		}
 	}
