@@ -15,6 +15,7 @@ const (
 	goodSpeed   = 25e6 // bytes per second
 
 	memory     = 5                // intervals, after which a measurement counts about a third as much
+	leastCalls = 16               // that stay in memory, because a few long calls say little about a speed
 	comparedIn = 30 * time.Second // a member without an answer in this time is no yardstick for others
 )
 
@@ -43,6 +44,7 @@ type meter struct {
 	behindFor         time.Duration // without interruption
 
 	busy         float64 // seconds in which at least one call was running
+	lately       float64 // like busy, but fades even if there are few calls
 	waited       float64 // seconds, added up over all calls
 	calls, bytes float64 // completed
 }
@@ -52,6 +54,7 @@ func (m *meter) advance(now time.Time) {
 	if m.running > 0 {
 		elapsed := now.Sub(m.updated).Seconds()
 		m.busy += elapsed
+		m.lately += elapsed
 		m.waited += elapsed * float64(m.running)
 	}
 	m.updated = now
@@ -60,12 +63,15 @@ func (m *meter) advance(now time.Time) {
 // fade is called once in each interval.
 func (m *meter) fade() {
 	const kept = 1 - 1.0/memory
-	m.busy, m.waited, m.calls, m.bytes = m.busy*kept, m.waited*kept, m.calls*kept, m.bytes*kept
+	m.lately *= kept
+	if m.calls > leastCalls {
+		m.busy, m.waited, m.calls, m.bytes = m.busy*kept, m.waited*kept, m.calls*kept, m.bytes*kept
+	}
 }
 
 // delaysCallers reports whether the member is slow enough to matter, whatever the others do.
 func (m *meter) delaysCallers() bool {
-	return m.busy >= leastBusy*memory*interval.Seconds() &&
+	return m.lately >= leastBusy*memory*interval.Seconds() &&
 		m.waited > m.calls*goodLatency.Seconds() && m.bytes < m.busy*goodSpeed
 }
 
@@ -74,7 +80,8 @@ func (m *meter) delaysCallers() bool {
 // Busy time is compared, not latency. In a saturated store the whole queue forms before the slowest member, so its
 // latency is many times that of the others even if its speed is nearly the same.
 func (m *meter) isBehind(other *meter) bool {
-	return m.busy*other.calls > slowFactor*other.busy*m.calls && m.busy*other.bytes > slowFactor*other.busy*m.bytes
+	calls := m.calls + float64(m.running) // the running calls may be about to end
+	return m.busy*other.calls > slowFactor*other.busy*calls && m.busy*other.bytes > slowFactor*other.busy*m.bytes
 }
 
 // typical returns the median of the meters with which m can be compared, or nil if there are none. A member behind a

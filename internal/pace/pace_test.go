@@ -86,6 +86,27 @@ func TestWhoIsSlow(t *testing.T) {
 	}
 }
 
+// On a full link, calls take so long that a member often completes none for a while.
+func TestLongCallsOfEqualMembersAreNotSlow(t *testing.T) {
+	withStore(t, func(s *store) {
+		var callers sync.WaitGroup
+		for _, id := range []string{"a", "b", "c"} {
+			callers.Go(func() {
+				for range 30 {
+					call := s.Begin(Source{id, Reads})
+					time.Sleep(45 * time.Second)
+					call.End(1<<20, true)
+				}
+			})
+			time.Sleep(15 * time.Second)
+		}
+		callers.Wait()
+		if len(s.Slow()) > 0 || s.tested.Load() > 0 {
+			t.Errorf("%v are slow, after %d tests", s.Slow(), s.tested.Load())
+		}
+	})
+}
+
 func TestOnePauseIsNotSlow(t *testing.T) {
 	withStore(t, func(s *store) {
 		s.load(ms, 800*ms, ms)
