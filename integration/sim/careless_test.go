@@ -135,6 +135,7 @@ func (o *careless) readMessages() (messages []message) {
 			messages = append(messages, message{name, *cmp.Or(p.boot.waitsFor.Load(), new("starting"))})
 		default:
 			serving = append(serving, name)
+			o.acceptReturnedDisks(name)
 		}
 	}
 	if len(serving) == 0 {
@@ -246,6 +247,21 @@ func (o *careless) rememberSite() {
 	}
 }
 
+// acceptReturnedDisks takes an old disk for the right one of its folder once "ozone admin disk list" shows it in use.
+func (o *careless) acceptReturnedDisks(name string) {
+	for _, folder := range o.inUse[name] {
+		present := o.diskAt(folder)
+		if present == nil || slices.Contains(slices.Collect(maps.Values(o.serials)), present.serial) {
+			continue
+		}
+		resp, _ := o.command(name, ompb.New(&ompb.GetStatus{})) // without an answer, no disk is shown
+		isInUse := func(d *ompb.StoreDisk) bool { return d.Path == folder && d.State == client.DiskOK }
+		if slices.ContainsFunc(resp.GetStatus().GetDisks(), isInUse) {
+			o.serials[folder] = present.serial
+		}
+	}
+}
+
 // command sends a request as "ozone admin disk" does on a machine.
 func (o *careless) command(name string, req *ompb.Request) (*ompb.Response, error) {
 	if !o.serves(name) {
@@ -284,6 +300,7 @@ func (o *careless) serves(name string) bool {
 
 // mayStop asks "ok-to-stop" on a machine.
 func (o *careless) mayStop(m *machine, what string) bool {
+	o.acceptReturnedDisks(m.name)
 	resp, _ := o.command(m.name, ompb.New(&ompb.CheckStop{Names: []string{what}})) // an error is no permission
 	return resp.GetStopAnswer().GetOk()
 }

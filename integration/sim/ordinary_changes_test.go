@@ -244,3 +244,16 @@ func TestRecoveryNamesANewerBackupOfTheMetadata(t *testing.T) {
 		o.must(err)
 	})
 }
+
+// A machine that starts first cannot know that its key is the wrong one.
+func TestMachineWithAnotherAdminKeyStopsNoOther(t *testing.T) {
+	testenv.Slow(t)
+	withOperator(t, []int{1, 1, 1}, func(o *careless) {
+		o.stopAll()
+		o.changeAdminKey(o.machines["node1"], "")
+		time.Sleep(10 * time.Second)
+		o.switchOnMachines("node2", "node3")
+		o.wantUpload("node2", "two of three machines agree")
+		o.putRight()
+	})
+}

@@ -58,9 +58,14 @@ func (w *writer) hasQuickerLease(ctx context.Context, l *lease) bool {
 
 // leaveSlowNodes ends the open block if there is a quicker lease. The bytes so far keep all their copies.
 func (w *writer) leaveSlowNodes() error {
-	if w.cur != nil && w.hasQuickerLease(w.ctx, &w.cur.lease) {
+	if w.cur == nil {
+		return nil
+	}
+	slow := w.c.Pace().Slow()
+	if w.hasQuickerLease(w.ctx, &w.cur.lease) {
 		return w.interrupt()
 	}
+	w.cur.knownSlow = slow // the next chunks need not ask om again
 	return nil
 }
 

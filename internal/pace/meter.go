@@ -71,8 +71,12 @@ func (m *meter) fade() {
 
 // delaysCallers reports whether the member is slow enough to matter, whatever the others do.
 func (m *meter) delaysCallers() bool {
+	waited := m.waited
+	if m.Kind == Reads { // many readers queue before a healthy hard disk too, while others answer from their caches
+		waited = m.busy
+	}
 	return m.lately >= leastBusy*memory*interval.Seconds() &&
-		m.waited > m.calls*goodLatency.Seconds() && m.bytes < m.busy*goodSpeed
+		waited > m.calls*goodLatency.Seconds() && m.bytes < m.busy*goodSpeed
 }
 
 // isBehind reports whether the member needs far more time than another, both for a call and for a byte.

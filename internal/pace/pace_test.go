@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,12 +19,16 @@ type store struct {
 	remote   string
 	testTime atomic.Int64 // of a, in nanoseconds
 	tested   atomic.Int32
+	hasMoved atomic.Bool // the tests do not reach a
 }
 
 func (s *store) IsRemote(id string) bool { return id == s.remote }
 
 func (s *store) Test(_ context.Context, id string) error {
 	s.tested.Add(1)
+	if id == "a" && s.hasMoved.Load() {
+		return syscall.ECONNREFUSED
+	}
 	if id == "a" {
 		time.Sleep(time.Duration(s.testTime.Load()))
 	}
@@ -143,5 +148,41 @@ func TestSlowMemberReturnsOnlyAfterTests(t *testing.T) {
 		s.load(30*time.Second, time.Second, ms)
 		wantAfter(time.Minute, "a", "soon after a relapse")
 		wantAfter(2*time.Minute, "", "long after a relapse")
+	})
+}
+
+func TestNoMemberStaysOutForGood(t *testing.T) {
+	for name, mend := range map[string]func(*store){
+		"at another address":      func(s *store) { s.hasMoved.Store(true) },
+		"a hard disk beside SSDs": func(s *store) { s.testTime.Store(int64(100 * ms)) },
+	} {
+		withStore(t, func(s *store) {
+			s.testTime.Store(int64(time.Second))
+			before := s.load(20*time.Second, time.Second, ms)
+			mend(s)
+			if after := s.load(time.Minute, 50*ms, 50*ms); before != "a" || after != "" {
+				t.Errorf("%s: %q was slow, and %q still is", name, before, after)
+			}
+		})
+	}
+}
+
+func TestQueueOfSmallReadsIsNotSlow(t *testing.T) {
+	withStore(t, func(s *store) {
+		var readers sync.WaitGroup
+		for range 16 {
+			readers.Go(func() {
+				for range 200 {
+					s.Begin(Source{"b", Reads}).End(4096, true)
+					read := s.Begin(Source{"a", Reads})
+					time.Sleep(16 * 10 * ms)
+					read.End(4096, true)
+				}
+			})
+		}
+		readers.Wait()
+		if s.IsSlow("a") {
+			t.Error("a disk with 100 reads a second is slow")
+		}
 	})
 }

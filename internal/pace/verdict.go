@@ -12,9 +12,10 @@ import (
 const (
 	testEvery   = 10 * time.Second
 	testTimeout = 5 * time.Second
-	wellFactor  = 2 // a test may take this many times as long as on a typical member
+	wellFactor  = 3               // a test may take this many times as long as on a typical member
+	goodTest    = 2 * goodLatency // passes in any case
 
-	// A member has to pass several tests in a row. Some faults show only under load, so the number grows if the member
+	// A member has to pass several tests. Some faults show only under load, so the number grows if the member
 	// is slow again within relapseIn.
 	fewestPasses  = 3
 	mostPasses    = 90
@@ -26,7 +27,7 @@ const (
 type verdict struct {
 	evidence       *meter
 	typical        string        // the member that gets the same tests
-	best           time.Duration // of the tests of typical members, which have other work too
+	best           time.Duration // of the recent tests of typical members, which have other work too
 	passed, needed int
 	tested         time.Time // when the last test began, or calls last showed the member to be slow
 }
@@ -83,28 +84,31 @@ func (w *Watch) testIfDue(id string, v *verdict) {
 	v.tested = time.Now()
 	typical := v.typical
 	w.tests.Go(func() {
-		took, usual := w.test(id), testTimeout
-		if took >= goodLatency && took < testTimeout {
+		took, usual := w.test(id), time.Duration(0)
+		if took >= goodTest && took < testTimeout {
 			usual = w.test(typical)
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		v.best = min(v.best, usual)
-		if took < min(max(goodLatency, wellFactor*v.best), testTimeout) {
+		if usual > 0 {
+			v.best = min(v.best+v.best/8, usual)
+		}
+		if took < goodTest || (usual > 0 && took < wellFactor*v.best) {
 			v.passed++
 		} else {
-			v.passed = 0
+			v.passed /= 2
 		}
 	})
 }
 
-// test returns how long a member needs for a test, or testTimeout if the test fails.
+// test returns how long a member needs for a test, or 0 if the test fails before its timeout. Such a member is down or
+// has another address, which is no matter of speed.
 func (w *Watch) test(id string) time.Duration {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(w.ctx, testTimeout)
 	defer cancel()
-	if w.members.Test(ctx, id) != nil {
-		return testTimeout
+	if w.members.Test(ctx, id) != nil && time.Since(began) < testTimeout {
+		return 0
 	}
 	return time.Since(began)
 }

@@ -28,7 +28,7 @@ func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
 // or refuses a connection even if the server or its disk hangs.
 func IsUnreachable(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial" &&
+	return ok && op.Op == "dial" && !errors.As(err, new(*net.DNSError)) &&
 		(op.Timeout() || errors.Is(op, syscall.EHOSTUNREACH) || errors.Is(op, syscall.ENETUNREACH))
 }
 

@@ -125,7 +125,8 @@ func (c *Credentials) dial(nc net.Conn) (net.Conn, error) {
 	switch {
 	case errors.As(err, &unknown):
 		return nil, ozerr.New(ozerr.AdminKeyRefused,
-			"the server has a different admin key (ozone.admin.key.file, OZONE_ADMIN_KEY_FILE)")
+			"the server has a different admin key (ozone.admin.key.file, OZONE_ADMIN_KEY_FILE); "+
+				"the machines of a line need the same OZONE_ADMIN_KEY")
 	case errors.As(err, &remote) && remote.Op == "remote error":
 		return nil, ozerr.New(ozerr.AdminKeyRefused, "the server has a different admin key: %v", remote.Err)
 	case err != nil:

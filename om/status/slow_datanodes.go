@@ -34,7 +34,7 @@ func slowDisks(f *Facts) *ompb.Problem {
 	}
 	return warning("disks-slow", plural(len(slow), "disk")+" far slower than the others",
 		"New data go to the other disks if they are as safe there. Otherwise uploads wait. "+
-			"While the store is in use, a slow disk is tested, and returns by itself when it is well.",
+			"While uploads arrive, a slow disk is tested, and returns by itself when it is well.",
 		"If it lasts, check the disk and its cable, and the network link of its machine, or replace the disk.", slow)
 }
 

@@ -29,6 +29,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	target := c.leader.Load()
 	began := time.Now()
 	var last error
+	var refusers keyRefusers
 	backoff := ticks.Backoff{First: c.opts.MinBackoff, Longest: c.opts.MaxBackoff}
 	for hops := 0; ; {
 		resp, err := c.try(ctx, target, req)
@@ -37,7 +38,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 			c.served()
 			return resp, nil
 		}
-		if !wantsRetry(err, repeatable) {
+		if !wantsRetry(err, repeatable) && !refusers.areMinority(c, target, err) {
 			return nil, err
 		}
 		if ctx.Err() != nil {
@@ -62,6 +63,21 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 			return nil, giveUp(ctx, last, err)
 		}
 	}
+}
+
+// keyRefusers are the oms that have refused the admin key during one request.
+type keyRefusers []*OM
+
+// areMinority notes an om if err is such a refusal, and then reports whether the other oms can still have a leader.
+// So one machine with a wrong key does not fail the requests of all machines.
+func (r *keyRefusers) areMinority(c *Client, om *OM, err error) bool {
+	if !errors.Is(err, ozerr.AdminKeyRefused) {
+		return false
+	}
+	if !slices.Contains(*r, om) {
+		*r = append(*r, om)
+	}
+	return 2*len(*r) < len(c.given)
 }
 
 // mayRepeat reports whether a request whose outcome is unknown may be sent again, because om
