@@ -143,7 +143,12 @@ func (w *Watch) judge(m *meter) {
 		return
 	}
 	m.behindFor += interval
-	if m.behindFor > slowAfter {
+	switch {
+	case m.behindFor <= slowAfter:
+	case m.Kind == Reads:
+		m.behindFor = 0
+		w.tests.Go(func() { w.confirm(m, typical.Member) })
+	default:
 		w.declareSlow(m, typical.Member)
 	}
 }

@@ -17,6 +17,7 @@ const ms = time.Millisecond
 type store struct {
 	*Watch
 	remote   string
+	kind     Kind
 	testTime atomic.Int64 // of a, in nanoseconds
 	tested   atomic.Int32
 	hasMoved atomic.Bool // the tests do not reach a
@@ -37,7 +38,7 @@ func (s *store) Test(_ context.Context, id string) error {
 
 func withStore(t *testing.T, test func(*store)) {
 	synctest.Test(t, func(*testing.T) {
-		s := &store{}
+		s := &store{kind: Writes}
 		s.Watch = New(s)
 		defer s.Close()
 		test(s)
@@ -55,7 +56,7 @@ func (s *store) load(length, ofA, ofOthers time.Duration) string {
 				var calls sync.WaitGroup
 				for id, takes := range map[string]time.Duration{"a": ofA, "b": ofOthers, "c": ofOthers} {
 					calls.Go(func() {
-						defer s.Begin(Source{id, Writes}).End(1<<20, true)
+						defer s.Begin(Source{id, s.kind}).End(1<<20, true)
 						turns[id] <- true
 						time.Sleep(takes)
 						<-turns[id]
@@ -110,6 +111,18 @@ func TestLongCallsOfEqualMembersAreNotSlow(t *testing.T) {
 			t.Errorf("%v are slow, after %d tests", s.Slow(), s.tested.Load())
 		}
 	})
+}
+
+func TestSlowReadsCountOnlyIfATestAgrees(t *testing.T) {
+	for testTime, want := range map[time.Duration]string{ms: "", time.Second: "a"} {
+		withStore(t, func(s *store) {
+			s.kind = Reads
+			s.testTime.Store(int64(testTime))
+			if got := s.load(30*time.Second, time.Second, ms); got != want {
+				t.Errorf("with tests of %v, %q is slow, want %q", testTime, got, want)
+			}
+		})
+	}
 }
 
 func TestOnePauseIsNotSlow(t *testing.T) {

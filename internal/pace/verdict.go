@@ -47,6 +47,17 @@ func (w *Watch) declareSlow(m *meter, typical string) {
 	v.tested = time.Now() // a test would only lengthen the backlog
 }
 
+// confirm declares a member slow if a test shows the same as its reads. Writes give all members the same work, but
+// reads do not: some come from a cache, and some are canceled because another copy has answered.
+func (w *Watch) confirm(m *meter, typical string) {
+	limit := max(goodLatency, slowFactor*w.test(typical))
+	if limit < testTimeout && w.test(m.Member) > limit {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.declareSlow(m, typical)
+	}
+}
+
 // review publishes the verdicts, and starts the tests that are due. w.mu is held.
 func (w *Watch) review() {
 	var slow []string
