@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	slowFactor = 4   // how many times as long as the typical member a slow member needs
+	slowFactor = 3   // how many times as long as the typical member a slow member needs
 	leastBusy  = 0.5 // the share of the time in which callers wait for a slow member
 
 	// A member that reaches one of these values is never slow, so a healthy hard disk can work beside SSDs.
