@@ -1,6 +1,7 @@
 package om
 
 import (
+	"path/filepath"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
@@ -52,7 +53,7 @@ func (s *Server) roomForHistory() history.Room {
 func (s *Server) noteForeignUse() {
 	nodes := s.view.Nodes()
 	own := func() uint64 {
-		bytes := dirsize.Of(s.cfg.Dir)
+		bytes := s.ownBytes()
 		for _, n := range nodes {
 			for _, disk := range n.Disks {
 				bytes += disk.Used
@@ -63,5 +64,13 @@ func (s *Server) noteForeignUse() {
 	capacity, free := fleet.Space(nodes)
 	s.foreignUse.data.Note(time.Now(), capacity, free, own)
 	capacity, free, _ = s.space.figures()
-	s.foreignUse.metadata.Note(time.Now(), capacity, free, func() uint64 { return dirsize.Of(s.cfg.Dir) })
+	s.foreignUse.metadata.Note(time.Now(), capacity, free, s.ownBytes)
+}
+
+// ownBytes returns the size of om's files. om's directory may be a whole disk, with files of other programs too.
+func (s *Server) ownBytes() (bytes uint64) {
+	for _, folder := range []string{"log", "table", "snapshot", "backup"} {
+		bytes += dirsize.Of(filepath.Join(s.cfg.Dir, folder))
+	}
+	return bytes
 }

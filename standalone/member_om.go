@@ -17,6 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
+	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
 // InCluster returns the configuration of an om in a cluster that one command line has formed.
@@ -32,11 +33,13 @@ type memberOM struct {
 	id  string // "" if this machine has no om
 	log zerolog.Logger
 
-	preferred  *metadataFolder
-	considered []*disks.Disk              // the disks that were usable when the om got its disk
-	disk       atomic.Pointer[disks.Disk] // with the om's directory
-	leaving    atomic.Pointer[disks.Disk] // see vacate
+	preferred *metadataFolder
+	disk      atomic.Pointer[disks.Disk] // with the om's directory
+	leaving   atomic.Pointer[disks.Disk] // see vacate
 }
+
+// joinWait is how long an om may take to join its group from an empty directory while another disk has metadata.
+const joinWait = 15 * time.Second
 
 // omDir returns the directory of an om on a disk.
 func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
@@ -48,7 +51,6 @@ func (p *memberOM) keepRunning(ctx context.Context) {
 	var next *disks.Disk
 	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
 		began, err := time.Now(), errNoDisk
-		p.considered = p.usable(ctx)
 		if disk := cmp.Or(next, p.lastJoined(ctx), p.forNewDirectory(ctx, "")); disk != nil {
 			next, err = p.run(ctx, disk)
 		}
@@ -103,9 +105,11 @@ func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
 
 // watch returns an error when the om's disk fails, and another disk when the om should go on there.
 //
-// Invariant: a directory with metadata is left or deleted only while all three oms keep up.
+// Invariant: a directory with metadata is left or deleted only while all three oms keep up, and one om
+// moves at a time.
 func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, error) {
 	var tidied []*disks.Disk
+	began := time.Now()
 	for range ticks.Every(ctx, watchInterval) {
 		if err := disk.Ended(); err != nil {
 			return nil, fmt.Errorf("the disk of the metadata is lost: %w", err)
@@ -115,8 +119,8 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 			continue
 		}
 		if !p.m.allOMsKeepUp(ctx) {
-			if last := p.lastJoined(ctx); last != nil && !slices.Contains(p.considered, last) {
-				return last, nil // the disk with the metadata was mounted late
+			if last := p.lastJoined(ctx); last != nil && last != disk && time.Since(began) > joinWait {
+				return last, nil // the disk with the metadata was mounted late, or a move has found no leader
 			}
 			continue
 		}
@@ -124,11 +128,19 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 			p.log.Warn().Err(err).Msg("could not delete outdated metadata")
 		}
 		tidied = usable
-		if target != disk && p.joinedAt(ctx, target).IsZero() {
+		if target != disk && p.joinedAt(ctx, target).IsZero() && p.hasTurn(time.Now()) {
 			return target, nil
 		}
 	}
 	return nil, nil
+}
+
+// hasTurn reports whether this om may begin a move. The oms take turns by the clock, and in the second half of a turn
+// the others notice the move. If wrong clocks let two oms move at once, both return after joinWait.
+func (p *memberOM) hasTurn(now time.Time) bool {
+	const turn = 3 * watchInterval
+	elapsed := time.Duration(now.UnixNano())
+	return p.m.role.OMs[int(elapsed/turn)%machines.OMs].ID == p.id && elapsed%turn < turn/2
 }
 
 // usable returns the disks on which the om can have its directory.

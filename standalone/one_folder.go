@@ -42,7 +42,7 @@ func newOneFolder(c *Cluster) (_ *oneFolder, err error) {
 func (f *oneFolder) startStore(ctx context.Context) error {
 	c := f.c
 	c.divideMemory(omInProcess)
-	if err := f.lockFolder(); err != nil {
+	if err := f.lockFolder(ctx); err != nil {
 		return err
 	}
 	if err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), c.checkSSEKey(f.has)); err != nil {
@@ -81,8 +81,8 @@ func (f *oneFolder) folders() []string        { return []string{f.c.DataDir()} }
 func (f *oneFolder) drainTime() time.Duration { return 0 }
 
 // lockFolder creates the folder if necessary, and locks it.
-func (f *oneFolder) lockFolder() error {
-	prepare := f.checkMounted
+func (f *oneFolder) lockFolder(ctx context.Context) error {
+	prepare := func() error { return f.checkRightFolder(ctx) }
 	if f.c.opts.Ephemeral {
 		prepare = f.makeTemporary
 	}
@@ -116,9 +116,9 @@ func (f *oneFolder) makeTemporary() error {
 	return err
 }
 
-// checkMounted returns an error if the folder has no trace of a store, and its file system is configured but not
-// mounted.
-func (f *oneFolder) checkMounted() error {
+// checkRightFolder returns an error if the folder has no trace of a store, and either its file system is configured but
+// not mounted, or a store is nearby.
+func (f *oneFolder) checkRightFolder(ctx context.Context) error {
 	if slices.ContainsFunc([]string{disks.NewFile, disks.ListFile, "om", datanodeName(1)}, f.has) {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (f *oneFolder) checkMounted() error {
 		return ozerr.New(ozerr.Unavailable, "%s has no data, and %v. Mount it, then start again. "+
 			"To use the folder as it is, create an empty file %q in it", f.c.DataDir(), err, disks.NewFile)
 	}
-	return nil
+	return disks.CheckNoneNearby(ctx, f.c.DataDir())
 }
 
 // checkAlone returns an error if the folder belongs to a store on several disks.

@@ -91,11 +91,15 @@ func TestLateSSDIsWaitedFor(t *testing.T) {
 	}
 }
 
-func (a *assembly) moveInWithSSDs() {
+func (a *assembly) addSSDs() {
 	for _, m := range a.machines {
 		m.ssd = filepath.Join(a.cluster.root, m.name, "ssd")
 		a.insertEmptyDisk(m.ssd, 1<<30)
 	}
+}
+
+func (a *assembly) moveInWithSSDs() {
+	a.addSSDs()
 	a.moveIn()
 	a.await("the oms use the SSDs", time.Minute, a.checkOMsOnSSDs)
 	time.Sleep(20 * time.Second) // the founder deletes its first directory
@@ -255,5 +259,25 @@ func TestMachineWithAnotherAdminKeyStopsNoOther(t *testing.T) {
 		o.switchOnMachines("node2", "node3")
 		o.wantUpload("node2", "two of three machines agree")
 		o.putRight()
+	})
+}
+
+func TestAllMachinesGetSSDsAtOnce(t *testing.T) {
+	testenv.Slow(t)
+	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
+		a.moveIn()
+		a.stopAll()
+		a.addSSDs()
+		a.switchAllOn()
+		for range 90 {
+			began := time.Now()
+			a.ok(a.root, "PUT /bucket/probe", "")
+			if took := time.Since(began); took > 10*time.Second {
+				a.violation("an upload has waited for %v", took)
+			}
+			time.Sleep(time.Second)
+		}
+		a.must(a.checkOMsOnSSDs())
+		a.wantAllObjects()
 	})
 }

@@ -100,7 +100,7 @@ type Writer struct {
 func OpenForWriting(ctx context.Context, where place.Options, create bool) (*place.Place, error) {
 	at, err := place.Open(ctx, where, create)
 	if errors.Is(err, place.ErrNotThere) {
-		err = fmt.Errorf(`%w ("ozone backup run --new" begins one)`, err)
+		err = fmt.Errorf(`%w ("ozone backup run --new REPOSITORY" begins one)`, err)
 	}
 	return at, err
 }

@@ -28,6 +28,11 @@ func (s *Set) create(ctx context.Context) error {
 	if err := s.checkInitialDisks(); err != nil {
 		return err
 	}
+	if !slices.ContainsFunc(disks, func(d *Disk) bool { return !d.blank() || d.markedNew }) {
+		if err := s.checkNoneNearby(ctx); err != nil {
+			return err
+		}
+	}
 	om, err := findOM(disks)
 	if err != nil {
 		return err
@@ -71,10 +76,10 @@ func (s *Set) checkInitialDisks() error {
 	for _, d := range s.all() {
 		err := d.Trouble()
 		if err == nil && d.blank() && !d.markedNew {
-			err = d.unmounted
+			err = cmp.Or(d.unmounted, s.checkNotMistyped(d))
 		}
 		if err == nil {
-			err = cmp.Or(d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, oldOM)))
+			err = cmp.Or(d.unwritable, d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, oldOM)))
 		}
 		if errors.Is(err, syscall.EROFS) {
 			return ozerr.New(ozerr.Unavailable, "%s is read-only, and a store starts only on disks that it can write "+
@@ -85,6 +90,15 @@ func (s *Set) checkInitialDisks() error {
 			return ozerr.New(ozerr.Unavailable, "%s cannot be used: %v. Nothing was changed. "+
 				"Mount all disks or correct the folders, then start again", d.Path, err)
 		}
+	}
+	return nil
+}
+
+// checkNotMistyped refuses to create a folder on the system disk beside folders that have disks of their own.
+func (s *Set) checkNotMistyped(d *Disk) error {
+	hasOwnDisk := func(other *Disk) bool { return !other.isOnSystemDisk() }
+	if d.isMissing && d.isOnSystemDisk() && slices.ContainsFunc(s.answering(), hasOwnDisk) {
+		return errors.New("it does not exist, and would be on the system disk (create the folder if you want that)")
 	}
 	return nil
 }

@@ -47,6 +47,8 @@ type contents struct {
 	others        []string // the folder's entries; nil if a store on several disks has written to the folder
 	minIO         bool
 	unmounted     error  // see CheckMounted
+	unwritable    error  // see checkWritable
+	isMissing     bool   // the folder does not exist
 	resolved      string // the path without symbolic links
 	mount         string
 	device        uint64
@@ -69,6 +71,14 @@ func (c *contents) checkEmpty() error {
 	return nil
 }
 
+// checkOwner returns an error with the remedy if the server may not write to the folder.
+func (d *Disk) checkOwner() error {
+	if d.unwritable == nil {
+		return nil
+	}
+	return fmt.Errorf("%w; run: mkdir -p %s && chown -R %d:%d %[2]s", d.unwritable, d.Path, os.Geteuid(), os.Getegid())
+}
+
 // checkNames returns an error if the store would overwrite or delete files that do not belong to it.
 func (c *contents) checkNames() error {
 	for _, name := range c.others {
@@ -77,23 +87,6 @@ func (c *contents) checkNames() error {
 		}
 	}
 	return nil
-}
-
-// place identifies a folder, to detect when a different folder appears at the same path. It is zero if the path does
-// not exist.
-type place struct {
-	device, inode uint64
-	isDir         bool
-	modified      time.Time
-}
-
-func placeOf(path string) place {
-	info, err := os.Stat(path)
-	if err != nil {
-		return place{}
-	}
-	stat := info.Sys().(*syscall.Stat_t)
-	return place{uint64(stat.Dev), stat.Ino, info.IsDir(), info.ModTime()} //nolint:unconvert // other systems
 }
 
 // examine is the first operation of a Disk, and reads what the folder contains. It locks the folder
@@ -115,6 +108,7 @@ func (d *Disk) examine(o *Options) (err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	d.isMissing, d.unwritable = err != nil, checkWritable(d.Path)
 	has := map[string]bool{}
 	for _, e := range entries {
 		has[e.Name()], d.others = true, append(d.others, e.Name())
@@ -156,7 +150,7 @@ func (d *Disk) claim() (err error) {
 }
 
 func (d *Disk) notePlace() {
-	now := placeOf(d.Path)
+	now := watchedPlace(d.Path)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.place = now
@@ -209,9 +203,12 @@ func (d *Disk) watch() {
 	}
 	go func() { // it may hang like an operation
 		defer d.watching.Store(false)
-		now := placeOf(d.Path)
+		now := watchedPlace(d.Path)
 		if wasUsed {
 			now.modified = before.modified
+		}
+		if inUse {
+			now.nearest = before.nearest
 		}
 		if now == before && (!inUse || d.lock.Check() == nil) {
 			d.measure()

@@ -5,6 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
 // findNearby returns the folders with a store that the operator may have meant in place of the blank folders of s: the
@@ -49,4 +52,21 @@ func hasStore(dir string) bool {
 	d := Folder(dir)
 	_ = d.read() // a store that this user cannot read could not grow here either
 	return !d.blank()
+}
+
+// checkNoneNearby refuses to create an empty store if the command line seems to have missed an existing one.
+func (s *Set) checkNoneNearby(ctx context.Context) error {
+	found := s.findNearby(ctx)
+	if len(found) == 0 {
+		return ctx.Err()
+	}
+	return ozerr.New(ozerr.InvalidRequest, "there is a store in %s, but the command line names only folders without "+
+		"one. Nothing was changed. To keep its objects, name exactly its folders. To begin an empty store beside it, "+
+		"create an empty file %q in %s", strings.Join(found, " "), NewFile, s.o.Paths[0])
+}
+
+// CheckNoneNearby returns an error if there is a store up to two levels above or below a folder that has none.
+func CheckNoneNearby(ctx context.Context, dir string) error {
+	s := &Set{o: Options{Paths: []string{dir}, patience: defaultPatience()}}
+	return s.checkNoneNearby(ctx)
 }

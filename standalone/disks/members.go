@@ -130,7 +130,7 @@ func (s *Set) admit(ctx context.Context, d *Disk) {
 	case d.blank() && !d.markedNew && now.vacated(d.Path): // it may have been erased to be given away
 		why = errVacated
 	case d.blank() && !d.minIO:
-		why = cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), now.Members))
+		why = cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), now.Members), d.checkOwner())
 	case old != "": // its label is damaged, or it was missing when the store got its labels
 		why = s.checkAddable(d)
 	}
@@ -299,6 +299,9 @@ func (s *Set) add(ctx context.Context, d *Disk, force bool) error {
 	if err != nil && d.blank() && !force {
 		return ozerr.New(ozerr.InvalidRequest, "%s: %v (\"ozone admin disk add --force\" uses it all the same)",
 			d.Path, err)
+	}
+	if err := d.checkOwner(); err != nil {
+		return ozerr.New(ozerr.InvalidRequest, "%v", err)
 	}
 	s.place(d)
 	return s.join(ctx, d, s.missing(func(m Member) bool { return m.Path == d.Path }))

@@ -1,0 +1,67 @@
+package disks
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// place identifies a folder, to detect when a different folder appears at the same path. Only the field nearest is
+// set if the path does not exist.
+type place struct {
+	device, inode uint64
+	isDir         bool
+	modified      time.Time
+	nearest       access // of the folder, or else of the closest one above it; only watchedPlace sets this
+}
+
+// access has what a mount, chown or chmod changes about a folder.
+type access struct {
+	device      uint64
+	user, group uint32
+	mode        fs.FileMode
+}
+
+// nearestExisting returns the path itself if it exists, or else the closest folder above it that does.
+func nearestExisting(path string) (string, fs.FileInfo) {
+	info, err := os.Stat(path)
+	if err != nil && path != filepath.Dir(path) {
+		return nearestExisting(filepath.Dir(path))
+	}
+	return path, info
+}
+
+// watchedPlace is like placeOf, but also changes with anything that can make an unusable folder usable.
+func watchedPlace(path string) place {
+	p := placeOf(path)
+	if _, info := nearestExisting(path); info != nil {
+		stat := info.Sys().(*syscall.Stat_t)
+		p.nearest = access{uint64(stat.Dev), stat.Uid, stat.Gid, info.Mode()} //nolint:unconvert // other systems
+	}
+	return p
+}
+
+// checkWritable returns an error if this process may not write to a folder, or may not create it.
+func checkWritable(path string) error {
+	existing, _ := nearestExisting(path)
+	if err := unix.Faccessat(unix.AT_FDCWD, existing, unix.W_OK, unix.AT_EACCESS); errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%s: %w", existing, err)
+	}
+	return nil
+}
+
+func placeOf(path string) place {
+	info, err := os.Stat(path)
+	if err != nil {
+		return place{}
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	//nolint:unconvert // other systems
+	return place{device: uint64(stat.Dev), inode: stat.Ino, isDir: info.IsDir(), modified: info.ModTime()}
+}
