@@ -12,7 +12,7 @@ import (
 const (
 	testEvery   = 10 * time.Second
 	testTimeout = 5 * time.Second
-	wellFactor  = 3               // a test may take this many times as long as on a typical member
+	wellFactor  = 2               // a test may take this many times as long as on a typical member
 	goodTest    = 2 * goodLatency // passes in any case
 
 	// A member has to pass several tests. Some faults show only under load, so the number grows if the member
