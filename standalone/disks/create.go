@@ -81,17 +81,27 @@ func (s *Set) checkInitialDisks() error {
 		if err == nil {
 			err = cmp.Or(d.unwritable, d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, oldOM)))
 		}
-		if errors.Is(err, syscall.EROFS) {
-			return ozerr.New(ozerr.Unavailable, "%s is read-only, and a store starts only on disks that it can write "+
-				"to. Nothing was changed. Repair the file systems, or copy the folders to other disks", d.Path)
-		} else if errors.Is(err, fs.ErrPermission) {
-			return s.explainPermission(err)
-		} else if err != nil {
-			return ozerr.New(ozerr.Unavailable, "%s cannot be used: %v. Nothing was changed. "+
-				"Mount all disks or correct the folders, then start again", d.Path, err)
+		if err != nil {
+			return s.explainUnusable(d, err)
 		}
 	}
 	return nil
+}
+
+// explainUnusable adds the remedy to the reason why a folder cannot become a disk at a start.
+func (s *Set) explainUnusable(d *Disk, why error) error {
+	switch {
+	case errors.Is(why, syscall.EROFS):
+		return ozerr.New(ozerr.Unavailable, "%s is read-only, and a store starts only on disks that it can write "+
+			"to. Nothing was changed. Repair the file systems, or copy the folders to other disks", d.Path)
+	case errors.Is(why, fs.ErrPermission) && d.isMissing:
+		return ozerr.New(ozerr.Unavailable, "nothing was changed, because a folder cannot be created in %v",
+			d.checkOwner())
+	case errors.Is(why, fs.ErrPermission):
+		return s.explainPermission(why)
+	}
+	return ozerr.New(ozerr.Unavailable, "%s cannot be used: %v. Nothing was changed. "+
+		"Mount all disks or correct the folders, then start again", d.Path, why)
 }
 
 // checkNotMistyped refuses to create a folder on the system disk beside folders that have disks of their own.

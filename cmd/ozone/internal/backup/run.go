@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -27,6 +28,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
 // attempts is how many rounds the command makes at most. Each has less to send than the one before.
@@ -52,18 +54,17 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 				return err
 			}
 			return withStore(cmd.Context(), s, func(store backup.Store, om string) error {
+				if err := checkNoCopy(localStore(s, om)); err != nil {
+					return err
+				}
 				if store.EncryptionKeys, err = encryptionKeys(s, settings, om); err != nil {
 					return failed(err)
 				}
 				if err := compareKeys(cmd.Context(), &store, withoutKeys); err != nil {
 					return err
 				}
-				cfg := backup.FromConf(settings)
-				at, err := backup.OpenForWriting(cmd.Context(), cfg.Place(args[0]), create)
-				if err != nil {
-					return failed(err)
-				}
-				if err := run(cmd.Context(), s, store, at, cfg); err != nil || withoutKeys {
+				err := runAsOwner(cmd.Context(), s, store, backup.FromConf(settings), args[0], create)
+				if err != nil || withoutKeys {
 					return failed(err)
 				}
 				return store.TryKeys(cmd.Context()) // only now, because a lost key must not prevent the backup
@@ -73,6 +74,41 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 	cmd.Flags().BoolVar(&create, "new", false, "begin a new backup if the repository is empty")
 	cmd.Flags().BoolVar(&withoutKeys, "without-keys", false, "do without the keys of server-side encryption")
 	return cmd
+}
+
+// runAsOwner makes a restore point. The files in a folder go to its owner, whose server may continue the backup.
+func runAsOwner(ctx context.Context, s *cli.Session, store backup.Store, cfg backup.Config, repository string,
+	create bool) error {
+	write := func() error {
+		at, err := backup.OpenForWriting(ctx, cfg.Place(repository), create)
+		if err != nil {
+			return err
+		}
+		return run(ctx, s, store, at, cfg)
+	}
+	if _, err := os.Stat(repository); err != nil { // a bucket, or a new folder
+		return write()
+	}
+	return cli.AsOwner(repository, write)
+}
+
+// localStore returns the store with an om if that store runs on this machine, and otherwise the zero value.
+func localStore(s *cli.Session, om string) discovery.Store {
+	for _, r := range discovery.Find(s.Running) {
+		if cli.SameOM(r.OM, om) || slices.Contains(slices.Collect(maps.Values(r.Cluster)), om) {
+			return r
+		}
+	}
+	return discovery.Store{}
+}
+
+// checkNoCopy keeps a copy of a store from adding the newest restore point to the backup of its original.
+func checkNoCopy(local discovery.Store) error {
+	if _, err := os.Stat(filepath.Join(local.Data, disks.CopyFile)); local.Data == "" || err != nil {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidRequest, "the store in %s is a copy, which makes no backups. If it replaces its "+
+		"original for good, delete the file %s in each of its folders, and restart it", local.Data, disks.CopyFile)
 }
 
 // withStore connects to the store, and calls f with it and the address of its first om.
@@ -100,13 +136,9 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 // refuses damaged keys, because a restore could not read the encrypted objects.
 func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
 	keys, err := backup.EncryptionKeys(settings)
-	stores := discovery.Find(s.Running)
-	i := slices.IndexFunc(stores, func(r discovery.Store) bool {
-		return cli.SameOM(r.OM, om) || slices.Contains(slices.Collect(maps.Values(r.Cluster)), om)
-	})
 	source := "the configured keys of server-side encryption"
-	if keys == nil && err == nil && i >= 0 && stores[i].EncryptionKeys != "" {
-		source = stores[i].EncryptionKeys
+	if local := localStore(s, om); keys == nil && err == nil && local.EncryptionKeys != "" {
+		source = local.EncryptionKeys
 		keys, err = os.ReadFile(source)
 	}
 	if keys == nil || err != nil {

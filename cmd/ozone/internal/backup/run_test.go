@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
@@ -46,5 +48,15 @@ func TestBackupNeedsAllKeysOfTheGateways(t *testing.T) {
 		if (err == nil) != enough {
 			t.Errorf("with the keys %q: %v", keys, err)
 		}
+	}
+}
+
+func TestCopyOfAStoreIsNotBackedUp(t *testing.T) {
+	local := discovery.Store{Data: t.TempDir()}
+	if err := errors.Join(checkNoCopy(local), os.WriteFile(filepath.Join(local.Data, "copy-of"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if checkNoCopy(local) == nil {
+		t.Error("the copy is accepted")
 	}
 }
