@@ -3,7 +3,10 @@
 package memory
 
 import (
+	"cmp"
+
 	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/prometheus/procfs"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
@@ -17,7 +20,7 @@ type Budget int64
 // Ample is the budget of a server without a configuration, or on a machine whose memory is unknown.
 const Ample Budget = 2 << 30
 
-// FromConf returns the configured budget. The default is three quarters of the cgroup's limit, or half of the
+// FromConf returns the configured budget. The default is three quarters of the container's limit, or half of the
 // machine's memory if there is no such limit. The rest is left for the program's code, sockets and the page cache.
 func FromConf(c *conf.Config) Budget {
 	if n := c.Size(Setting); n > 0 {
@@ -27,10 +30,36 @@ func FromConf(c *conf.Config) Budget {
 	if err != nil {
 		return Ample
 	}
-	if limit, err := memlimit.FromCgroup(); err == nil && limit < machine {
+	cgroup, err := memlimit.FromCgroup()
+	if err != nil {
+		cgroup = machine
+	}
+	return defaultBudget(machine, cgroup, procfs.DefaultMountPoint)
+}
+
+// defaultBudget returns the budget for the bytes of the machine and the cgroup's limit, and for the folder /proc.
+//
+// An LXC container cannot see the cgroup that limits it, and the kernel tells it the memory of the host. Only meminfo
+// shows the limit.
+func defaultBudget(machine, cgroup uint64, proc string) Budget {
+	limit := min(cgroup, cmp.Or(memTotal(proc), machine))
+	if limit < machine {
 		return Budget(limit / 4 * 3)
 	}
 	return Budget(machine / 2)
+}
+
+// memTotal returns the bytes of memory according to meminfo in the folder proc, or 0 if that is unknown.
+func memTotal(proc string) uint64 {
+	fs, err := procfs.NewFS(proc)
+	if err != nil {
+		return 0
+	}
+	info, err := fs.Meminfo()
+	if err != nil || info.MemTotalBytes == nil {
+		return 0
+	}
+	return *info.MemTotalBytes
 }
 
 // part returns the budget divided by divisor, within two limits in bytes.
