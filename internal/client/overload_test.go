@@ -170,6 +170,47 @@ func TestSlowSendersGiveWayToOtherUploadsOfTheirUser(t *testing.T) {
 	})
 }
 
+// steadySender delivers 1.5 MiB/s, which is too quick for a slow sender.
+type steadySender struct{ io.Reader }
+
+func (s steadySender) Read(p []byte) (int, error) {
+	n, err := s.Reader.Read(p)
+	time.Sleep(time.Duration(n) * time.Second / (3 * mib / 2))
+	return n, err
+}
+
+// The memory has room for the stripes of two uploads, and each video takes 14 seconds.
+func TestLongUploadsOfOneUserTakeTurns(t *testing.T) {
+	const videos = 3
+	data := testBytes(21*mib, 1)
+	inStripeWorld(t, 6, withLittleMemory, func(t *testing.T, w *stripeWorld, c *Client) {
+		var long sync.WaitGroup
+		for i := range videos {
+			long.Go(func() {
+				body := steadySender{bytes.NewReader(data)}
+				if _, err := c.PutObject(t.Context(), keyNamed(fmt.Sprint(i)), body, PutOptions{}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		began := time.Now()
+		mustPut(t, c, "photo", data[:3*mib])
+		if time.Since(began) > 6*time.Second {
+			t.Errorf("the photo took %v", time.Since(began))
+		}
+		long.Wait()
+		mustPut(t, c, "alone", data)
+		for i := range videos {
+			mustHave(t, c, fmt.Sprint(i), data)
+			if got, want := w.spare(t, c, fmt.Sprint(i)), w.spare(t, c, "alone"); !slices.Equal(got, want) {
+				t.Errorf("want blocks with the spare copies %v, as without pauses, got %v", want, got)
+			}
+		}
+		wantNothingHeld(t, c)
+	})
+}
+
 // pausingWriter compares what it receives, and stops for a minute at its first and its tenth write.
 type pausingWriter struct {
 	want   []byte

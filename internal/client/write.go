@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
@@ -77,7 +78,7 @@ func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 	if err != nil {
 		return err
 	}
-	w.memory.reserved = memory
+	w.memory.reserved, w.memory.since = memory, time.Now()
 	defer w.memory.release()
 	defer source.start(w.ctx)()
 	w.alive.mustEnd = make(chan *commonpb.BlockID)

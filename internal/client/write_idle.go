@@ -31,7 +31,7 @@ func (k *keepAlive) run(ctx context.Context, c *Client) {
 		if b := k.block.Load(); b != nil && b == last && (!c.probe(ctx, b) || b.tokenExpires()) {
 			select {
 			case k.mustEnd <- b.id:
-			default: // the writer is not waiting for its body
+			default: // the writer is not waiting for its body or its turn
 			}
 		}
 	}
@@ -53,8 +53,13 @@ func (c *Client) probe(ctx context.Context, b *openBlock) bool {
 }
 
 // nextChunk waits for the next chunk of the body. Meanwhile, it commits the open block if that cannot wait, and gives
-// way to other uploads if the sender is slow.
+// way to other uploads if its turn is over or the sender is slow.
 func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
+	if w.turnIsOver(source) {
+		if err := w.awaitNextTurn(source); err != nil {
+			return nil, err
+		}
+	}
 	size, err := w.nextChunkSize(source)
 	if err != nil {
 		return nil, err
@@ -73,13 +78,19 @@ func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
 			}
 			overdue = w.whenSlow(size)
 		case id := <-w.alive.mustEnd:
-			if w.cur != nil && w.cur.id == id {
-				if err := w.interrupt(); err != nil {
-					return nil, err
-				}
+			if err := w.interruptIfOpen(id); err != nil {
+				return nil, err
 			}
 		case <-w.ctx.Done():
 			return nil, ozerr.Ended(w.ctx, "reading the body")
 		}
 	}
+}
+
+// interruptIfOpen commits a block that cannot wait for its next bytes, unless the block has ended already.
+func (w *writer) interruptIfOpen(id *commonpb.BlockID) error {
+	if w.cur == nil || w.cur.id != id {
+		return nil
+	}
+	return w.interrupt()
 }

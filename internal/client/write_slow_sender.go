@@ -20,6 +20,7 @@ const slowSender = 1 << 20
 // uploadMemory is what an upload holds of Client.uploads.
 type uploadMemory struct {
 	reserved *fairqueue.Grant // see admitUpload
+	since    time.Time        // when the upload last got reserved
 	turn     *fairqueue.Grant // of a slow upload, for the bytes that it is collecting
 	slow     bool
 }

@@ -40,6 +40,7 @@ type Queue struct {
 	mu       sync.Mutex
 	capacity int64
 	used     int64
+	kept     int64           // the part of used that paused grants keep, see Grant.Yield
 	lines    map[Class]*line // of the classes that hold something or wait
 	turns    []*line         // those with waiters, in the order of their next turn
 
@@ -54,11 +55,12 @@ type line struct {
 	Class
 	held    int64
 	waiters []*waiter
-	served  time.Time // when a waiter last got its grant
+	served  time.Time // when a waiter that was not paused last got its grant
 }
 
 type waiter struct {
 	n       int64
+	paused  bool        // see Grant.Yield
 	granted chan *Grant // capacity 1
 }
 
@@ -79,6 +81,11 @@ func (q *Queue) Acquire(ctx context.Context, class Class, n int64) (*Grant, erro
 	if grant != nil {
 		return grant, nil
 	}
+	return q.await(ctx, l, w)
+}
+
+// await waits for the grant of a waiter. If ctx ends first, the waiter leaves its line.
+func (q *Queue) await(ctx context.Context, l *line, w *waiter) (*Grant, error) {
 	select {
 	case grant := <-w.granted:
 		return grant, nil
@@ -136,12 +143,7 @@ func (q *Queue) join(class Class, n int64) (*Grant, *line, *waiter) {
 		return q.grant(l, n), nil, nil
 	}
 	w := &waiter{n: n, granted: make(chan *Grant, 1)}
-	if l.waiters = append(l.waiters, w); len(l.waiters) == 1 {
-		q.turns = append(q.turns, l)
-	}
-	if q.waiting++; q.waiting == 1 {
-		q.since = time.Now()
-	}
+	q.insert(l, len(l.waiters), w)
 	q.serve()
 	return nil, l, w
 }

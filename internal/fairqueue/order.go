@@ -37,7 +37,9 @@ func (q *Queue) serve() {
 		}
 		w := l.waiters[0]
 		w.granted <- q.grant(l, w.n)
-		l.served = time.Now()
+		if !w.paused {
+			l.served = time.Now()
+		}
 		q.endTurn(l)
 		q.turns = append(q.turns, l)
 		q.remove(l, 0)
@@ -59,6 +61,18 @@ func (q *Queue) grant(l *line, n int64) *Grant {
 	q.used += n
 	l.held += n
 	return &Grant{queue: q, line: l, n: n}
+}
+
+// insert puts a waiter into a line at position i.
+func (q *Queue) insert(l *line, i int, w *waiter) {
+	l.waiters = slices.Insert(l.waiters, i, w)
+	if len(l.waiters) == 1 {
+		q.turns = append(q.turns, l)
+	}
+	q.waiting++
+	if q.waiting == 1 {
+		q.since = time.Now()
+	}
 }
 
 // remove takes the waiter at position i out of a line.

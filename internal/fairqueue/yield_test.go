@@ -1,0 +1,73 @@
+package fairqueue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// workInTurns yields a grant after each second, and returns the longest pause.
+func workInTurns(ctx context.Context, grant *Grant, turns int, keep int64) (longest time.Duration) {
+	defer grant.Release()
+	for range turns {
+		time.Sleep(time.Second)
+		began := time.Now()
+		if grant.Yield(ctx, keep) != nil {
+			break
+		}
+		longest = max(longest, time.Since(began))
+	}
+	return longest
+}
+
+func TestALongLineIsRefusedAndDoesNotProlongPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New(1000)
+		var all sync.WaitGroup
+		for range 100 {
+			all.Go(func() {
+				grant, err := q.Admit(t.Context(), Class{}, 200)
+				if errors.Is(err, ErrBusy) {
+					return
+				}
+				if pause := workInTurns(t.Context(), grant, 200, 1); pause == 0 || pause > 5*time.Second {
+					t.Errorf("want pauses of a few turns, got %v", pause)
+				}
+			})
+		}
+		all.Wait()
+		if s := q.Stats(); s.Refused != 85 || s.Used != 0 {
+			t.Errorf("want all refused but three running and twelve paused requests, and nothing used, got %+v", s)
+		}
+	})
+}
+
+// Together, the requests would keep many times the capacity. Some of them are canceled. synctest detects a deadlock.
+func TestPausedGrantsDoNotBlockEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New(1000)
+		var all sync.WaitGroup
+		for i := range 200 {
+			all.Go(func() {
+				grant, _ := q.Acquire(t.Context(), Class{User: fmt.Sprint(i % 23)}, int64(60+i%7*60))
+				if used := q.Stats().Used; used > 1000 {
+					t.Errorf("%d units are used", used)
+				}
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				if i%5 == 0 {
+					time.AfterFunc(2*time.Second, cancel)
+				}
+				workInTurns(ctx, grant, 10, 50)
+			})
+		}
+		all.Wait()
+		if q.used != 0 || q.kept != 0 || len(q.lines) != 0 {
+			t.Errorf("%d units are still used and %d kept, in %d lines", q.used, q.kept, len(q.lines))
+		}
+	})
+}
