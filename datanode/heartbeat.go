@@ -34,6 +34,7 @@ type link struct {
 	wake chan struct{}
 	// process distinguishes the heartbeats of this process from delayed ones of an earlier process.
 	process uint64
+	version string // of this build
 
 	// Only run uses these.
 	since    uint64 // clock up to which this om knows all changes; 0: it knows none
@@ -49,7 +50,7 @@ type link struct {
 }
 
 func newLink(s *Server, om OM) *link {
-	return &link{s: s, om: om, wake: make(chan struct{}, 1), process: rand.Uint64()}
+	return &link{s: s, om: om, wake: make(chan struct{}, 1), process: rand.Uint64(), version: version.Get().Version}
 }
 
 // beatSoon requests a heartbeat before the end of the interval.
@@ -95,7 +96,7 @@ func (l *link) run(ctx context.Context) {
 	backoff := ticks.Backoff{First: firstRetry, Longest: lastRetry}
 	for warned := false; ctx.Err() == nil; {
 		again, err := l.sendHeartbeat(ctx)
-		wait, poked := l.s.cfg.Heartbeat, l.wake
+		wait, poked := untilHeartbeat(l.s.cfg.Heartbeat), l.wake
 		switch {
 		case err != nil:
 			wait, poked = backoff.Next(), nil
@@ -115,6 +116,13 @@ func (l *link) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// untilHeartbeat returns the pause before a regular heartbeat, which is at most interval. The pause ends at a third of
+// the interval on the clock. So the datanodes of a process share their wake-ups, but need not all report at once.
+func untilHeartbeat(interval time.Duration) time.Duration {
+	step := interval / 3
+	return interval - step + ticks.UntilNext(step)
 }
 
 // refused returns an error if om has other metadata than this datanode follows.
@@ -215,7 +223,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	hb := &dnpb.Heartbeat{
 		Process: l.process, Sequence: l.sent, Shards: shards,
 		DoneOrders: done, FailedOrders: fails, BadBlocks: l.s.bad.next(),
-		Node: node, ClusterId: l.s.cluster(), Version: version.Get().Version,
+		Node: node, ClusterId: l.s.cluster(), Version: l.version,
 		FullReport: full, Containers: replicas, Disks: l.s.set.Disks(), Copying: l.s.orders.copying(),
 		Recovery: latest.recovery, Acknowledged: latest.acknowledged, LedNs: int64(l.s.latest.sinceLed()),
 		OldBackupNs: int64(l.s.backup.late()), Backup: l.s.describeBackup(),

@@ -94,7 +94,7 @@ func (l *latestOM) load(fsys vfs.FS, dirs []string) {
 // loaded at the start.
 func (s *Server) keepOMState(ctx context.Context, written omState) {
 	for more := true; more; {
-		more = ticks.Sleep(ctx, omStateInterval)
+		more = ticks.Sleep(ctx, ticks.UntilNext(omStateInterval))
 		now := s.latest.get()
 		if now == written {
 			continue

@@ -67,7 +67,7 @@ func (s *Server) scrub(ctx context.Context, x *scrubbing) {
 
 // compact compacts containers with many dead bytes at each interval, and every second while the disk is short of room.
 func (s *Server) compact(ctx context.Context, dir string) {
-	for last := time.Now(); ticks.Sleep(ctx, min(time.Second, s.cfg.CompactInterval)); {
+	for last := time.Now(); ticks.Sleep(ctx, ticks.UntilNext(min(time.Second, s.cfg.CompactInterval))); {
 		compact := s.set.CompactIfShort
 		if time.Since(last) >= s.cfg.CompactInterval {
 			compact, last = s.set.Compact, time.Now()

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // watch closes the link when the peer is silent for every + timeout. With ping set, it
 // sends a ping after every.
 func (l *link) watch(every, timeout time.Duration, ping bool) {
 	tick := max(min(every, timeout)/2, time.Millisecond)
-	t := time.NewTicker(tick)
+	t := time.NewTimer(tick)
 	defer t.Stop()
 	var seen uint64
 	var silent time.Duration
@@ -21,6 +22,7 @@ func (l *link) watch(every, timeout time.Duration, ping bool) {
 		case <-l.broken:
 			return
 		case <-t.C:
+			t.Reset(ticks.About(tick))
 		}
 		if n := l.reads.Load(); n != seen {
 			seen, silent, asked = n, 0, false

@@ -18,7 +18,7 @@ func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 		for {
 			select {
 			case now := <-timer.C:
-				timer.Reset(time.Until(time.Now().Round(interval).Add(interval)))
+				timer.Reset(About(interval))
 				if !yield(now) {
 					return
 				}
@@ -27,6 +27,19 @@ func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 			}
 		}
 	}
+}
+
+// About returns the time until the multiple of interval on the clock that is nearest to one interval from now.
+func About(interval time.Duration) time.Duration {
+	now := time.Now()
+	return now.Round(interval).Add(interval).Sub(now)
+}
+
+// UntilNext returns the time until the next multiple of interval on the clock, which is at most interval. A loop that
+// waits this long shares its wake-ups with the loops of Every.
+func UntilNext(interval time.Duration) time.Duration {
+	now := time.Now()
+	return now.Truncate(interval).Add(interval).Sub(now)
 }
 
 // Go runs f in a goroutine. stop cancels the context of f, and waits until f has returned.

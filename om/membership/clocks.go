@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/bootid"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/truetime"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -105,9 +106,8 @@ const datanodeClock = "datanode/"
 // watchClocks compares this om's clock with the others. While most of them disagree with it, it gives
 // leadership to another om.
 func (m *Member) watchClocks() {
-	tick := time.NewTicker(m.cfg.ClockInterval)
-	defer tick.Stop()
 	for round := 0; ; round++ {
+		next := time.After(ticks.About(m.cfg.ClockInterval))
 		if len(m.node.Roles()) == 1 { // for example after a recovery
 			m.Clocks.Alone()
 		}
@@ -125,7 +125,7 @@ func (m *Member) watchClocks() {
 			m.leaveLead()
 		}
 		select {
-		case <-tick.C:
+		case <-next:
 		case <-m.ctx.Done():
 			return
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -77,7 +78,7 @@ func (n *Node) overlookFormerLeader(rpc raft.RPC) {
 func (n *Node) electionPromptLoop() {
 	began := time.Now()
 	var prompted time.Time // the last contact for which raft was prompted
-	for range ticks.Every(n.ctx, n.cfg.HeartbeatTimeout/16) {
+	for ticks.Sleep(n.ctx, ticks.UntilNext(n.promptInterval())) {
 		n.watchCampaign()
 		contact := n.raft.LastContact()
 		if contact.Before(began) {
@@ -92,6 +93,17 @@ func (n *Node) electionPromptLoop() {
 		n.resetTimers()
 		n.campaign.mu.Unlock()
 	}
+}
+
+// promptInterval returns the time between two rounds of electionPromptLoop. The interval is long only if the heartbeat
+// timeout cannot pass within it, and no election on slow disks has to be watched.
+func (n *Node) promptInterval() time.Duration {
+	timeout, state := n.cfg.HeartbeatTimeout, n.raft.State()
+	led := state == raft.Leader || (state == raft.Follower && time.Since(n.raft.LastContact()) < timeout/2)
+	if led && !n.hasSlowDisks() {
+		return min(stallTick, timeout/3) // shares the wake-ups of stallLoop
+	}
+	return timeout / 16
 }
 
 // maxAbstain is how long a group may be without a leader before a node that abstains becomes a

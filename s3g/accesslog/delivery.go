@@ -130,7 +130,7 @@ func (l *Log) Run(ctx context.Context) {
 	delivering, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
-	for ticks.Wait(ctx, min(tick, l.interval), l.wake) {
+	for ticks.Wait(ctx, ticks.UntilNext(min(tick, l.interval)), l.wake) {
 		l.deliver(delivering, false)
 	}
 }

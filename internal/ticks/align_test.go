@@ -1,0 +1,23 @@
+package ticks
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestPausesEndOnTheClock(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct{ past, next, about time.Duration }{
+		{0, 1000 * ms, 1000 * ms},
+		{300 * ms, 700 * ms, 700 * ms},
+		{900 * ms, 100 * ms, 1100 * ms},
+	} {
+		synctest.Test(t, func(t *testing.T) { // the clock begins at midnight
+			time.Sleep(c.past)
+			if next, about := UntilNext(time.Second), About(time.Second); next != c.next || about != c.about {
+				t.Errorf("%v past a second: want %v and %v, got %v and %v", c.past, c.next, c.about, next, about)
+			}
+		})
+	}
+}
