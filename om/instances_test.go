@@ -13,7 +13,7 @@ import (
 
 // TestSecondProcessOfADatanode: two processes have the same datanode id, because the data directory
 // was copied. om accepts the first one and refuses the second. When the first one has ended, its
-// successor is accepted at once.
+// successor is accepted at once, but the known clone is not.
 func TestSecondProcessOfADatanode(t *testing.T) {
 	cfg, _ := testConfig(t, t.TempDir())
 	cfg.Address = "127.0.0.1:0"
@@ -52,11 +52,17 @@ func TestSecondProcessOfADatanode(t *testing.T) {
 	}
 	registered("a:9859")
 	endFirst()
-	until(t, nil, "the second process is admitted", func() bool { return second() == nil })
-	registered("b:9859")
+	until(t, nil, "the known clone is told to wait", func() bool { return errors.Is(second(), ozerr.Unavailable) })
+	registered("a:9859")
+	successor, endSuccessor := process(3, "c:9859")
+	defer endSuccessor()
+	if err := successor(); err != nil {
+		t.Errorf("the successor of the first process: %v", err)
+	}
+	registered("c:9859")
 	late, endLate := process(1, "a:9859")
 	defer endLate()
 	if err := late(); err == nil {
-		t.Error("the first process was admitted again beside the second")
+		t.Error("the first process was admitted again beside its successor")
 	}
 }
