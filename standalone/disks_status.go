@@ -185,7 +185,8 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		"The metadata database is not in the folder for metadata",
 		"That folder could not be used, so the metadata server keeps its database on a disk for data, "+
 			"which may be slower.",
-		"Check its disk, then restart the server. A machine of a cluster moves to a usable folder by itself.", s.c.opts.TablesDir)
+		"Check its disk, then restart the server. A machine of a cluster moves to a usable folder by itself.",
+		s.c.opts.TablesDir)
 	return all
 }
 
