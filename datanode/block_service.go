@@ -114,7 +114,7 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 			return nil, err
 		}
 	}
-	resp, err := s.set.List(req)
+	resp, err := s.set.List(ctx, req)
 	if err == nil {
 		resp.Damage, resp.Mended = damage, mended
 	}

@@ -171,7 +171,7 @@ func (c *comparison) lacks(ctx context.Context, log store.LogID) (bool, error) {
 			return false, nil
 		}
 		took := time.Since(start)
-		stored, err := c.s.storedBlocks(log, after, lastOf(page))
+		stored, err := c.s.storedBlocks(ctx, log, after, lastOf(page))
 		if err != nil {
 			return false, err
 		}

@@ -111,11 +111,12 @@ func usedButAbsent(ctx context.Context, leader client.Submitter, id, after uint6
 }
 
 // storedBlocks returns the blocks of a container with ids in (after, last].
-func (s *Server) storedBlocks(id store.LogID, after, last uint64) (map[uint64]store.Block, error) {
+func (s *Server) storedBlocks(ctx context.Context, id store.LogID,
+	after, last uint64) (map[uint64]store.Block, error) {
 	blocks := map[uint64]store.Block{}
 	for more := true; more; {
 		req := &dnpb.ListBlocksRequest{Container: id.Container, Shard: uint32(id.Shard), AfterLocal: after}
-		page, err := s.set.List(req)
+		page, err := s.set.List(ctx, req)
 		if err != nil {
 			return nil, err
 		}
@@ -134,4 +135,13 @@ func (s *Server) storedBlocks(id store.LogID, after, last uint64) (map[uint64]st
 func (s *Server) isMember(c *ompb.ContainerInfo, shard dnpb.Shard) bool {
 	i := slices.Index(c.GetNodes(), s.id.node)
 	return i >= 0 && c.Stripes().Shard(i) == shard
+}
+
+// isFenced implements store.Options.IsFenced.
+func (s *Server) isFenced(ctx context.Context, container uint64) bool {
+	if s.cfg.Leader == nil {
+		return false
+	}
+	page, err := listBlocksAtOM(ctx, s.cfg.Leader, container, 0, 1)
+	return err == nil && page.GetContainer().GetFenced()
 }

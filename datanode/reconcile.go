@@ -95,6 +95,8 @@ type reconcile struct {
 	throttle func(context.Context, int) error // called before bytes are copied
 	fetched  func(bytes int)                  // for the metrics
 
+	indexFailed bool // see storedBlocks
+
 	mu         sync.Mutex
 	slow       map[string]bool // sources that failed to answer, which are asked last
 	lost       []uint64        // listed by om, without good bytes at any source that answered
@@ -141,7 +143,7 @@ func (r *reconcile) checkOldLogMayGo() error {
 	err := ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
 		r.order.GetContainer())
 	switch {
-	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.unreadable[l] }):
+	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.unreadable[l] || r.indexFailed }):
 		return err
 	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.hidden[l] }):
 		return &lostError{r.lost, err}
@@ -200,7 +202,10 @@ func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb
 func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlocks, after, last uint64,
 	verify bool) error {
 	converts := page.GetContainer().Stripes() != ompb.SchemeOfShard(r.shard)
-	stored := r.repair.Blocks(after, last)
+	stored, err := r.storedBlocks(ctx, after, last)
+	if err != nil {
+		return err
+	}
 	fenced := page.GetContainer().GetFenced()
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(fetchers)
@@ -239,6 +244,17 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 		}
 	}
 	return r.repair.Delete(ctx, freed)
+}
+
+// storedBlocks returns the blocks of the old log with ids in (after, last]. If its disk fails to read the index, a new
+// log is filled from the sources alone, and replaces the old log only if they have every block.
+func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[uint64]store.Block, error) {
+	stored, err := r.repair.Blocks(ctx, after, last)
+	if errors.Is(err, ozerr.DiskFailed) && r.repair.WritesNewLog() {
+		r.indexFailed = true
+		return stored, nil
+	}
+	return stored, err
 }
 
 // reconcileBlock makes sure that the replica holds one block that om lists.

@@ -1,12 +1,11 @@
 package store
 
 import (
-	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
@@ -14,99 +13,115 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-const (
-	indexHeader  = 48
-	rowSize      = 24
-	maxIndexFile = 4 << 30
-)
-
-var checkpointPreamble = format.Preamble{Of: "an index checkpoint", Magic: "mOzIndx\n", Version: 1}
-
-// checkpoint is the content of an .idx file.
-type checkpoint struct {
-	format.FileHeader
-	covered int64
-	state   dnpb.ContainerState
-	rows    []row
-}
-
-func (c *checkpoint) encode() []byte {
-	le := binary.LittleEndian
-	b := make([]byte, indexHeader, indexHeader+rowSize*len(c.rows))
-	le.PutUint64(b[16:], c.Container)
-	le.PutUint64(b[24:], c.Salt)
-	le.PutUint64(b[32:], uint64(c.covered))
-	le.PutUint32(b[40:], uint32(c.state))
-	for _, r := range c.rows {
-		b = le.AppendUint64(b, r.local)
-		b = le.AppendUint64(b, r.place)
-		b = le.AppendUint32(b, r.length)
-		b = le.AppendUint32(b, r.crc)
-	}
-	return checkpointPreamble.Put(b)
-}
-
-func parseCheckpoint(b []byte) (checkpoint, error) {
-	le := binary.LittleEndian
-	if err := checkpointPreamble.Check(b); err != nil {
-		return checkpoint{}, err
-	}
-	if len(b) < indexHeader || (len(b)-indexHeader)%rowSize != 0 {
-		return checkpoint{}, fmt.Errorf("%w: index checkpoint of %d bytes", format.ErrInvalid, len(b))
-	}
-	c := checkpoint{
-		FileHeader: format.FileHeader{Container: le.Uint64(b[16:]), Salt: le.Uint64(b[24:])},
-		covered:    int64(le.Uint64(b[32:])),
-		state:      dnpb.ContainerState(le.Uint32(b[40:])),
-		rows:       make([]row, (len(b)-indexHeader)/rowSize),
-	}
-	for i := range c.rows {
-		r := b[indexHeader+i*rowSize:]
-		c.rows[i] = row{le.Uint64(r), le.Uint64(r[8:]), le.Uint32(r[16:]), le.Uint32(r[20:])}
-	}
-	if c.covered < format.FileHeaderSize || c.covered%8 != 0 ||
-		!slices.IsSortedFunc(c.rows, func(a, b row) int { return cmp.Compare(a.local, b.local) }) {
-		return checkpoint{}, fmt.Errorf("%w: inconsistent index checkpoint", format.ErrInvalid)
-	}
-	return c, nil
-}
-
-// checkpoint makes the whole log durable and writes the index file. The caller holds appendLock.
+// checkpoint makes the whole log durable and writes the index file. The rows of a closed container then leave the
+// memory. The caller holds appendLock.
 func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) error {
 	if err := c.syncAll(ctx); err != nil {
 		return err
 	}
 	c.mu.RLock()
-	cp := checkpoint{
-		FileHeader: format.FileHeader{Container: c.id, Salt: c.salt},
-		covered:    c.durable, state: state, rows: slices.Clone(c.index.rows),
-	}
+	cp := checkpoint{FileHeader: format.FileHeader{Container: c.id, Salt: c.salt}, covered: c.durable, state: state}
+	old, rows := c.index.stored, c.index.length()
 	c.mu.RUnlock()
-	name := fileName(c.disk, c.name, ".idx")
-	if err := vfs.WriteFile(c.disk.FS, name, cp.encode()); err != nil {
+	file := make([]byte, indexHeader, indexHeader+rowSize*rows)
+	for r, err := range c.allRows(0) {
+		if err != nil {
+			return err
+		}
+		file = appendRows(file, r)
+	}
+	if old != nil {
+		if old.rebuilt.Load() != nil && !c.healthy() { // rows may be missing, and a new file would hide that
+			return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
+		}
+		old.fileMu.Lock()
+		defer old.fileMu.Unlock()
+	}
+	if err := vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".idx"), cp.seal(file)); err != nil {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "checkpoint of container %d", c.id)
 	}
-	c.mu.Lock()
-	c.checkpointed = cp.covered
-	c.mu.Unlock()
+	c.useCheckpoint(cp, file)
+	if old != nil {
+		old.superseded = true
+		c.pages.forget(old)
+	}
 	return nil
 }
 
-func (c *container) readCheckpoint() (checkpoint, error) {
-	b, err := vfs.ReadFile(c.disk.FS, fileName(c.disk, c.name, ".idx"), maxIndexFile)
+// useCheckpoint records that a file has all rows of the index.
+func (c *container) useCheckpoint(cp checkpoint, file []byte) {
+	stored := &storedIndex{covered: cp.covered}
+	for page := range slices.Chunk(file[indexHeader:], pageBytes) {
+		stored.add(page)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.checkpointed = cp.covered
+	if cp.state != dnpb.ContainerState_CLOSED {
+		return
+	}
+	var inQuarantine []row
+	for _, r := range c.index.rows {
+		if _, ok := c.index.quarantined[r.local]; ok {
+			inQuarantine = append(inQuarantine, r)
+		}
+	}
+	c.index.rows, c.index.stored = inQuarantine, stored
+}
+
+// saveChangedRows writes the checkpoint of a closed container again if its rows in memory take nearly a byte for each
+// block, or if the file has failed. The caller holds appendLock.
+func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
+	const share, fewest, retryAfter = 32, 32, time.Minute
+	c.mu.RLock()
+	x := &c.index
+	isDue := len(x.rows)-len(x.quarantined) > max(x.length()/share, fewest) ||
+		(x.stored != nil && x.stored.rebuilt.Load() != nil)
+	isDue = isDue && c.state == dnpb.ContainerState_CLOSED
+	c.mu.RUnlock()
+	if !isDue || c.disk.usable() != nil || now.Sub(c.checkpointFailed) < retryAfter {
+		return nil
+	}
+	err := c.checkpoint(ctx, dnpb.ContainerState_CLOSED)
+	if err != nil {
+		c.checkpointFailed = now
+	}
+	return err
+}
+
+func (c *container) readCheckpoint(visit pageVisitor) (checkpoint, error) {
+	f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".idx"))
 	if err != nil {
 		return checkpoint{}, err
 	}
-	return parseCheckpoint(b)
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return checkpoint{}, err
+	}
+	return scanCheckpoint(f, size, visit)
 }
 
-// loadCheckpoint returns the checkpoint if it belongs to this log.
-func (c *container) loadCheckpoint() (checkpoint, error) {
-	cp, err := c.readCheckpoint()
+// loadCheckpoint returns the checkpoint and its index, if the checkpoint belongs to this log.
+func (c *container) loadCheckpoint() (checkpoint, index, error) {
+	x, stored := index{pieces: c.name.Shard != 0}, &storedIndex{}
+	var rows []row
+	cp, err := c.readCheckpoint(func(header checkpoint, page []byte) {
+		rows = parseRows(rows[:0], page)
+		x.countAll(rows)
+		if header.state == dnpb.ContainerState_CLOSED {
+			stored.add(page)
+		} else {
+			x.rows = append(x.rows, rows...)
+		}
+	})
 	if err == nil && (cp.Container != c.id || cp.Salt != c.salt) {
 		err = fmt.Errorf("%w: checkpoint of another log", format.ErrInvalid)
 	}
-	return cp, err
+	if cp.state == dnpb.ContainerState_CLOSED {
+		x.stored, stored.covered = stored, cp.covered
+	}
+	return cp, x, err
 }
 
 // repairCheckpoint writes the checkpoint again if it is damaged, or if a closed container lacks it.
@@ -126,7 +141,7 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 		return false, nil
 	}
 	c.evictCheckpoint()
-	_, err = c.loadCheckpoint()
+	_, _, err = c.loadCheckpoint()
 	if err == nil || (!errors.Is(err, format.ErrInvalid) && !(closed && notExist(err))) {
 		return false, nil // readable, or the disk fails, which other checks will find
 	}

@@ -52,13 +52,16 @@ func (d *disk) giveWay(ctx context.Context) error {
 // clients. Otherwise they would move the head away after each chunk, and seeks would take most of the turn. Errors are
 // left to the read.
 func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
-	r, ok := c.lookup(req.GetBlock().GetLocal())
 	from := req.GetOffset()
-	if !ok || !c.disk.hasClients() || from%runBytes != 0 || req.GetLength() == 0 || from+copyStep >= uint64(r.length) {
+	if !c.disk.hasClients() || from%runBytes != 0 || req.GetLength() == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, prefetchWait)
 	defer cancel()
+	r, err := c.awaitLookup(ctx, req.GetBlock().GetLocal())
+	if err != nil || from+copyStep >= uint64(r.length) {
+		return
+	}
 	grant, err := c.disk.awaitRead(ctx, req, runBytes)
 	if err != nil {
 		return

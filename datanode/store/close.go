@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -125,7 +124,6 @@ func (c *container) finishClose(ctx context.Context) error {
 	c.mu.Lock()
 	if c.state == dnpb.ContainerState_CLOSING {
 		c.state = dnpb.ContainerState_CLOSED
-		c.index.rows = slices.Clone(c.index.rows) // without the room for further rows
 	}
 	c.mu.Unlock()
 	c.stateChanged()
@@ -172,6 +170,7 @@ func (c *container) stopWrites(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopped = true
+	c.pages.forget(c.index.stored)
 	for _, p := range c.pending {
 		c.freeRun(p, len(p.run))
 	}

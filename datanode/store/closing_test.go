@@ -186,7 +186,7 @@ func TestClosingUnderLoad(t *testing.T) {
 		})
 	}
 	for next.Load() < 3*streams { // lets some blocks finish
-		if _, err := s.List(&dnpb.ListBlocksRequest{Container: 1}); err != nil && !errors.Is(err, ozerr.ContainerNotFound) {
+		if _, err := s.List(ctx, &dnpb.ListBlocksRequest{Container: 1}); err != nil && !errors.Is(err, ozerr.ContainerNotFound) {
 			t.Fatal(err)
 		}
 	}

@@ -28,6 +28,8 @@ const (
 	leastRatio = 0.05
 	// shortOfRoom is the free fraction of a disk below which a compaction does not wait for its interval.
 	shortOfRoom = 0.15
+	// fenceTimeout is how long the compactions of a disk wait for om, without which they only free less.
+	fenceTimeout = 5 * time.Second
 )
 
 // forDisk returns the rule for a disk with so much room above its reserve. The less room is left, the more copying a
@@ -49,7 +51,39 @@ func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool)
 	}
 	dead := c.deadSize()
 	ratio = float64(dead) / float64(max(c.allocated, 1))
-	return ratio, dead >= rule.MinDead && ratio >= rule.Ratio
+	hasDeadBytes := dead >= rule.MinDead && ratio >= rule.Ratio
+	return ratio, hasDeadBytes || c.isMostlyHoles(rule) || (c.fenced.Load() && c.hasManyDeletedRows(rule))
+}
+
+// isMostlyHoles reports whether a copy of the log that fills its holes would be over twice as large as necessary. Holes
+// take no space here, so a short disk is no reason for a lower ratio. c.mu is held.
+func (c *container) isMostlyHoles(rule Compaction) bool {
+	holes := c.end - max(c.allocated, c.liveSize())
+	return holes >= rule.MinDead && holes > c.end/2
+}
+
+// hasManyDeletedRows reports whether the rows of deleted blocks are worth a compaction by themselves. c.mu is held.
+func (c *container) hasManyDeletedRows(rule Compaction) bool {
+	bytes := int64(c.index.deleted) * (rowSize + 8) // in the checkpoint and in the log
+	return bytes > 0 && bytes >= min(rule.MinDead, leastDead) && float64(bytes) >= rule.Ratio*float64(c.liveSize())
+}
+
+// noteFences asks for the fences of the containers of a disk whose compaction could drop rows of deleted blocks.
+func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
+	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
+	defer cancel()
+	for _, c := range s.containers() {
+		if c.disk.Dir != dir || c.fenced.Load() {
+			continue
+		}
+		_, isDue := c.worthCompacting(rule.forDisk(c.disk.lastSpace()))
+		c.mu.RLock()
+		matters := c.state == dnpb.ContainerState_CLOSED && (isDue || c.hasManyDeletedRows(rule))
+		c.mu.RUnlock()
+		if matters && ctx.Err() == nil {
+			c.fenced.Store(s.opt.IsFenced(ctx, c.id))
+		}
+	}
 }
 
 // liveSize estimates the size of the log without dead bytes. The estimate is not too low, so that a new log is never
@@ -64,7 +98,7 @@ func (c *container) liveSize() int64 {
 		bytes += int64(p.length)
 	}
 	const perRecord = format.RecordHeaderSize + 16 // with a checksum and the alignment
-	deleted := int64(len(c.index.rows)) - blocks   // each has 8 bytes in a delete record
+	deleted := int64(c.index.deleted)              // each has 8 bytes in a delete record
 	return format.NewLogSize + bytes + perRecord*(blocks+bytes/format.Unit) + 8*deleted
 }
 
@@ -76,6 +110,7 @@ func (c *container) deadSize() int64 { return max(min(c.allocated, c.end)-c.live
 // container with a bad block is left unchanged, and the block is reported.
 func (s *Set) Compact(ctx context.Context, dir string, rule Compaction,
 	throttle func(context.Context, int) error) (freed int64, err error) {
+	s.noteFences(ctx, dir, rule)
 	return s.compactAll(ctx, s.dueForCompaction(dir, rule, false), throttle)
 }
 
@@ -157,6 +192,7 @@ func (s *Set) compact(ctx context.Context, c *container,
 		return 0, err
 	}
 	to.mayBorrow = math.MaxInt64
+	to.fenced.Store(c.fenced.Load())
 	defer c.disk.borrowed.Store(0)
 	if err = s.copyLive(ctx, to, c, throttle); err == nil {
 		if err = to.setQuarantine(ctx, c.quarantine()); err == nil {
@@ -196,22 +232,29 @@ func (c *container) verifyObstacle(ctx context.Context) error {
 	if c.obstacle == nil {
 		return nil
 	}
-	r, ok := c.lookup(c.obstacle.local)
-	if !ok {
+	r, err := c.lookup(c.obstacle.local, fromDisk)
+	if errors.Is(err, ozerr.BlockNotFound) {
 		return nil
+	} else if err != nil {
+		return err
 	}
 	return c.verify(ctx, r, make([]byte, min(copyStep, r.length)), nil)
 }
 
 // copyLive copies every live block.
 func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(context.Context, int) error) error {
-	for r := range c.blocks(0) {
+	for r, err := range c.allRows(0) {
+		if err != nil {
+			return err
+		} else if r.deleted() {
+			continue
+		}
 		failpoint.Hit("dn/compact-mid")
 		err := to.copyBlock(ctx, c, r, c.readVerified, throttle)
 		if err == nil {
 			continue
 		}
-		if _, ok := c.lookup(r.local); !ok {
+		if c.isGone(r.local) {
 			continue // deleted in the meantime
 		}
 		if errors.Is(err, ozerr.ChecksumMismatch) {
@@ -219,6 +262,9 @@ func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(cont
 			c.opt.reportBadBlock(c.id, r.local, err)
 		}
 		return err
+	}
+	if !c.healthy() { // rows may have been missing, and only a repair compares them with om's list
+		return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
 	}
 	return to.syncTo(ctx, to.logEnd())
 }

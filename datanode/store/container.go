@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"io/fs"
-	"iter"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -31,6 +30,7 @@ type container struct {
 	disk     *disk
 	file     vfs.File
 	opt      *Options
+	pages    pageCache // of the set
 
 	appendLock  chan struct{} // capacity 1
 	rebuildLock chan struct{} // capacity 1; held during a repair or a compaction
@@ -40,6 +40,8 @@ type container struct {
 	retiring    atomic.Bool   // this datanode is replacing or removing the file, perhaps during a sync
 
 	mayBorrow        int64       // the size up to which a new log may lie in the reserve, in bytes
+	fenced           atomic.Bool // see Options.IsFenced
+	checkpointFailed time.Time   // see saveChangedRows; guarded by appendLock
 	compactionFailed atomic.Bool // a compaction of this log has failed
 	obstacle         *row        // the bad block at which a compaction has ended; guarded by rebuildLock
 
@@ -92,7 +94,7 @@ type commit struct {
 
 func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container {
 	c := &container{
-		id: h.Container, name: logOf(h), disk: d, file: f, opt: &s.opt, clock: s.clock,
+		id: h.Container, name: logOf(h), disk: d, file: f, opt: &s.opt, clock: s.clock, pages: s.pages,
 		logPath:      fileName(d, logOf(h), ".log"),
 		appendLock:   make(chan struct{}, 1),
 		rebuildLock:  make(chan struct{}, 1),
@@ -134,39 +136,6 @@ func removeFiles(d *disk, id LogID, suffixes ...string) error {
 		}
 	}
 	return d.FS.SyncDir(d.containersDir())
-}
-
-// list returns up to n live blocks with ids above after, in order; with all, also those in
-// quarantine.
-func (c *container) list(after uint64, n int, all bool) ([]row, bool) {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.index.list(after, n, all)
-}
-
-// blocks yields the live blocks with ids above after, in order, including those in quarantine. It
-// holds no lock while it yields.
-func (c *container) blocks(after uint64) iter.Seq[row] {
-	return func(yield func(row) bool) {
-		for more := true; more; {
-			var rows []row
-			rows, more = c.list(after, 1000, true)
-			for _, r := range rows {
-				if !yield(r) {
-					return
-				}
-				after = r.local
-			}
-		}
-	}
-}
-
-// lookup returns the row of a live block.
-func (c *container) lookup(local uint64) (row, bool) {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	r, ok := c.index.get(local)
-	return r, ok && !r.deleted()
 }
 
 func notExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

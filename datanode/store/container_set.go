@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,11 @@ type Options struct {
 	RunMemory int64
 	// ResponseMemory is how many bytes of responses may wait for slow readers or for a disk.
 	ResponseMemory int64
+	// IndexMemory is the size in bytes of the cache for the indexes of closed containers.
+	IndexMemory int64
+	// IsFenced reports whether om is known to have fenced a container. Repairs then copy only blocks that om lists, so
+	// a compaction may forget the deleted ones.
+	IsFenced func(ctx context.Context, container uint64) bool
 	// Idle is how long an uncommitted block is kept after its last write.
 	Idle time.Duration
 	// ClosingIdle is the same for a container that is closing, because unfinished blocks
@@ -63,6 +69,8 @@ func DefaultOptions() Options {
 		MinFree: 1 << 30, Idle: 10 * time.Minute, ClosingIdle: 30 * time.Second, Quarantine: 7 * 24 * time.Hour,
 		Now: time.Now, Check: conf.WithDefaults(Check{}), Log: zerolog.Nop(),
 		ResponseMemory: memory.Ample.Responses(),
+		IndexMemory:    memory.Ample.Indexes(),
+		IsFenced:       func(context.Context, uint64) bool { return false },
 		OnSync:         func(time.Duration, int) {},
 		OnChange:       func() {},
 		OnCheck:        func(string, time.Duration, error) {},
@@ -84,6 +92,7 @@ type Set struct {
 
 	opt   Options
 	disks []*disk
+	pages pageCache
 	clock *atomic.Uint64 // counts changes; shared with the containers
 
 	checkSoon chan struct{} // receives when the disks should be checked
@@ -105,7 +114,7 @@ type Set struct {
 // as a spare.
 func Open(disks []Disk, opt Options) (*Set, error) {
 	s := &Set{
-		opt: opt, clock: new(atomic.Uint64), checkSoon: make(chan struct{}, 1),
+		opt: opt, clock: new(atomic.Uint64), checkSoon: make(chan struct{}, 1), pages: newPageCache(opt.IndexMemory),
 		locked: map[uint64]chan struct{}{}, byID: map[LogID]*container{}, gone: map[LogID]bool{},
 		building: map[LogID]*container{}, spares: map[LogID][]*disk{},
 	}
@@ -246,14 +255,20 @@ func (s *Set) findResponding(id LogID) (*container, error) {
 }
 
 // List returns a page of the committed blocks of a container.
-func (s *Set) List(req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
+func (s *Set) List(ctx context.Context, req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
 	c, err := s.find(LogID{req.GetContainer(), dnpb.Shard(req.GetShard())})
 	if err != nil {
 		return nil, err
 	}
-	rows, more := c.list(req.GetAfterLocal(), pageSize(req), false)
-	resp := &dnpb.ListBlocksResponse{Truncated: more}
-	for _, r := range rows {
+	limit := pageSize(req)
+	rows, err := c.selectRows(ctx, req.GetAfterLocal(), math.MaxUint64, limit+1, c.isLive)
+	if errors.Is(err, errReplaced) {
+		return s.List(ctx, req)
+	} else if err != nil {
+		return nil, err
+	}
+	resp := &dnpb.ListBlocksResponse{Truncated: len(rows) > limit}
+	for _, r := range rows[:min(len(rows), limit)] {
 		resp.Blocks = append(resp.Blocks, &dnpb.StoredBlock{Local: r.local, Length: uint64(r.length), Crc32C: r.crc})
 	}
 	return resp, nil

@@ -102,6 +102,9 @@ func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) 
 		return false, err
 	}
 	defer c.unlockAppend()
+	if err := c.pin(in.local); err != nil {
+		return false, err
+	}
 	c.mu.RLock()
 	old, known := c.index.get(in.local)
 	broken := c.writeErr

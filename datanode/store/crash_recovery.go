@@ -130,27 +130,27 @@ func (c *container) load(has foundFiles) error {
 	if err != nil {
 		return err
 	}
-	b, from := builder{pieces: c.index.pieces}, int64(format.FileHeaderSize)
+	from := int64(format.FileHeaderSize)
 	c.checkpointed = from
 	if has.idx {
-		cp, err := c.loadCheckpoint()
+		cp, saved, err := c.loadCheckpoint()
 		switch {
 		case err == nil:
-			b.rows, from, c.state, c.checkpointed = cp.rows, cp.covered, cp.state, cp.covered
+			c.index, from, c.state, c.checkpointed = saved, cp.covered, cp.state, cp.covered
 		case errors.Is(err, format.ErrInvalid):
 			c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
 		default:
 			return err
 		}
 	}
-	res, err := format.Scan(c.file, c.salt, from, b.add)
+	res, err := c.replay(from)
 	if err != nil {
+		c.index = index{pieces: c.index.pieces} // the checkpoint alone may have blocks that were deleted later
 		return err
 	}
 	if headerLost { // like any damaged log, this one is never truncated
 		res.Corrupt, res.End = append(res.Corrupt, format.Gap{End: format.FileHeaderSize}), format.AlignUp(res.Size)
 	}
-	c.index = b.build()
 	if has.quar {
 		c.loadQuarantine()
 	}
@@ -167,6 +167,28 @@ func (c *container) load(has foundFiles) error {
 		return c.loadReason()
 	}
 	return nil
+}
+
+// replay applies the records from an offset on to the index.
+func (c *container) replay(from int64) (format.Result, error) {
+	b := builder{rows: c.index.rows, pieces: c.index.pieces}
+	res, err := format.Scan(c.file, c.salt, from, b.add)
+	if err != nil || c.index.stored == nil {
+		c.index = b.build()
+		return res, err
+	}
+	changes := b.build().rows
+	if err := c.pin(localsOf(changes)...); err != nil {
+		return res, err
+	}
+	for _, r := range changes {
+		if r.deleted() {
+			c.index.remove(r.local)
+		} else {
+			c.index.replace(r)
+		}
+	}
+	return res, nil
 }
 
 // truncateTail cuts off an incomplete end of the log and syncs the rest. The blocks found

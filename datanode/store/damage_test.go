@@ -66,7 +66,12 @@ func (x *session) mend(s *store.Set) error {
 			return err
 		}
 		if r.WritesNewLog() { // the container is unhealthy or missing
-			for _, local := range slices.Sorted(maps.Keys(r.Blocks(0, 100))) {
+			blocks, err := r.Blocks(ctx, 0, 100)
+			if err != nil {
+				r.Abort()
+				return err
+			}
+			for _, local := range slices.Sorted(maps.Keys(blocks)) {
 				if err := r.Keep(ctx, local); err != nil {
 					r.Abort()
 					return err

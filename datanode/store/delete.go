@@ -188,6 +188,9 @@ func (c *container) appendDeletes(ctx context.Context, locals []uint64) ([]row, 
 
 // deleteLocked is like appendDeletes. The caller holds appendLock.
 func (c *container) deleteLocked(locals []uint64) ([]row, error) {
+	if err := c.pin(locals...); err != nil {
+		return nil, err
+	}
 	fresh := c.undeleted(locals)
 	for ids := range slices.Chunk(fresh, format.MaxDelete) {
 		if _, _, err := c.append(record{Record: format.NewDelete(ids)}); err != nil {

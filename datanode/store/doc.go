@@ -1,13 +1,13 @@
 // Package store stores blocks on disks. A Set manages all containers of a datanode. Each
-// container is an append-only log (see package format) with an index in memory. DESIGN.md has
-// the promises, and the designs that were rejected.
+// container is an append-only log (see package format) with an index, which stays on the disk once the
+// container is closed. DESIGN.md has the promises, and the designs that were rejected.
 //
 // # Files
 //
 // Under each disk directory, with the container id as 16 hex digits:
 //
 //	containers/ID.log  the log
-//	containers/ID.idx  checkpoint of the index; written at close and at a clean stop
+//	containers/ID.idx  checkpoint of the index; written at close, after many changes, and at a clean stop
 //	containers/ID.bad  why the container is unhealthy, as text
 //	containers/ID.gone empty: the container must not be created, because it was removed or closed
 //	containers/ID.quar blocks in quarantine
@@ -37,5 +37,5 @@
 //
 // In the checkpoint, place is the offset in the log of the Whole (with bit 0 set) or Commit
 // record that completed the block. 0 means a deleted block, which is remembered so that a late
-// write cannot create it again.
+// write or a repair cannot create it again, until the container is fenced and compacted.
 package store

@@ -16,23 +16,29 @@ import (
 func FuzzParseCheckpoint(f *testing.F) {
 	good := checkpoint{
 		FileHeader: format.FileHeader{Container: 7, Salt: 9}, covered: format.FileHeaderSize, state: dnpb.ContainerState_CLOSED,
-		rows: []row{newRow(1, 64, true, 10, 11), {local: 2}},
 	}
+	encode := func(c checkpoint, rows ...row) []byte { return c.seal(appendRows(make([]byte, indexHeader), rows...)) }
+	rewrite := func(b []byte) ([]byte, error) {
+		var rows []row
+		c, err := scanCheckpoint(bytes.NewReader(b), int64(len(b)), func(_ checkpoint, page []byte) { rows = parseRows(rows, page) })
+		return encode(c, rows...), err
+	}
+	file := encode(good, newRow(1, 64, true, 10, 11), row{local: 2})
 	for _, seal := range []bool{false, true} {
-		f.Add(good.encode(), seal)
-		f.Add(good.encode()[:indexHeader], seal)
+		f.Add(bytes.Clone(file), seal)
+		f.Add(bytes.Clone(file)[:indexHeader], seal)
 		f.Add([]byte{}, seal)
 	}
 	f.Fuzz(func(t *testing.T, b []byte, seal bool) {
 		if seal && len(b) >= indexHeader {
 			binary.LittleEndian.PutUint32(b[12:], crc32c.Sum(b[16:]))
 		}
-		c, err := parseCheckpoint(b)
+		once, err := rewrite(b)
 		if err != nil {
 			return
 		}
-		again, err := parseCheckpoint(c.encode())
-		if err != nil || !bytes.Equal(again.encode(), c.encode()) {
+		again, err := rewrite(once)
+		if err != nil || !bytes.Equal(again, once) {
 			t.Fatalf("accepted, but not when written again: %v", err)
 		}
 	})

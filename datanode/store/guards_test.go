@@ -62,7 +62,9 @@ func TestRepairSeesExactlyOnePage(t *testing.T) {
 	fillClosed(t, s)
 	r := begin(t, s, 1)
 	defer r.Abort()
-	if got := slices.Sorted(maps.Keys(r.Blocks(1, 3))); !slices.Equal(got, []uint64{2, 3}) {
+	blocks, err := r.Blocks(ctx, 1, 3)
+	must(t, err)
+	if got := slices.Sorted(maps.Keys(blocks)); !slices.Equal(got, []uint64{2, 3}) {
 		t.Errorf("the page has %v", got)
 	}
 }

@@ -50,6 +50,7 @@ func openMem(fsys vfs.FS) (*store.Set, error) { return openMemAt(fsys, time.Now)
 func openMemAt(fsys vfs.FS, now func() time.Time) (*store.Set, error) {
 	opt := store.DefaultOptions()
 	opt.MinFree, opt.Now, opt.RunMemory = 0, now, 8*unit
+	opt.IndexMemory = 0 // a single page, so that faults and power losses also meet reads of indexes
 	return store.Open([]store.Disk{{Dir: "/d1", FS: fsys}, {Dir: "/d2", FS: fsys}}, opt)
 }
 

@@ -24,17 +24,23 @@ func newRow(local uint64, off int64, whole bool, length uint64, crc uint32) row 
 }
 
 func (r row) deleted() bool { return r.place == 0 }
+func (r row) exists() bool  { return !r.deleted() }
 func (r row) whole() bool   { return r.place&1 != 0 }
 func (r row) off() int64    { return int64(r.place &^ 7) }
 
-// index is a sorted list of rows. Block ids are assigned in ascending ranges, so an insert
-// moves few rows. It is not safe for concurrent use.
+// index has the totals of a container, and a sorted list of rows. Block ids are assigned in ascending ranges, so an
+// insert moves few rows. It is not safe for concurrent use, and never reads the disk.
+//
+// Invariant: if stored is not nil, a block that is not in rows has its row there. So container.pin must precede any
+// change of such a block. The blocks in quarantine are always in rows.
 type index struct {
 	rows    []row
-	pieces  bool   // of a shard: its checksums differ from those of the other shards, so the digest leaves them out
-	blocks  uint64 // live
-	bytes   uint64 // of live blocks
-	content uint64 // digest of the live blocks
+	stored  *storedIndex // nil until the container is closed
+	deleted uint64       // number of rows of deleted blocks
+	pieces  bool         // of a shard: its checksums differ from those of the other shards, so the digest leaves them out
+	blocks  uint64       // live
+	bytes   uint64       // of live blocks
+	content uint64       // digest of the live blocks
 	// quarantined are blocks that are kept but do not count as live, with the Unix time at
 	// which they were put in quarantine; nil if there are none.
 	quarantined map[uint64]int64
@@ -64,7 +70,9 @@ func (x *index) count(r row, in bool) {
 		x.blocks, x.bytes, x.content = x.blocks+1, x.bytes+uint64(r.length), x.content+r.digest()
 		return
 	}
-	x.blocks, x.bytes, x.content = x.blocks-1, x.bytes-uint64(r.length), x.content-r.digest()
+	// The totals can lack a block whose deletion both the checkpoint and the log have lost.
+	x.blocks, x.bytes = x.blocks-min(x.blocks, 1), x.bytes-min(x.bytes, uint64(r.length))
+	x.content -= r.digest()
 }
 
 func byLocal(r row, local uint64) int { return cmp.Compare(r.local, local) }
@@ -134,6 +142,7 @@ func (x *index) remove(local uint64) (old row, was bool) {
 	i, ok := slices.BinarySearchFunc(x.rows, local, byLocal)
 	if !ok {
 		x.rows = slices.Insert(x.rows, i, row{local: local})
+		x.deleted++
 		return row{}, false
 	}
 	old = x.rows[i]
@@ -146,28 +155,54 @@ func (x *index) remove(local uint64) (old row, was bool) {
 		x.count(old, false)
 	}
 	x.rows[i] = row{local: local}
+	x.deleted++
 	return old, true
 }
 
-// list returns up to n live rows with ids above after; with all, also those in quarantine.
-func (x *index) list(after uint64, n int, all bool) (rows []row, more bool) {
-	i, ok := slices.BinarySearchFunc(x.rows, after, byLocal)
-	if ok {
-		i++
+// length returns the number of rows, wherever they are.
+func (x *index) length() int { return int(x.blocks+x.deleted) + len(x.quarantined) }
+
+// countAll adds rows to the totals.
+func (x *index) countAll(rows []row) {
+	for _, r := range rows {
+		if r.deleted() {
+			x.deleted++
+		} else {
+			x.count(r, true)
+		}
 	}
-	for ; i < len(x.rows); i++ {
-		if x.rows[i].deleted() {
-			continue
-		}
-		if _, kept := x.quarantined[x.rows[i].local]; kept && !all {
-			continue
-		}
-		if len(rows) == n {
-			return rows, true
-		}
-		rows = append(rows, x.rows[i])
+}
+
+func localsOf(rows []row) []uint64 {
+	locals := make([]uint64, len(rows))
+	for i, r := range rows {
+		locals[i] = r.local
 	}
-	return rows, false
+	return locals
+}
+
+// between returns the part of sorted rows with ids from first to last.
+func between(rows []row, first, last uint64) []row {
+	from, _ := slices.BinarySearchFunc(rows, first, byLocal)
+	to, isThere := slices.BinarySearchFunc(rows, last, byLocal)
+	if isThere {
+		to++
+	}
+	return rows[from:to]
+}
+
+// merge returns a new sorted list with the rows of two sorted lists. For an id that is in both, newer counts.
+func merge(newer, older []row) []row {
+	all := make([]row, 0, len(newer)+len(older))
+	for _, r := range newer {
+		before, isThere := slices.BinarySearchFunc(older, r.local, byLocal)
+		all = append(append(all, older[:before]...), r)
+		if isThere {
+			before++
+		}
+		older = older[before:]
+	}
+	return append(all, older...)
 }
 
 // builder collects rows in log order and builds an index from them.
@@ -200,10 +235,6 @@ func (b *builder) build() index {
 	})
 	x := index{rows: slices.CompactFunc(b.rows, func(a, b row) bool { return a.local == b.local })}
 	x.pieces = b.pieces
-	for _, r := range x.rows {
-		if !r.deleted() {
-			x.count(r, true)
-		}
-	}
+	x.countAll(x.rows)
 	return x
 }

@@ -43,8 +43,10 @@ func (c *container) recoverHeader() (format.FileHeader, error) {
 // recoverSalt prefers the checkpoint's salt, which survives the loss of many sectors. A record must confirm that salt,
 // because a crash after a repair or a compaction leaves the checkpoint of the previous log.
 func (c *container) recoverSalt() (uint64, error) {
-	if cp, err := c.readCheckpoint(); err == nil {
-		for _, r := range slices.Backward(cp.rows) {
+	var rows []row
+	cp, err := c.readCheckpoint(func(_ checkpoint, page []byte) { rows = parseRows(rows, page) })
+	if err == nil {
+		for _, r := range slices.Backward(rows) {
 			if r.deleted() {
 				continue
 			}

@@ -65,7 +65,7 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 		err = c.finishClose(ctx)
 		return err == nil, err
 	}
-	err = c.appendMark()
+	err = errors.Join(c.saveChangedRows(ctx, now), c.appendMark())
 	c.punchDead()
 	if c.sizeStale.Swap(false) {
 		c.measureSize()

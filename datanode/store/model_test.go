@@ -416,7 +416,7 @@ func (m *model) list() map[name]uint32 {
 	for _, r := range reports {
 		req := &dnpb.ListBlocksRequest{Container: r.Id, Limit: 3}
 		for {
-			resp, err := m.set.List(req)
+			resp, err := m.set.List(ctx, req)
 			if err != nil {
 				m.t.Fatalf("list: %v", err)
 			}

@@ -182,7 +182,7 @@ func (p *powerHistory) holds(set *store.Set, before, after facts) map[name][]byt
 		if r.State == dnpb.ContainerState_UNHEALTHY || before.closed[r.Id] && r.State != dnpb.ContainerState_CLOSED {
 			p.t.Fatalf("container %d is %v after a power loss", r.Id, r.State)
 		}
-		resp, err := set.List(&dnpb.ListBlocksRequest{Container: r.Id, Limit: 1000})
+		resp, err := set.List(ctx, &dnpb.ListBlocksRequest{Container: r.Id, Limit: 1000})
 		if err != nil {
 			p.t.Fatalf("list: %v", err)
 		}

@@ -56,6 +56,9 @@ func readQuarantine(d *disk, id LogID) (map[uint64]int64, error) {
 // is safe: om will have them put in quarantine again.
 func (c *container) loadQuarantine() {
 	since, err := readQuarantine(c.disk, c.name)
+	if err == nil {
+		err = c.pin(slices.Collect(maps.Keys(since))...)
+	}
 	if err != nil {
 		c.opt.Log.Warn().Err(err).Uint64("container", c.id).
 			Msg("quarantine file is unreadable, its blocks count as live again")
@@ -75,6 +78,9 @@ func (c *container) setQuarantine(ctx context.Context, since map[uint64]int64) e
 	c.mu.RUnlock()
 	if same {
 		return nil
+	}
+	if err := c.pin(slices.Collect(maps.Keys(since))...); err != nil {
+		return err
 	}
 	if !c.building { // a new log gets the file when it is complete
 		if err := writeQuarantine(c.disk, c.name, since); err != nil {

@@ -68,9 +68,9 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 // read first tries the page cache. That does not wait for these bytes, so it needs no goroutine of
 // its own, and can use the caller's memory. See monitoredFile.ReadCached for disks that hang.
 func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
-	r, ok := c.lookup(req.GetBlock().GetLocal())
-	if !ok {
-		return Response{}, c.blockNotFound(req.GetBlock().GetLocal())
+	r, err := c.lookupForRead(ctx, req, mayWait)
+	if err != nil {
+		return Response{}, err
 	}
 	from, to, err := alignRange(req.GetOffset(), req.GetLength(), uint64(r.length))
 	if err != nil {
@@ -99,6 +99,23 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte,
 	response := newResponse(req, m, from, to, buf)
 	response.DiskHasClients = req.GetPaced() && c.disk.hasClients()
 	return response, nil
+}
+
+// lookupForRead returns the row of the requested block. A page of the index waits for the disk like any other read.
+func (c *container) lookupForRead(ctx context.Context, req *dnpb.ReadRequest, mayWait bool) (row, error) {
+	r, err := c.lookup(req.GetBlock().GetLocal(), fromMemory)
+	if err != vfs.ErrNotCached {
+		return r, err
+	}
+	if !mayWait {
+		return row{}, errMustWait
+	}
+	grant, err := c.disk.awaitRead(ctx, req, pageBytes)
+	if err != nil {
+		return row{}, err
+	}
+	defer grant.Release()
+	return c.awaitLookup(ctx, req.GetBlock().GetLocal())
 }
 
 // newResponse returns the response to req, with the bytes from..to of the block m in buf.
@@ -152,12 +169,23 @@ func (c *container) readBlock(file io.ReaderAt, r row, from uint64, buf []byte) 
 	if err == vfs.ErrNotCached {
 		return m, err
 	}
-	if err != nil {
-		err = c.reportBad(r.local, err)
-	}
 	// A deletion removes the row before the bytes, so a row that is still there proves that
 	// the bytes were valid.
-	return m, c.checkExists(r.local, err)
+	if _, err := c.lookup(r.local, sourceOf(file)); err != nil {
+		return m, err
+	}
+	if err != nil {
+		return m, c.reportBad(r.local, err)
+	}
+	return m, nil
+}
+
+// sourceOf returns from where the reader of a file may take pages of the index.
+func sourceOf(file io.ReaderAt) source {
+	if _, isCached := file.(cached); isCached {
+		return fromMemory
+	}
+	return fromDisk
 }
 
 // alignRange widens the requested range to whole checksum units.
@@ -175,14 +203,6 @@ func alignRange(off, n, length uint64) (from, to uint64, err error) {
 		return 0, 0, ozerr.New(ozerr.InvalidArgument, "read of %d bytes, at most %d", to-from, maxRead)
 	}
 	return from, to, nil
-}
-
-// checkExists returns err, or BlockNotFound if the block was deleted in the meantime.
-func (c *container) checkExists(local uint64, err error) error {
-	if _, ok := c.lookup(local); !ok {
-		return c.blockNotFound(local)
-	}
-	return err
 }
 
 func (c *container) blockNotFound(local uint64) error {
@@ -288,7 +308,15 @@ func (c *container) closedError() error {
 	if errors.Is(c.writeErr, errReplaced) {
 		return errReplaced
 	}
+	if errors.Is(c.writeErr, ozerr.Unavailable) {
+		return errStopping
+	}
 	return ozerr.New(ozerr.ContainerNotFound, "container %d was removed", c.id)
+}
+
+// isClosed reports whether err is a result of closedError, and so says nothing about the stored bytes.
+func isClosed(err error) bool {
+	return errors.Is(err, errReplaced) || errors.Is(err, errStopping) || errors.Is(err, ozerr.ContainerNotFound)
 }
 
 // reportBad is like readError, for a committed block. It reports the block to om if the disk or
@@ -296,10 +324,8 @@ func (c *container) closedError() error {
 // the others.
 func (c *container) reportBad(local uint64, err error) error {
 	err = c.readError(err)
-	if !errors.Is(err, errReplaced) && !errors.Is(err, ozerr.ContainerNotFound) {
-		if _, ok := c.lookup(local); ok {
-			c.opt.reportBadBlock(c.id, local, err)
-		}
+	if !isClosed(err) {
+		c.opt.reportBadBlock(c.id, local, err)
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
@@ -133,26 +134,24 @@ func (r *Repair) WritesNewLog() bool { return r.old != r.to }
 func (r *Repair) Missing() bool { return r.old == nil }
 
 // Blocks returns the committed blocks of the current replica with ids in (after, last].
-func (r *Repair) Blocks(after, last uint64) map[uint64]Block {
+func (r *Repair) Blocks(ctx context.Context, after, last uint64) (map[uint64]Block, error) {
 	out := map[uint64]Block{}
 	if r.old == nil {
-		return out
+		return out, nil
 	}
-	for x := range r.old.blocks(after) {
-		if x.local > last {
-			break
-		}
+	rows, err := r.old.selectRows(ctx, after, last, math.MaxInt, row.exists)
+	for _, x := range rows {
 		out[x.local] = Block{x.local, uint64(x.length), x.crc}
 	}
-	return out
+	return out, err
 }
 
 // Verify reads a block of the current replica and checks every byte. If the damage includes the header of the
 // log, the replica becomes unhealthy, because the next start might not find blocks that are repaired in place.
 func (r *Repair) Verify(ctx context.Context, local uint64) error {
-	x, ok := r.old.lookup(local)
-	if !ok {
-		return r.old.blockNotFound(local)
+	x, err := r.old.awaitLookup(ctx, local)
+	if err != nil {
+		return err
 	}
 	return r.old.disk.do(ctx, func() error {
 		buf := make([]byte, min(copyStep, x.length))
@@ -174,9 +173,12 @@ func (r *Repair) Keep(ctx context.Context, local uint64) error {
 // KeepDamaged copies a block to the new log as it is, with its good and its bad units. The error is ChecksumMismatch if
 // the current replica cannot find any of them. A repair in place only looks for the units.
 func (r *Repair) KeepDamaged(ctx context.Context, local uint64) error {
-	x, ok := r.old.lookup(local)
-	if !ok || r.WritesNewLog() {
+	if r.WritesNewLog() {
 		return r.keep(ctx, local, r.old.readRemains)
+	}
+	x, err := r.old.awaitLookup(ctx, local)
+	if err != nil {
+		return err
 	}
 	return r.old.disk.do(ctx, func() error {
 		if _, err := r.old.rememberedManifest(r.old.file, x); err != nil {
@@ -188,9 +190,9 @@ func (r *Repair) KeepDamaged(ctx context.Context, local uint64) error {
 
 func (r *Repair) keep(ctx context.Context, local uint64, read unitReader) error {
 	failpoint.Hit("dn/reconcile-mid")
-	x, ok := r.old.lookup(local)
-	if !ok {
-		return r.old.blockNotFound(local)
+	x, err := r.old.awaitLookup(ctx, local)
+	if err != nil {
+		return err
 	}
 	return r.to.disk.do(ctx, func() error { return r.to.copyBlock(ctx, r.old, x, read, r.throttle) })
 }

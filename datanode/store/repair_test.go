@@ -250,7 +250,7 @@ func TestQuarantine(t *testing.T) {
 		if got := reportOf(s, 1); got.Blocks != blocks || got.Quarantined != aside || (blocks == 3) != (got.Content == digest) {
 			t.Fatalf("%v", got)
 		}
-		list, err := s.List(&dnpb.ListBlocksRequest{Container: 1})
+		list, err := s.List(ctx, &dnpb.ListBlocksRequest{Container: 1})
 		if err != nil || len(list.Blocks) != int(blocks) {
 			t.Fatalf("%v %v", list, err)
 		}

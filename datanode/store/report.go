@@ -66,7 +66,7 @@ func (s *Set) IndexBytes() (bytes uint64) {
 	for _, c := range s.containers() {
 		c.mu.RLock()
 		if c.state == dnpb.ContainerState_CLOSED {
-			bytes += uint64(len(c.index.rows)*rowSize/vfs.PageSize+1) * vfs.PageSize
+			bytes += uint64(c.index.length()*rowSize/vfs.PageSize+1) * vfs.PageSize
 		}
 		c.mu.RUnlock()
 	}

@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"math"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -99,6 +101,9 @@ func (s *Set) install(ctx context.Context, c, old *container) error {
 	c.mu.Unlock()
 	err = s.removeReplaced(c, old)
 	s.register(c)
+	if old != nil { // before the checkpoint replaces the file from which old reads its index
+		s.retire(old, errReplaced)
+	}
 	if err != nil { // after a power loss either log may be there, so no deletion would be durable
 		err = c.fail(err)
 	} else {
@@ -109,9 +114,6 @@ func (s *Set) install(ctx context.Context, c, old *container) error {
 	}
 	c.measureSize()
 	c.stateChanged()
-	if old != nil {
-		s.retire(old, errReplaced)
-	}
 	return err
 }
 
@@ -133,7 +135,7 @@ func (s *Set) checkCurrent(c, old *container) error {
 // everything durable and marked. The caller holds appendLock of both.
 func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 	if old != nil {
-		if err := c.copyDeletions(old); err != nil {
+		if err := c.copyDeletions(ctx, old); err != nil {
 			return err
 		}
 	}
@@ -146,24 +148,37 @@ func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 	return c.syncAll(ctx)
 }
 
-// copyDeletions adds the deletions that old knows and c does not. The caller holds
-// appendLock of both.
-func (c *container) copyDeletions(old *container) error {
-	old.mu.RLock()
-	var gone []uint64
-	for _, r := range old.index.rows {
-		if r.deleted() {
-			gone = append(gone, r.local)
-		}
+// copyDeletions adds the deletions that old knows and c does not. The caller holds appendLock of both.
+//
+// Invariant: a compaction forgets a deleted block only if nothing can store the block again. The header of the new log
+// refuses writes, and after the fence a repair copies no block that om has freed or does not know.
+func (c *container) copyDeletions(ctx context.Context, old *container) error {
+	gone, err := old.deletedRows(ctx, c.disk)
+	if err != nil {
+		return err
 	}
-	old.mu.RUnlock()
-	rows, err := c.deleteLocked(gone)
+	if c.fenced.Load() {
+		gone = slices.DeleteFunc(gone, func(r row) bool { return c.isGone(r.local) })
+	}
+	rows, err := c.deleteLocked(localsOf(gone))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range rows {
 		c.dead = append(c.dead, deadRange{row: r, until: c.end})
 	}
 	return err
+}
+
+// deletedRows returns the rows of the deleted blocks, for a new log on the disk target. A log must be able to leave a
+// failed disk, so the rows in memory are enough then. They have all deletions since the log has become unhealthy.
+func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error) {
+	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, row.deleted)
+	if err == nil || ctx.Err() != nil || c.disk.usable() == nil || c.disk == target {
+		return rows, err
+	}
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return slices.DeleteFunc(slices.Clone(c.index.rows), row.exists), nil
 }
 
 // removeReplaced removes the files that would mislead the next start: why the old log was

@@ -392,7 +392,7 @@ func TestConcurrent(t *testing.T) {
 					}
 				}
 				s.Reports(0)
-				if _, err := s.List(&dnpb.ListBlocksRequest{Container: id.Container}); err != nil {
+				if _, err := s.List(ctx, &dnpb.ListBlocksRequest{Container: id.Container}); err != nil {
 					t.Error(err)
 				}
 				inner.Wait()

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"path"
 	"slices"
 	"sync"
@@ -204,7 +205,12 @@ func (x *Scrubber) save() error {
 //
 // Invariant: a block counts as verified only if walk has found all its records intact, or verifyBlock has judged it.
 func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int64) error {
-	rows := slices.DeleteFunc(slices.Collect(c.blocks(0)), func(r row) bool { return r.off() <= after })
+	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, func(r row) bool { return r.off() > after })
+	if isClosed(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
 	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.place, b.place) })
 	c.mu.RLock()
 	durable := c.durable
@@ -255,16 +261,16 @@ func (x *Scrubber) verifyBlock(ctx context.Context, c *container, r row) (gone b
 			}
 			return x.throttle(ctx, len(p))
 		})
-		now, here := c.lookup(r.local)
+		now, absence := c.lookup(r.local, fromDisk)
 		switch {
 		case err == nil:
 			return false, nil
-		case errors.Is(err, errReplaced), errors.Is(err, ozerr.ContainerNotFound):
+		case isClosed(err), isClosed(absence):
 			return true, nil
 		case ctx.Err() != nil, !errors.Is(err, ozerr.ChecksumMismatch) && !errors.Is(err, ozerr.DiskFailed):
 			return false, err // says nothing about the block
-		case !here || now != r: // deleted or repaired in the meantime
-			return false, nil
+		case errors.Is(absence, ozerr.BlockNotFound), absence == nil && now != r:
+			return false, nil // deleted or repaired in the meantime
 		case again:
 			c.opt.reportBadBlock(c.id, r.local, err)
 			x.update(func(st *ScrubState) { st.Bad++ })
@@ -286,8 +292,7 @@ func (x *Scrubber) verifyFiles(ctx context.Context, c *container, broken bool) e
 	if ctx.Err() != nil {
 		return ozerr.Wrap(ozerr.Canceled, ctx.Err(), "verifying container %d", c.id)
 	}
-	if err != nil && !errors.Is(c.readError(err), errReplaced) &&
-		!errors.Is(c.readError(err), ozerr.ContainerNotFound) {
+	if err != nil && !isClosed(c.readError(err)) {
 		c.markDamaged(err)
 		return nil
 	}

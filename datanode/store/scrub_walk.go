@@ -31,7 +31,10 @@ func (w *walk) through(ctx context.Context, end int64) (err error) {
 			w.broken = true
 			break
 		}
-		if r, live := w.c.lookup(w.last.Local); live && r.off() > w.after {
+		r, known, err := w.c.rowOf(w.last.Local, fromDisk)
+		if err != nil {
+			w.suspect[w.last.Local] = true
+		} else if known && r.off() > w.after {
 			if err := w.checkPayload(ctx); err != nil {
 				return err
 			}

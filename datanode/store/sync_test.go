@@ -44,7 +44,7 @@ func TestCommitThatAnEarlierSyncCovers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, found := c.lookup(local); !found {
+		if c.isGone(local) {
 			t.Errorf("block %d is acknowledged, but cannot be read", local)
 		}
 		if local == 1 {

@@ -122,8 +122,13 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 	c.mu.RLock()
 	old, known := c.index.get(in.local)
 	p := c.pending[in.local]
-	state, broken := c.state, c.writeErr
+	state, broken, isStored := c.state, c.writeErr, c.index.stored != nil
 	c.mu.RUnlock()
+	if isStored { // a commit may be repeated after the container has closed
+		if old, known, err = c.awaitRow(ctx, in.local); err != nil {
+			return 0, err
+		}
+	}
 
 	switch {
 	case known:

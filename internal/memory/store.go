@@ -1,5 +1,5 @@
 // This file divides the budget of a store on one machine among its servers, and the budgets of om and a datanode among
-// their buffers. What the buffers leave is for the indexes, which grow with the number of objects.
+// their buffers. What the buffers leave is for om's indexes, and for those of open containers.
 
 package memory
 
@@ -33,6 +33,9 @@ func (b Budget) Payloads() int64 { return b.part(4, 0, 128<<20) }
 
 // Responses returns the bytes for content that a datanode has read and not yet sent.
 func (b Budget) Responses() int64 { return b.part(8, 0, 512<<20) }
+
+// Indexes returns the bytes in which a datanode caches the indexes of closed containers.
+func (b Budget) Indexes() int64 { return b.part(4, 256<<10, 256<<20) }
 
 // Repairs returns how many containers a datanode has the memory to repair at once.
 func (b Budget) Repairs() int { return max(1, int(b/(32<<20))) }

@@ -27,12 +27,15 @@ func (p Preamble) Put(b []byte) []byte {
 }
 
 // Check returns an error that wraps ErrInvalid unless b is a result of Put.
-func (p Preamble) Check(b []byte) error {
+func (p Preamble) Check(b []byte) error { return p.CheckSum(b, crc32c.Sum(b[min(16, len(b)):])) }
+
+// CheckSum is Check for a file that begins with b, and whose bytes after the preamble have the checksum sum.
+func (p Preamble) CheckSum(b []byte, sum uint32) error {
 	le := binary.LittleEndian
 	switch {
 	case len(b) < 16 || string(b[:8]) != p.Magic:
 		return fmt.Errorf("%w: not %s", ErrInvalid, p.Of)
-	case le.Uint32(b[12:]) != crc32c.Sum(b[16:]):
+	case le.Uint32(b[12:]) != sum:
 		return fmt.Errorf("%w: checksum of %s", ErrInvalid, p.Of)
 	case le.Uint32(b[8:]) != p.Version:
 		return fmt.Errorf("%w: %s has version %d, this program supports %d",

@@ -1,0 +1,183 @@
+// This file finds rows, whether they are in memory or in the checkpoint. An error never means that a block is absent.
+
+package store
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// rowOf returns the row of a block, which may be a deleted one.
+func (c *container) rowOf(local uint64, from source) (r row, known bool, err error) {
+	for {
+		c.mu.RLock()
+		r, known = c.index.get(local)
+		stored := c.index.stored
+		c.mu.RUnlock()
+		if known || stored == nil {
+			return r, known, nil
+		}
+		rows, err := c.page(stored, stored.pageOf(local), from)
+		if i, ok := slices.BinarySearchFunc(rows, local, byLocal); ok {
+			return rows[i], true, nil
+		}
+		if err != errSuperseded {
+			return row{}, false, err
+		}
+	}
+}
+
+// awaitRow is rowOf for a caller that must not hang with the disk.
+func (c *container) awaitRow(ctx context.Context, local uint64) (row, bool, error) {
+	if r, known, err := c.rowOf(local, fromMemory); err != vfs.ErrNotCached {
+		return r, known, err
+	}
+	var r row
+	var known bool
+	err := c.useIndex(ctx, func() (err error) {
+		r, known, err = c.rowOf(local, fromDisk)
+		return err
+	})
+	if err != nil { // the disk may still write r
+		return row{}, false, err
+	}
+	return r, known, nil
+}
+
+// useIndex is disk.do for a function that reads the index. After an error, the function may still be running.
+func (c *container) useIndex(ctx context.Context, read func() error) error {
+	if err := c.disk.responds(); err != nil {
+		return err
+	}
+	return c.disk.do(ctx, read)
+}
+
+// lookup returns the row of a live block, or BlockNotFound.
+func (c *container) lookup(local uint64, from source) (row, error) {
+	r, known, err := c.rowOf(local, from)
+	if err == nil && (!known || r.deleted()) {
+		err = c.blockNotFound(local)
+	}
+	return r, err
+}
+
+// awaitLookup is lookup for a caller that must not hang with the disk.
+func (c *container) awaitLookup(ctx context.Context, local uint64) (row, error) {
+	r, known, err := c.awaitRow(ctx, local)
+	if err == nil && (!known || r.deleted()) {
+		err = c.blockNotFound(local)
+	}
+	return r, err
+}
+
+// isGone reports whether the container is known not to have a block. It may read the disk.
+func (c *container) isGone(local uint64) bool {
+	_, err := c.lookup(local, fromDisk)
+	return errors.Is(err, ozerr.BlockNotFound)
+}
+
+// pin copies the stored rows of blocks into memory, where they can be changed until the next checkpoint. It may read
+// the disk. The caller holds appendLock.
+func (c *container) pin(locals ...uint64) error {
+	c.mu.RLock()
+	isInMemory := c.index.stored == nil
+	c.mu.RUnlock()
+	if isInMemory {
+		return nil
+	}
+	var rows []row
+	for _, local := range slices.Compact(slices.Sorted(slices.Values(locals))) {
+		r, known, err := c.rowOf(local, fromDisk)
+		if err != nil {
+			return err
+		} else if known {
+			rows = append(rows, r)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(rows) > 0 {
+		c.index.rows = merge(c.index.rows, rows)
+	}
+	return nil
+}
+
+// rowsFrom returns about a page of rows: all those with ids from first to last.
+func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) {
+	c.mu.RLock()
+	stored, number := c.index.stored, 0
+	last = math.MaxUint64
+	if stored != nil {
+		number = stored.pageOf(first)
+		last = stored.lastOf(number)
+	}
+	changed := between(c.index.rows, first, last)
+	if len(changed) > pageRows {
+		changed, last = changed[:pageRows], changed[pageRows-1].local
+	}
+	changed = slices.Clone(changed)
+	c.mu.RUnlock()
+	if stored == nil {
+		return changed, last, nil
+	}
+	page, err := c.page(stored, number, fromDisk)
+	if err == errSuperseded {
+		return c.rowsFrom(first)
+	}
+	return merge(changed, between(page, first, last)), last, err
+}
+
+// allRows yields the rows with ids above after in order, also those of deleted blocks, and ends after an error. It may
+// read the disk, and holds no lock while it yields.
+func (c *container) allRows(after uint64) iter.Seq2[row, error] {
+	return func(yield func(row, error) bool) {
+		for after < math.MaxUint64 {
+			rows, last, err := c.rowsFrom(after + 1)
+			if err != nil {
+				yield(row{}, err)
+				return
+			}
+			for _, r := range rows {
+				if !yield(r, nil) {
+					return
+				}
+			}
+			after = last
+		}
+	}
+}
+
+// selectRows returns up to limit wanted rows with ids in (after, last]. It does not hang with the disk.
+func (c *container) selectRows(ctx context.Context, after, last uint64, limit int,
+	isWanted func(row) bool) ([]row, error) {
+	var rows []row
+	err := c.useIndex(ctx, func() error {
+		for r, err := range c.allRows(after) {
+			if err != nil || r.local > last || len(rows) == limit {
+				return err
+			}
+			if isWanted(r) {
+				rows = append(rows, r)
+			}
+		}
+		return nil
+	})
+	if err != nil { // the disk may still write rows
+		return nil, err
+	}
+	return rows, nil
+}
+
+// isLive reports whether a row is of a block that is neither deleted nor in quarantine.
+func (c *container) isLive(r row) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	_, isInQuarantine := c.index.quarantined[r.local]
+	return !r.deleted() && !isInQuarantine
+}

@@ -1,0 +1,137 @@
+// This file reads the index of a closed container from its checkpoint, one page at a time.
+
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"sort"
+	"sync/atomic"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/mini-ozone/mini-ozone/datanode/store/format"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+const (
+	pageRows  = 170
+	pageBytes = pageRows * rowSize
+	// cachedPageBytes is the memory that a page takes in the cache.
+	cachedPageBytes = 4096 + 160
+)
+
+// storedIndex describes one version of the checkpoint of a closed container.
+type storedIndex struct {
+	covered int64 // bytes of the log
+	rows    int
+	pages   []pageSummary
+
+	fileMu     ticks.Mutex           // held while the file is replaced, or its rows are rebuilt; guards superseded
+	superseded bool                  // the container has a newer checkpoint
+	rebuilt    atomic.Pointer[[]row] // all rows, from the time when the file has failed until it is written again
+}
+
+type pageSummary struct {
+	first uint64 // id
+	crc   uint32
+}
+
+// add appends a page, in its encoded form.
+func (x *storedIndex) add(page []byte) {
+	x.pages = append(x.pages, pageSummary{binary.LittleEndian.Uint64(page), crc32c.Sum(page)})
+	x.rows += len(page) / rowSize
+}
+
+// pageOf returns the number of the only page that can have an id.
+func (x *storedIndex) pageOf(local uint64) int {
+	after := sort.Search(len(x.pages), func(n int) bool { return x.pages[n].first > local })
+	return max(after-1, 0)
+}
+
+// lastOf returns the highest id that belongs to a page.
+func (x *storedIndex) lastOf(n int) uint64 {
+	if n+1 >= len(x.pages) {
+		return math.MaxUint64
+	}
+	return x.pages[n+1].first - 1
+}
+
+// pageKey names a page in the cache.
+type pageKey struct {
+	index  *storedIndex
+	number int
+}
+
+// pageCache is shared by all containers of a Set. Nobody changes the rows of a page.
+type pageCache struct{ *lru.Cache[pageKey, []row] }
+
+func newPageCache(bytes int64) pageCache {
+	cache, _ := lru.New[pageKey, []row](max(1, int(bytes/cachedPageBytes))) // fails only without a size
+	return pageCache{cache}
+}
+
+// forget removes the pages of an index, which may be nil.
+func (c pageCache) forget(x *storedIndex) {
+	for n := 0; x != nil && n < len(x.pages); n++ {
+		c.Remove(pageKey{x, n})
+	}
+}
+
+// source says from where a lookup may take a page.
+type source bool
+
+const (
+	fromMemory source = false // the lookup fails with vfs.ErrNotCached otherwise
+	fromDisk   source = true  // the lookup may hang with the disk, so it must run in disk.do
+)
+
+// errSuperseded tells a lookup to begin again, with the newer checkpoint.
+var errSuperseded = errors.New("the checkpoint was written again")
+
+// page returns the rows of a page.
+//
+// Invariant: the rows have the checksum of the page, unless the container has become unhealthy.
+func (c *container) page(x *storedIndex, n int, from source) ([]row, error) {
+	if x.rows == 0 {
+		return nil, nil
+	}
+	if all := x.rebuilt.Load(); all != nil {
+		return between(*all, x.pages[n].first, x.lastOf(n)), nil
+	}
+	if rows, ok := c.pages.Get(pageKey{x, n}); ok {
+		return rows, nil
+	}
+	if from == fromMemory {
+		return nil, vfs.ErrNotCached
+	}
+	rows, err := c.readPage(x, n)
+	if err == nil {
+		c.pages.Add(pageKey{x, n}, rows)
+		return rows, nil
+	}
+	if err := c.rebuildIndex(x, err); err != nil {
+		return nil, err
+	}
+	return c.page(x, n, from)
+}
+
+func (c *container) readPage(x *storedIndex, n int) ([]row, error) {
+	f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".idx"))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	page := make([]byte, min(pageRows, x.rows-n*pageRows)*rowSize)
+	if err := format.ReadFull(f, page, indexHeader+int64(n)*pageBytes); err != nil {
+		return nil, err
+	}
+	if crc32c.Sum(page) != x.pages[n].crc {
+		return nil, fmt.Errorf("%w: checksum of page %d of the checkpoint", format.ErrInvalid, n)
+	}
+	return parseRows(nil, page), nil
+}
