@@ -149,6 +149,9 @@ func (c *comparison) container(ctx context.Context, log store.LogID) {
 			return
 		case errors.Is(err, ozerr.ContainerNotFound):
 			return // at om or here; om compares the container reports
+		case errors.Is(err, ozerr.DiskFailed): // om must not count on a replica whose index cannot be read
+			c.set(id, true)
+			return
 		case ozerr.CodeOf(err) != ozerr.Unavailable:
 			c.s.log.Warn().Err(err).Uint64("container", id).Msg("replica not compared with the metadata server's list")
 			return

@@ -246,11 +246,11 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	return r.repair.Delete(ctx, freed)
 }
 
-// storedBlocks returns the blocks of the old log with ids in (after, last]. If its disk fails to read the index, a new
-// log is filled from the sources alone, and replaces the old log only if they have every block.
+// storedBlocks returns the blocks of the old log with ids in (after, last]. If a failed disk cannot read the index, a
+// new log is filled from the sources alone, and replaces the old log only if they have every block.
 func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[uint64]store.Block, error) {
 	stored, err := r.repair.Blocks(ctx, after, last)
-	if errors.Is(err, ozerr.DiskFailed) && r.repair.WritesNewLog() {
+	if errors.Is(err, ozerr.DiskFailed) && r.repair.LeavesFailedDisk() {
 		r.indexFailed = true
 		return stored, nil
 	}
@@ -377,9 +377,10 @@ func (r *reconcile) hasShards() bool {
 func isDatanode(source *commonpb.Node) bool { return source.GetId() != ompb.BackupNode }
 
 // listSources calls visit with the blocks of the sources with ids in (after, last]. Sources
-// that do not answer are skipped, unless none answers; but see hasShards.
+// that do not answer are skipped, unless none answers; but see hasShards. A source on a failed disk
+// is skipped with shards too, because the order may be the one that replaces this source.
 func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit func(store.Block, dnpb.Shard)) error {
-	var failed error
+	var failed, unreadable error
 	answered := !slices.ContainsFunc(r.order.GetSources(), isDatanode)
 	for i, n := range r.order.GetSources() {
 		if !isDatanode(n) {
@@ -390,13 +391,20 @@ func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit f
 			failed = ozerr.New(ozerr.Unavailable, "datanode %s does not support listing its blocks", n.GetId())
 			continue
 		}
-		if err := r.listSource(ctx, src, n.GetId(), r.sourceShard(i), after, last, visit); err != nil {
+		switch err := r.listSource(ctx, src, n.GetId(), r.sourceShard(i), after, last, visit); {
+		case err == nil:
+			answered = true
+		case errors.Is(err, ozerr.DiskFailed):
+			unreadable = err
+		default:
 			failed = err
-			continue
 		}
-		answered = true
 	}
-	if !answered || r.hasShards() {
+	hasBackup := slices.ContainsFunc(r.order.GetSources(), func(n *commonpb.Node) bool { return !isDatanode(n) })
+	switch {
+	case !answered && !hasBackup:
+		return cmp.Or(failed, unreadable)
+	case !answered || r.hasShards():
 		return failed
 	}
 	return nil

@@ -174,3 +174,34 @@ func TestANewLogKeepsUnlistedBlocks(t *testing.T) {
 	}
 	r.check(0, r.blocks)
 }
+
+// firstDiskFailed is a set of sources in which the datanode with shard 0 cannot read its index.
+type firstDiskFailed struct {
+	source
+	nodes client.Nodes
+}
+
+func (f firstDiskFailed) Node(n *commonpb.Node) client.Blocks {
+	return firstDiskFailed{source: f.nodes.Node(n).(source)}
+}
+
+func (f firstDiskFailed) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
+	if dnpb.Shard(req.Shard) == (ompb.Scheme{Data: 2, Parity: 2}).Shard(0) {
+		return nil, ozerr.New(ozerr.DiskFailed, "the disk hangs")
+	}
+	return f.source.ListBlocks(ctx, req)
+}
+
+func TestAFailedDiskDoesNotHoldUpARebuild(t *testing.T) {
+	r := &shardRig{blocks: map[uint64][]byte{1: blockData(1, 1000)}}
+	r.rig = newRigWith(t, 5, dnclient.Options{}, func(cfg *datanode.Config) { cfg.Nodes = firstDiskFailed{nodes: cfg.Nodes} })
+	putBig(t, r.dn[0], 1, r.blocks[1])
+	r.om.know(1, r.blocks[1])
+	r.closeContainer(0)
+	r.convert(ompb.Scheme{Data: 2, Parity: 2})
+	r.wipe(3)
+	if f := r.build(3, r.scheme, 0, 1, 2); f != nil {
+		t.Fatal(f)
+	}
+	r.mustRead(2, 3)
+}

@@ -31,7 +31,7 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 		file = appendRows(file, r)
 	}
 	if old != nil {
-		if old.rebuilt.Load() != nil && !c.healthy() { // rows may be missing, and a new file would hide that
+		if old.hasFailed.Load() && !c.healthy() { // rows may be missing, and a new file would hide that
 			return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
 		}
 		old.fileMu.Lock()
@@ -43,6 +43,7 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 	c.useCheckpoint(cp, file)
 	if old != nil {
 		old.superseded = true
+		old.rebuilt.Store(nil)
 		c.pages.forget(old)
 	}
 	return nil
@@ -60,6 +61,9 @@ func (c *container) useCheckpoint(cp checkpoint, file []byte) {
 	if cp.state != dnpb.ContainerState_CLOSED {
 		return
 	}
+	if len(stored.pages) == 1 { // the reads of a few large blocks need no further seek
+		c.pages.Add(pageKey{stored, 0}, parseRows(nil, file[indexHeader:]))
+	}
 	var inQuarantine []row
 	for _, r := range c.index.rows {
 		if _, ok := c.index.quarantined[r.local]; ok {
@@ -76,11 +80,14 @@ func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	c.mu.RLock()
 	x := &c.index
 	isDue := len(x.rows)-len(x.quarantined) > max(x.length()/share, fewest) ||
-		(x.stored != nil && x.stored.rebuilt.Load() != nil)
+		(x.stored != nil && x.stored.hasFailed.Load())
 	isDue = isDue && c.state == dnpb.ContainerState_CLOSED
 	c.mu.RUnlock()
 	if !isDue || c.disk.usable() != nil || now.Sub(c.checkpointFailed) < retryAfter {
 		return nil
+	}
+	if end, ok := ctx.Deadline(); ok && time.Until(end) < maintainTimeout*3/4 {
+		return nil // the rest of this round belongs to the open containers
 	}
 	err := c.checkpoint(ctx, dnpb.ContainerState_CLOSED)
 	if err != nil {

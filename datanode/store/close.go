@@ -169,7 +169,7 @@ func (c *container) release(cause error) error {
 func (c *container) stopWrites(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stopped = true
+	c.stopped, c.stopCause = true, cause
 	c.pages.forget(c.index.stored)
 	for _, p := range c.pending {
 		c.freeRun(p, len(p.run))

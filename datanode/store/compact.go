@@ -20,6 +20,8 @@ type Compaction struct {
 	MinDead int64 `conf:"mini.datanode.compact.min.dead"`
 	// Ratio is the least fraction of the log that is dead.
 	Ratio float64 `conf:"mini.datanode.compact.dead.ratio"`
+
+	needsRoom bool // the disk is short of room, so a compaction that frees nothing has to wait
 }
 
 const (
@@ -36,8 +38,9 @@ const (
 // freed byte is worth. Small disks have small containers, so fewer dead bytes count there.
 func (r Compaction) forDisk(capacity, room uint64) Compaction {
 	return Compaction{
-		MinDead: min(r.MinDead, max(int64(room/500), leastDead)),
-		Ratio:   min(r.Ratio, max(2*float64(room)/float64(max(capacity, 1)), leastRatio)),
+		MinDead:   min(r.MinDead, max(int64(room/500), leastDead)),
+		Ratio:     min(r.Ratio, max(2*float64(room)/float64(max(capacity, 1)), leastRatio)),
+		needsRoom: float64(room) < shortOfRoom*float64(capacity),
 	}
 }
 
@@ -52,11 +55,12 @@ func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool)
 	dead := c.deadSize()
 	ratio = float64(dead) / float64(max(c.allocated, 1))
 	hasDeadBytes := dead >= rule.MinDead && ratio >= rule.Ratio
-	return ratio, hasDeadBytes || c.isMostlyHoles(rule) || (c.fenced.Load() && c.hasManyDeletedRows(rule))
+	return ratio, hasDeadBytes || (c.isMostlyHoles(rule) && !rule.needsRoom) ||
+		(c.fenced.Load() && c.hasManyDeletedRows(rule))
 }
 
-// isMostlyHoles reports whether a copy of the log that fills its holes would be over twice as large as necessary. Holes
-// take no space here, so a short disk is no reason for a lower ratio. c.mu is held.
+// isMostlyHoles reports whether a copy of the log that fills its holes would be over twice as large as necessary.
+// c.mu is held.
 func (c *container) isMostlyHoles(rule Compaction) bool {
 	holes := c.end - max(c.allocated, c.liveSize())
 	return holes >= rule.MinDead && holes > c.end/2

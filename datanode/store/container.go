@@ -67,6 +67,7 @@ type container struct {
 	dead         []deadRange   // to be punched
 	syncDone     chan struct{} // closed after each sync
 	stopped      bool
+	stopCause    error
 	loops        sync.WaitGroup
 }
 

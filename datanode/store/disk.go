@@ -42,6 +42,7 @@ type disk struct {
 	minFree   uint64
 	buffers   *buffers // of responses to clients
 	manifests *lru.Cache[manifestKey, format.Manifest]
+	rebuilds  rebuilds // of indexes
 	onFail    func(error)
 	checkSoon chan<- struct{} // receives when the disks should be checked
 

@@ -37,7 +37,7 @@ type index struct {
 	rows    []row
 	stored  *storedIndex // nil until the container is closed
 	deleted uint64       // number of rows of deleted blocks
-	pieces  bool         // of a shard: its checksums differ from those of the other shards, so the digest leaves them out
+	pieces  bool         // of a shard: the digest leaves out the checksums, which differ between shards
 	blocks  uint64       // live
 	bytes   uint64       // of live blocks
 	content uint64       // digest of the live blocks

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
@@ -28,6 +29,11 @@ func BenchmarkClosedContainers(b *testing.B) {
 		check(err)
 		return s
 	}
+	readBlock := func(s *store.Set, id *commonpb.BlockID) {
+		r, err := s.Read(ctx, &dnpb.ReadRequest{Block: id, Length: 100}, data)
+		check(err)
+		r.Release()
+	}
 	s := open(0)
 	for c := uint64(1); c <= containers; c++ {
 		r, err := s.Repair(ctx, store.LogID{Container: c}, unbounded) // needs no sync for each block
@@ -42,12 +48,12 @@ func BenchmarkClosedContainers(b *testing.B) {
 		before, began := liveHeap(), time.Now()
 		s := open(cache)
 		start, heap := time.Since(began), liveHeap()-before
+		for i := uint64(0); i < containers*each; i += 100 { // warms the cache
+			readBlock(s, block(1+i/each, 1+i%each))
+		}
 		b.Run(fmt.Sprintf("cache=%dK", cache>>10), func(b *testing.B) {
 			for b.Loop() {
-				id := block(1+rand.Uint64N(containers), 1+rand.Uint64N(each))
-				r, err := s.Read(ctx, &dnpb.ReadRequest{Block: id, Length: 100}, data)
-				check(err)
-				r.Release()
+				readBlock(s, block(1+rand.Uint64N(containers), 1+rand.Uint64N(each)))
 			}
 			b.ReportMetric(heap/containers/each, "heap-B/block")
 			b.ReportMetric(start.Seconds()*1000, "start-ms")

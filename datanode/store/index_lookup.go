@@ -85,14 +85,8 @@ func (c *container) isGone(local uint64) bool {
 // pin copies the stored rows of blocks into memory, where they can be changed until the next checkpoint. It may read
 // the disk. The caller holds appendLock.
 func (c *container) pin(locals ...uint64) error {
-	c.mu.RLock()
-	isInMemory := c.index.stored == nil
-	c.mu.RUnlock()
-	if isInMemory {
-		return nil
-	}
 	var rows []row
-	for _, local := range slices.Compact(slices.Sorted(slices.Values(locals))) {
+	for _, local := range c.unpinned(locals) {
 		r, known, err := c.rowOf(local, fromDisk)
 		if err != nil {
 			return err
@@ -106,6 +100,22 @@ func (c *container) pin(locals ...uint64) error {
 		c.index.rows = merge(c.index.rows, rows)
 	}
 	return nil
+}
+
+// unpinned returns the sorted ids that may have a row which is not in memory.
+func (c *container) unpinned(locals []uint64) (rest []uint64) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if c.index.stored == nil {
+		return nil
+	}
+	for _, local := range locals {
+		if _, isPinned := c.index.get(local); !isPinned {
+			rest = append(rest, local)
+		}
+	}
+	slices.Sort(rest)
+	return slices.Compact(rest)
 }
 
 // rowsFrom returns about a page of rows: all those with ids from first to last.
@@ -126,7 +136,7 @@ func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) 
 	if stored == nil {
 		return changed, last, nil
 	}
-	page, err := c.page(stored, number, fromDisk)
+	page, err := c.page(stored, number, fromDiskOnce)
 	if err == errSuperseded {
 		return c.rowsFrom(first)
 	}

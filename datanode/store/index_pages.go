@@ -9,6 +9,7 @@ import (
 	"math"
 	"sort"
 	"sync/atomic"
+	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -31,9 +32,13 @@ type storedIndex struct {
 	rows    int
 	pages   []pageSummary
 
-	fileMu     ticks.Mutex           // held while the file is replaced, or its rows are rebuilt; guards superseded
-	superseded bool                  // the container has a newer checkpoint
-	rebuilt    atomic.Pointer[[]row] // all rows, from the time when the file has failed until it is written again
+	hasFailed atomic.Bool           // a page could not be read, so the file has to be written again
+	rebuilt   atomic.Pointer[[]row] // all rows, for some time after that
+
+	fileMu     ticks.Mutex // held while the file is replaced, or its rows are rebuilt; guards the rest
+	superseded bool        // the container has a newer checkpoint
+	rebuildErr error       // of the last rebuild
+	rebuildEnd time.Time
 }
 
 type pageSummary struct {
@@ -83,11 +88,12 @@ func (c pageCache) forget(x *storedIndex) {
 }
 
 // source says from where a lookup may take a page.
-type source bool
+type source int
 
 const (
-	fromMemory source = false // the lookup fails with vfs.ErrNotCached otherwise
-	fromDisk   source = true  // the lookup may hang with the disk, so it must run in disk.do
+	fromMemory   source = iota // the lookup fails with vfs.ErrNotCached otherwise
+	fromDisk                   // the lookup may hang with the disk, so it must run in disk.do
+	fromDiskOnce               // likewise, but the page is not cached, as befits a pass over all pages
 )
 
 // errSuperseded tells a lookup to begin again, with the newer checkpoint.
@@ -110,14 +116,14 @@ func (c *container) page(x *storedIndex, n int, from source) ([]row, error) {
 		return nil, vfs.ErrNotCached
 	}
 	rows, err := c.readPage(x, n)
-	if err == nil {
+	if err != nil {
+		all, err := c.rebuildIndex(x, err)
+		return between(all, x.pages[n].first, x.lastOf(n)), err
+	}
+	if from == fromDisk {
 		c.pages.Add(pageKey{x, n}, rows)
-		return rows, nil
 	}
-	if err := c.rebuildIndex(x, err); err != nil {
-		return nil, err
-	}
-	return c.page(x, n, from)
+	return rows, nil
 }
 
 func (c *container) readPage(x *storedIndex, n int) ([]row, error) {

@@ -4,42 +4,83 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"syscall"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// rebuildIndex gets the rows of a checkpoint from the log, because a page has failed with cause. The rows stay in
-// memory until Maintain has written the checkpoint again.
-func (c *container) rebuildIndex(x *storedIndex, cause error) error {
+const (
+	// keptRebuilds is how many rebuilt indexes of a disk may be in memory, if their checkpoints cannot be written.
+	keptRebuilds = 4
+	// rebuildPause is how long the lookups in a container share the error of a failed rebuild.
+	rebuildPause = time.Second
+)
+
+// rebuilds limits the memory for the rebuilt indexes of a disk.
+type rebuilds struct {
+	mu   ticks.Mutex // held during a rebuild; taken after storedIndex.fileMu
+	kept []*storedIndex
+}
+
+// keep gives an index its rows, and takes those of the oldest index away. r.mu is held.
+func (r *rebuilds) keep(x *storedIndex, rows []row) {
+	if len(r.kept) == keptRebuilds {
+		r.kept[0].rebuilt.Store(nil)
+		r.kept = slices.Delete(r.kept, 0, 1)
+	}
+	x.rebuilt.Store(&rows)
+	r.kept = append(r.kept, x)
+}
+
+// rebuildIndex returns the rows of a checkpoint from the log, because a page has failed with cause. Maintain then
+// writes the checkpoint again.
+func (c *container) rebuildIndex(x *storedIndex, cause error) (rows []row, err error) {
 	x.fileMu.Lock()
 	defer x.fileMu.Unlock()
-	switch {
+	switch kept := x.rebuilt.Load(); {
 	case x.superseded:
-		return errSuperseded
-	case x.rebuilt.Load() != nil:
-		return nil
+		return nil, errSuperseded
+	case kept != nil:
+		return *kept, nil
 	case c.isStopped(): // the file may be that of a new log by now
-		return c.closedError()
+		return nil, c.closedError()
+	case errors.Is(cause, syscall.EMFILE), errors.Is(cause, syscall.ENFILE):
+		return nil, ozerr.Wrap(ozerr.Unavailable, cause, "reading the index of container %d", c.id)
+	case x.rebuildErr != nil && time.Since(x.rebuildEnd) < rebuildPause:
+		return nil, x.rebuildErr
 	}
+	x.hasFailed.Store(true)
 	c.opt.Log.Warn().Err(cause).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
+	c.disk.rebuilds.mu.Lock()
+	defer c.disk.rebuilds.mu.Unlock()
+	if rows, err = c.rebuildRows(x); err == nil {
+		c.disk.rebuilds.keep(x, rows)
+	}
+	x.rebuildErr, x.rebuildEnd = err, time.Now()
+	return rows, err
+}
+
+func (c *container) rebuildRows(x *storedIndex) ([]row, error) {
 	logged, err := c.loggedRows(x.covered)
 	if c.isStopped() {
-		return c.closedError()
+		return nil, c.closedError()
 	} else if err != nil {
-		return ozerr.Wrap(ozerr.DiskFailed, err, "rebuilding the index of container %d", c.id)
+		return nil, ozerr.Wrap(ozerr.DiskFailed, err, "rebuilding the index of container %d", c.id)
 	}
 	all := make([]row, 0, x.rows)
 	for n := range x.pages {
 		rows, err := c.bestRows(x, n, between(logged, x.pages[n].first, x.lastOf(n)))
 		if err != nil {
-			return err
+			return nil, err
 		}
 		all = append(all, rows...)
 	}
-	x.rebuilt.Store(&all)
-	return nil
+	return all, nil
 }
 
 // loggedRows returns the rows that follow from the records before the offset end.
@@ -67,6 +108,8 @@ func (c *container) bestRows(x *storedIndex, n int, logged []row) ([]row, error)
 	switch {
 	case err == nil:
 		return rows, nil
+	case c.isStopped():
+		return nil, c.closedError()
 	case errors.Is(err, format.ErrInvalid), errors.Is(err, io.ErrUnexpectedEOF), notExist(err):
 		c.markDamaged(fmt.Errorf("both the log and page %d of its checkpoint are damaged: %w", n, err))
 		return logged, nil

@@ -308,7 +308,7 @@ func (c *container) closedError() error {
 	if errors.Is(c.writeErr, errReplaced) {
 		return errReplaced
 	}
-	if errors.Is(c.writeErr, ozerr.Unavailable) {
+	if errors.Is(c.stopCause, ozerr.Unavailable) {
 		return errStopping
 	}
 	return ozerr.New(ozerr.ContainerNotFound, "container %d was removed", c.id)

@@ -130,6 +130,11 @@ func (c *container) endRepair() { <-c.rebuildLock }
 // Put.
 func (r *Repair) WritesNewLog() bool { return r.old != r.to }
 
+// LeavesFailedDisk reports whether the new log replaces one on another disk, which is isolated.
+func (r *Repair) LeavesFailedDisk() bool {
+	return r.old != nil && r.old.disk != r.to.disk && r.old.disk.usable() != nil
+}
+
 // Missing reports whether there was no replica.
 func (r *Repair) Missing() bool { return r.old == nil }
 

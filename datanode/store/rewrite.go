@@ -151,7 +151,7 @@ func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 // copyDeletions adds the deletions that old knows and c does not. The caller holds appendLock of both.
 //
 // Invariant: a compaction forgets a deleted block only if nothing can store the block again. The header of the new log
-// refuses writes, and after the fence a repair copies no block that om has freed or does not know.
+// refuses writes, and after the fence a repair copies no block that om no longer lists.
 func (c *container) copyDeletions(ctx context.Context, old *container) error {
 	gone, err := old.deletedRows(ctx, c.disk)
 	if err != nil {

@@ -208,6 +208,9 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int6
 	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, func(r row) bool { return r.off() > after })
 	if isClosed(err) {
 		return nil
+	} else if errors.Is(err, ozerr.DiskFailed) && x.disk.responds() == nil {
+		c.markDamaged(err)
+		return nil
 	} else if err != nil {
 		return err
 	}

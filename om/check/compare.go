@@ -30,10 +30,11 @@ type flawedBlock struct {
 
 // member is the answer of a datanode for a page.
 type member struct {
-	node   *commonpb.Node
-	shard  uint32
-	stored map[uint64]*dnpb.StoredBlock
-	damage string // of its log
+	node     *commonpb.Node
+	shard    uint32
+	stored   map[uint64]*dnpb.StoredBlock
+	damage   string // of its log
+	unlisted error  // why stored is incomplete, if the disk has failed to read the index
 }
 
 func (m *member) flaw(kind, what string) flaw {
@@ -91,6 +92,9 @@ func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b b
 		switch stored := m.stored[b.local]; {
 		case d.silent[m.node.Id] != nil:
 			flaws, unanswered = append(flaws, d.silence(m)), unanswered+1
+		case stored == nil && m.unlisted != nil:
+			flaws = append(flaws, m.flaw(KindUnchecked, fmt.Sprintf("could not be checked: %v", m.unlisted)))
+			unanswered++
 		case stored == nil:
 			flaws = append(flaws, m.flaw(KindRedundancy, "lacks blocks"))
 		case !matches(stored, b, p.info.Encoding):
@@ -144,6 +148,9 @@ func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 	for more := true; more; req.Inspect = dnpb.ListBlocksRequest_NONE {
 		var resp *dnpb.ListBlocksResponse
 		err := d.ask(ctx, m.node, func() (err error) { resp, err = d.store.ListBlocks(ctx, m.node, req); return err })
+		if errors.Is(err, ozerr.DiskFailed) {
+			m.unlisted = err
+		}
 		if err != nil {
 			return
 		}
