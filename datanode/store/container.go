@@ -62,6 +62,7 @@ type container struct {
 	flushed      int64         // bytes for which writeback has started
 	cached       cachedWrites  // large writes
 	allocated    int64         // bytes on the disk, when last measured
+	measuredEnd  int64         // end at that time
 	syncTarget   int64         // a caller waits for durable to reach this
 	syncing      bool          // the sync loop is running
 	dead         []deadRange   // to be punched

@@ -49,12 +49,14 @@ func (c *container) stateChanged() {
 // measureSize updates the space that the log uses on the disk. An error changes nothing,
 // because the value is only reported.
 func (c *container) measureSize() {
+	end := c.logEnd()
 	n, err := c.file.Allocated()
 	if err != nil {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.measuredEnd = end
 	if c.allocated != n {
 		c.allocated = n
 		c.markChanged()
@@ -77,14 +79,21 @@ func (s *Set) IndexBytes() (bytes uint64) {
 func (s *Set) Disks() []*dnpb.Disk {
 	used := map[*disk]uint64{}
 	for _, c := range s.containers() {
-		r := c.report()
-		used[c.disk] += max(r.UsedBytes, r.DiskBytes)
+		used[c.disk] += c.usedBytes()
 	}
 	out := make([]*dnpb.Disk, len(s.disks))
 	for i, d := range s.disks {
 		out[i] = d.report(used[d])
 	}
 	return out
+}
+
+// usedBytes estimates the space of the log. It includes unfinished blocks, because om takes any loss of free space that
+// this figure does not explain for the work of another program.
+func (c *container) usedBytes() uint64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return max(c.index.bytes, uint64(c.allocated+max(c.end-c.measuredEnd, 0)))
 }
 
 // report describes the disk, whose containers use used bytes, for a heartbeat.
