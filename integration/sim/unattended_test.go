@@ -269,11 +269,28 @@ func (s *season) watch() client.ClusterStatus {
 	s.checkAlive()
 	status := s.status()
 	for _, p := range status.Problems {
-		if time.Now().After(s.excused[p.Kind]) {
+		if time.Now().After(s.excused[p.Kind]) && !s.waitsForRoom(p) {
 			s.violation("the status reports %s: %s %q. %s", p.Kind, p.Title, p.Items, p.Meaning)
 		}
 	}
 	return status
+}
+
+// waitsForRoom reports whether the copies of an absent datanode are rightly missing, because a repair that is not urgent
+// leaves 15% of a disk free. Two datanodes have each container already, so three with room would be enough.
+func (s *season) waitsForRoom(p client.Problem) bool {
+	followsFromWaiting := p.Kind == "under-replicated" || p.Kind == "tasks-late"
+	if !followsFromWaiting || time.Now().After(s.excused["datanodes-down"]) {
+		return false
+	}
+	const containerAndReserve = 2 << 20
+	nodes, err := s.admin.ListNodes(s.ctx())
+	s.must(err)
+	for _, n := range nodes {
+	}
+	return len(slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
+		return n.Health != "HEALTHY" || n.Remaining < n.Capacity*15/100+containerAndReserve
+	})) < 3
 }
 
 // audit reads all objects, and checks the store and its backup.
