@@ -286,8 +286,6 @@ func (s *season) waitsForRoom(p client.Problem) bool {
 	const containerAndReserve = 2 << 20
 	nodes, err := s.admin.ListNodes(s.ctx())
 	s.must(err)
-	for _, n := range nodes {
-	}
 	return len(slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
 		return n.Health != "HEALTHY" || n.Remaining < n.Capacity*15/100+containerAndReserve
 	})) < 3
