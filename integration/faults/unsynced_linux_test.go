@@ -37,7 +37,7 @@ type unsynced struct {
 
 func newUnsynced() *unsynced {
 	return &unsynced{changes: map[change]bool{}, synchronous: map[string]bool{},
-		dispensable: regexp.MustCompile(`(\.tmp|\.lock|/LOCK|/DISCARD)$`)}
+		dispensable: regexp.MustCompile(`(\.tmp|\.lock|/LOCK|/DISCARD|/ozone-ballast)$`)}
 }
 
 func within(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }

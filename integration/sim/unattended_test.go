@@ -236,6 +236,9 @@ func (s *season) endShift(length time.Duration) {
 			s.violation("the store does not come to rest: %+v", status)
 		}
 	}
+	if s.layout.machines == 0 && time.Now().Before(s.excused["datanodes-down"]) {
+		time.Sleep(15 * time.Second) // a check asks an absent datanode twice, and would rest for weeks after a skipped day
+	}
 	s.disconnectDatanodes()
 	s.skip(length - time.Since(s.began)%length)
 	s.watch()
