@@ -163,7 +163,11 @@ func (q *Queue) leave(l *line, w *waiter) {
 func (q *Queue) patienceLeft(l *line) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return time.Until(l.served.Add(Patience))
+	patience := Patience
+	if slices.ContainsFunc(l.waiters, func(w *waiter) bool { return w.paused }) {
+		patience *= 1 + pausedPerRunning // work that takes turns lasts so many times as long
+	}
+	return time.Until(l.served.Add(patience))
 }
 
 func (q *Queue) refuse() error {

@@ -38,7 +38,8 @@ func (g *Grant) Yield(ctx context.Context, keep int64) error {
 func (q *Queue) pause(g *Grant, keep int64) *waiter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiting == 0 || keep >= g.n || q.kept+keep > q.capacity/2 {
+	slowWaits := slices.ContainsFunc(q.turns, func(l *line) bool { return l.Slow }) // and would not give the units back
+	if q.waiting == 0 || slowWaits || keep >= g.n || q.kept+keep > q.capacity/2 {
 		return nil
 	}
 	l := g.line

@@ -71,3 +71,37 @@ func TestPausedGrantsDoNotBlockEachOther(t *testing.T) {
 		}
 	})
 }
+
+// Without turns, the line would move every 30 seconds.
+func TestTurnsGetNobodyRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New(1000)
+		var all sync.WaitGroup
+		for range 20 {
+			all.Go(func() {
+				if grant, err := q.Admit(t.Context(), Class{}, 200); err != nil {
+					t.Error(err)
+				} else {
+					workInTurns(t.Context(), grant, 30, 1)
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+func TestNobodyYieldsToSlowClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New(1000)
+		quick, _ := q.Acquire(t.Context(), Class{}, 300)
+		for range 100 {
+			go func() { _, _ = q.Acquire(t.Context(), Class{Small: true, Slow: true}, 10) }() // until the test ends
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		workInTurns(ctx, quick, 3, 1)
+		if ctx.Err() != nil {
+			t.Error("the work waits for the slow clients")
+		}
+	})
+}
