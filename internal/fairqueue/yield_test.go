@@ -94,6 +94,8 @@ func TestNobodyYieldsToSlowClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(1000)
 		quick, _ := q.Acquire(t.Context(), Class{}, 300)
+		other, _ := q.Acquire(t.Context(), Class{}, 300)
+		defer other.Release()
 		for range 100 {
 			go func() { _, _ = q.Acquire(t.Context(), Class{Small: true, Slow: true}, 10) }() // until the test ends
 		}
