@@ -35,7 +35,7 @@ var everydayEffects = map[string]string{
 		"http://127.0.0.1:9000$(sed -n 's/.*metrics_path: //p' said)" | grep -q ^ozone_`,
 	"Call a webhook for each upload": `ozone mc cp hello.txt store/photos/announced
 		until grep -qs announced "$EVENT"; do sleep 0.1; done`,
-	"Move to a bigger disk": `mv ~/ozone-data ~/old; ozone fs -cat s3://photos/hello.txt | cmp - hello.txt
+	"Move to a bigger disk": `mv ~/ozone-data.old ~/old; ozone fs -cat s3://photos/hello.txt | cmp - hello.txt
 		ozone mc cp hello.txt store/photos/moved
 		if grep missing said; then exit 1; fi`,
 	"Back up":       `grep -q 'can be restored' said`,

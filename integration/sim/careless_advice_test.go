@@ -27,6 +27,7 @@ type remedy struct {
 
 func remedies() []remedy {
 	return []remedy{
+		{"use this id as OLD", (*careless).replaceByID},
 		{"mount the disk again|mount (it|them|all disks|the right|the lost|its other|a disk there)|back into its machine",
 			(*careless).mountRightDisks},
 		{"add it to the command line|name the folders of all|name all its disks|add these folders to the command line",
@@ -169,4 +170,16 @@ func (o *careless) checkAgain(message) {
 	if len(o.readMessages()) == 1 { // the other problems would fail the check again
 		o.check()
 	}
+}
+
+// replaceByID gives a lost disk a successor in another folder, if the disk in its own folder is there to stay.
+func (o *careless) replaceByID(m message) {
+	if len(slices.DeleteFunc(slices.Collect(maps.Keys(o.serials)), o.hasRightDisk)) > 0 {
+		return
+	}
+	id := regexp.MustCompile(`(\w+) \(use this id`).FindStringSubmatch(m.text)[1]
+	owner := o.machines[filepath.Base(filepath.Dir(o.pathsIn(m)[0]))]
+	folder := o.newFolderOn(owner)
+	o.insertNewDisk(folder)
+	o.note("replacing %s: %v", id, o.changeDisks(owner.name, folder, id))
 }
