@@ -73,7 +73,7 @@ func TestSlowMemberIsLeftOutAndReturns(t *testing.T) {
 		"disk": func(c *cluster) { c.disks["dn1"].slowDown(3 * time.Second) },
 		"link": func(c *cluster) {
 			for _, gateway := range gateways {
-				c.net.Delay(gateway, "dn1", 3*time.Second)
+				c.net.Delay(gateway, "dn1", time.Second)
 			}
 		},
 	} {

@@ -12,9 +12,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// speedTestBytes is the size of the test that a slow datanode has to pass.
-const speedTestBytes = 1 << 20
-
 // Pace returns the judge of the datanodes' speed, so that other users of the same disks can share it.
 func (c *Client) Pace() *pace.Watch { return c.health.pace }
 
@@ -37,7 +34,7 @@ func (p pacedNodes) IsRemote(id string) bool {
 
 func (p pacedNodes) Test(ctx context.Context, id string) error {
 	if node, ok := p.find(id).(TestedBlocks); ok {
-		return node.TestSpeed(ctx, speedTestBytes)
+		return node.TestSpeed(ctx, pace.TestBytes)
 	}
 	return nil
 }

@@ -88,6 +88,13 @@ func (m *meter) isBehind(other *meter) bool {
 	return m.busy*other.calls > slowFactor*other.busy*calls && m.busy*other.bytes > slowFactor*other.busy*m.bytes
 }
 
+// answersLate reports whether calls take far longer than on another member, although too few bytes are in flight for
+// a queue to explain that. Busy time hides such a delay, because small calls overlap on the quick members too.
+func (m *meter) answersLate(other *meter) bool {
+	inFlight := m.waited / m.busy * m.bytes / m.calls // on average, while there are calls
+	return inFlight < TestBytes && m.waited*other.calls > slowFactor*other.waited*m.calls
+}
+
 // typical returns the median of the meters with which m can be compared, or nil if there are none. A member behind a
 // link is not compared with members on the caller's machine, because the caller's own link may be the limit.
 func (m *meter) typical(all map[Source]*meter) *meter {

@@ -18,6 +18,9 @@ const (
 	idleAfter = time.Minute     // without calls, after which nothing is measured or tested, so that disks can sleep
 )
 
+// TestBytes is the size of the work in Members.Test.
+const TestBytes = 1 << 20
+
 // Members gives a Watch access to the members, by id.
 type Members interface {
 	// IsRemote reports whether the member is on another machine. It does not block.
@@ -138,14 +141,14 @@ func (w *Watch) judge(m *meter) {
 	if m.delaysCallers() {
 		typical = m.typical(w.meters)
 	}
-	if typical == nil || !m.isBehind(typical) {
+	if typical == nil || (!m.isBehind(typical) && !m.answersLate(typical)) {
 		m.behindFor = 0
 		return
 	}
 	m.behindFor += interval
 	switch {
 	case m.behindFor <= slowAfter:
-	case m.Kind == Reads:
+	case m.Kind == Reads || !m.isBehind(typical):
 		m.behindFor = 0
 		w.tests.Go(func() { w.confirm(m, typical.Member) })
 	default:

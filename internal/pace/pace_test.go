@@ -84,6 +84,7 @@ func TestWhoIsSlow(t *testing.T) {
 	} {
 		withStore(t, func(s *store) {
 			s.remote = c.remote
+			s.testTime.Store(int64(8 * c.a)) // behind the queue
 			s.load(10*time.Second, 10*ms, 10*ms)
 			if got := s.load(30*time.Second, c.a, c.others); got != c.want {
 				t.Errorf("%s: %q is slow, want %q", name, got, c.want)
@@ -198,4 +199,27 @@ func TestQueueOfSmallReadsIsNotSlow(t *testing.T) {
 			t.Error("a disk with 100 reads a second is slow")
 		}
 	})
+}
+
+// Many small writes keep every member busy all the time, however long each of them takes.
+func TestDelayOfSmallWritesCountsIfATestAgrees(t *testing.T) {
+	for testTime, want := range map[time.Duration]string{ms: "", time.Second: "a"} {
+		withStore(t, func(s *store) {
+			s.testTime.Store(int64(testTime))
+			var calls sync.WaitGroup
+			for range 400 {
+				for id, takes := range map[string]time.Duration{"a": 1100 * ms, "b": 100 * ms, "c": 100 * ms} {
+					calls.Go(func() {
+						defer s.Begin(Source{id, Writes}).End(16<<10, true)
+						time.Sleep(takes)
+					})
+				}
+				time.Sleep(50 * ms)
+			}
+			calls.Wait()
+			if got := strings.Join(s.Slow(), " "); got != want {
+				t.Errorf("with tests of %v, %q is slow, want %q", testTime, got, want)
+			}
+		})
+	}
 }

@@ -47,8 +47,8 @@ func (w *Watch) declareSlow(m *meter, typical string) {
 	v.tested = time.Now() // a test would only lengthen the backlog
 }
 
-// confirm declares a member slow if a test shows the same as its reads. Writes give all members the same work, but
-// reads do not: some come from a cache, and some are canceled because another copy has answered.
+// confirm declares a member slow if a test shows the same as calls that leave a doubt. Late answers may have waited for
+// each other. Reads differ in their work: some come from a cache, and some are canceled because another copy answers.
 func (w *Watch) confirm(m *meter, typical string) {
 	limit := max(goodLatency, slowFactor*w.test(typical))
 	if limit < testTimeout && w.test(m.Member) > limit {
