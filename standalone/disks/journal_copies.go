@@ -336,8 +336,8 @@ func (s *Set) keepCopies(ctx context.Context) {
 	due := time.Now().Add(firstScrub)
 	backoff := ticks.Backoff{First: tendInterval, Longest: shortestPause}
 	for ticks.Sleep(ctx, backoff.Next()) {
+		err := s.addCopies(ctx, "") // first, because each step may wait for an append on a slow disk
 		s.findDeleted(ctx)
-		err := s.addCopies(ctx, "")
 		if err == nil && time.Now().After(due) {
 			due = time.Now().Add(scrubInterval)
 			_, err = s.Journal(ctx).Scrub() // it logs the damage

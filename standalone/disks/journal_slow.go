@@ -60,3 +60,14 @@ func (s *Set) withoutSlow(disks []*Disk, keep int) (kept []*Disk) {
 func (s *Set) quickSpares(now state) []*Disk {
 	return slices.DeleteFunc(s.quick(s.spares(now)), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 }
+
+// slowDiskLeft returns a slow disk that loses its copy in a proposed state and may get that state late, or nil. All
+// appends would otherwise wait for four writes of its label. The caller holds s.writing.
+func (s *Set) slowDiskLeft(next state) *Disk {
+	for _, d := range s.working(common(s.auth.state.Journal, next.InUse)) {
+		if s.isSlow(d) && !slices.Contains(next.Journal, d.ID()) && next.oneMayBeLate() {
+			return d
+		}
+	}
+	return nil
+}

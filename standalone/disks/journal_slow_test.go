@@ -2,6 +2,8 @@ package disks
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -36,11 +38,24 @@ func TestJournalLeavesASlowDiskOnlyForASpare(t *testing.T) {
 			if !slices.Equal(watch.Slow(), []string{s.path(slow)}) {
 				t.Errorf("disk %d is slow, but the verdict is %v", slow, watch.Slow())
 			}
+			labelPath := filepath.Join(s.path(slow), labelFile)
+			oldLabel, err := os.ReadFile(labelPath)
+			s.must(err)
+			began := time.Now()
+			time.AfterFunc(5*time.Second, s.hang(slow))
 			s.must(s.set.addCopies(t.Context(), ""))
+			if took := time.Since(began); took > 0 {
+				t.Errorf("the journal has waited %v for the disk that it leaves", took)
+			}
 			if got := s.copies(); len(got) != 3 || slices.Contains(got, slow) != stays {
 				t.Errorf("disk %d of %d is slow, and the journal is on %v", slow, disks, got)
 			}
 			s.append(1, 10)
+			s.stop()
+			s.must(os.WriteFile(labelPath, oldLabel, 0o600)) // as after a crash before the slow disk had its label
+			if !stays {
+				s.only(slow, (slow+1)%disks, (slow+2)%disks)
+			}
 			s.starts()
 		})
 	}

@@ -10,8 +10,8 @@ import (
 // checkOneHistory refuses disks of a store together with disks of a clone that has run at the same paths. The newest
 // label may be that of the clone, whose journal would then replace the real one.
 //
-// No crash explains a disk that lacks the reservation of a state which lists the disk as in use. Such disks are taken
-// for older copies only while they are a minority. In a cluster, the labels do not decide about any data.
+// A crash explains at most one disk that lacks the reservation of a state which lists the disk as in use. Such disks
+// are taken for older copies only while they are a minority. In a cluster, the labels do not decide about any data.
 func (s *Set) checkOneHistory(members []*Disk) error {
 	now := s.auth.state
 	var newest, others []string

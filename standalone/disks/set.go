@@ -202,6 +202,8 @@ func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 		return errTooFew
 	}
 	next.Stamp = newID()
+	late := s.slowDiskLeft(next)
+	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d == late })
 	if err := s.writeLabels(ctx, disks, func(l *label) { l.Reserved = next.Generation }); err != nil {
 		return err
 	}
@@ -209,26 +211,34 @@ func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 		return err
 	}
 	s.auth.commit(next)
+	if late != nil {
+		l := label{Disk: late.label.Disk, Reserved: next.Generation, state: next}
+		late.label = l
+		late.start(func() { _ = late.storeLabel(l) }) // the next change leaves out a failed disk
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state = next
 	return nil
 }
 
-// writeLabels changes the labels of the disks. A disk that cannot store its label is not used any more.
+// writeLabels changes the labels of the disks.
 func (s *Set) writeLabels(ctx context.Context, disks []*Disk, edit func(*label)) error {
 	labels := map[*Disk]label{}
 	for _, d := range disks {
 		edit(&d.label)
 		labels[d] = d.label
 	}
-	return onAll(ctx, s.o.patience, disks, func(d *Disk) error {
-		err := writeLabel(d.root, labels[d])
-		if err != nil {
-			d.Fail(err)
-		}
-		return err
-	})
+	return onAll(ctx, s.o.patience, disks, func(d *Disk) error { return d.storeLabel(labels[d]) })
+}
+
+// storeLabel is an operation that writes a label. A disk that cannot store its label is not used any more.
+func (d *Disk) storeLabel(l label) error {
+	err := writeLabel(d.root, l)
+	if err != nil {
+		d.Fail(err)
+	}
+	return err
 }
 
 // Tables returns the name of the folder with om's tables, "" if there is none. Folders with other names are outdated.

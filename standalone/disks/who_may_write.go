@@ -6,7 +6,8 @@ import "slices"
 //
 // A change has three steps. propose checks the disks of the new state and gives it a generation. The server reserves
 // this generation on all these disks, and then writes the state to all of them. Then it calls commit. Between propose
-// and commit, no entry of the journal is acknowledged. Every start begins with a change.
+// and commit, no entry of the journal is acknowledged. Every start begins with a change. One disk without the
+// journal may get the state after the commit, see oneMayBeLate.
 //
 // Invariant: a server that may start finds the last committed state or a later proposal, and no label anywhere is
 // later than a state at the moment of its commit. So every disk that the newest label names for the journal has all
@@ -89,6 +90,13 @@ func (a *authority) agree(voters, inUse []string) bool {
 		}
 	}
 	return alone == len(half)
+}
+
+// oneMayBeLate reports whether a proposed state may be committed before one of its disks has heard of it. The others
+// must be a majority, and must outnumber that disk in every majority that starts after a crash (see checkOneHistory).
+func (s state) oneMayBeLate() bool {
+	voters := s.voters()
+	return s.Before == nil && len(voters) >= 4 && 2*(len(common(voters, s.InUse))-1) > len(voters)
 }
 
 // voters returns the ids of the members that an operator has not given up.

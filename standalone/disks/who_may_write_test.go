@@ -129,7 +129,20 @@ func (s *search) propose(w world, a authority, next state, mask int, goOn bool, 
 			s.flaw = fmt.Sprintf("%s: disk %s would overrule this commit", history, l.Disk)
 		}
 	}
-	for written := mask; goOn; written = (written - 1) & mask {
+	if !goOn {
+		return
+	}
+	s.write(w, a, next, mask, history)
+	for late := range s.disks { // once its write has arrived, the world is the same as if it had not been late
+		if mask&(1<<late) != 0 && next.oneMayBeLate() {
+			s.write(w, a, next, mask&^(1<<late), history)
+		}
+	}
+}
+
+// write adds every outcome of writing a proposal to a set of disks.
+func (s *search) write(w world, a authority, next state, mask int, history string) {
+	for written, goOn := mask, true; goOn; written = (written - 1) & mask {
 		reserved, labelled := w, w
 		reserved.labels, labelled.labels = slices.Clone(w.labels), slices.Clone(w.labels)
 		for i := range w.labels {
