@@ -30,7 +30,7 @@ type Host struct {
 }
 
 func (h Host) withDefaults() Host {
-	h.Network = cmp.Or[rpc.Network](h.Network, rpc.TCP{})
+	h.Network = cmp.Or[rpc.Network](h.Network, new(rpc.TCP))
 	h.Files = cmp.Or[vfs.FS](h.Files, vfs.Disk{})
 	return h
 }

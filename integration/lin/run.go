@@ -133,7 +133,7 @@ func (r *run) start(ctx context.Context) error {
 	for i, p := range cluster.S3Gs {
 		gateways[p.Name] = cluster.Endpoints[i]
 	}
-	r.load = NewLoad(r.Seed, bucket, gateways, clientsEach, rpc.TCP{}.Dial)
+	r.load = NewLoad(r.Seed, bucket, gateways, clientsEach, new(rpc.TCP).Dial)
 	r.load.Races = r.Scenario.Races
 	if err := r.makeBuckets(ctx); err != nil {
 		_ = cluster.Close() // the first error says more

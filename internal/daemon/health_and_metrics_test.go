@@ -68,7 +68,7 @@ func TestDebugPages(t *testing.T) {
 
 func TestProbe(t *testing.T) {
 	var ready atomic.Bool
-	s, err := ListenHTTP(rpc.TCP{}, "127.0.0.1:0", DebugMux(DebugOptions{Ready: func() error {
+	s, err := ListenHTTP(new(rpc.TCP), "127.0.0.1:0", DebugMux(DebugOptions{Ready: func() error {
 		if !ready.Load() {
 			return errors.New("still starting")
 		}

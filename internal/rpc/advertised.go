@@ -16,7 +16,7 @@ func Advertised(ctx context.Context, listener string, peers []string) (string, e
 	}
 	last := error(ozerr.New(ozerr.InvalidArgument, "finding the own address needs the address of a metadata server"))
 	for _, peer := range peers {
-		c, err := dialByName(ctx, "udp", peer, systemResolver) // sends nothing
+		c, err := dialByName(ctx, "udp", peer, systemResolver, nil) // sends nothing
 		if err != nil {
 			last = ozerr.Wrap(ozerr.Unavailable, err, "finding the route to the metadata server %s", peer)
 			continue

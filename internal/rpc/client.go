@@ -51,7 +51,7 @@ func (o ClientOptions) withDefaults() ClientOptions {
 	o.PingEvery = cmp.Or(o.PingEvery, 2*time.Second)
 	o.PingTimeout = cmp.Or(o.PingTimeout, 3*time.Second)
 	if o.Dial == nil {
-		o.Dial = TCP{}.Dial
+		o.Dial = new(TCP).Dial
 	}
 	return o
 }

@@ -1,4 +1,4 @@
-// This file keeps a silent name server from using up the time for a connection. The system's resolver waits five
+// This file keeps silent or slow name servers from using up the time for a connection. The system's resolver waits five
 // seconds before it asks the next name server, which is longer than servers wait for each other.
 
 package rpc
@@ -19,6 +19,7 @@ import (
 const (
 	maxNameServers  = 3 // that resolv.conf can name
 	nextServerAfter = 200 * time.Millisecond
+	longestLookUp   = 30 * time.Second // with the connection that follows
 )
 
 var (
@@ -26,17 +27,61 @@ var (
 	errSkipped   = errors.New("the name server has been asked already")
 )
 
+// resolvers returns a resolver that leaves out so many name servers.
+type resolvers func(skip int) *net.Resolver
+
+// lateAnswers waits for slow name servers on behalf of callers that cannot. Callers give a peer only seconds, so that
+// a dead one holds nobody up, and then try again. The look-up outlasts them, and a later try uses its answer.
+type lateAnswers struct {
+	running sync.Map // the addresses that are being looked up
+	reached sync.Map // from host:port to the IP address and port that the last look-up has led to
+}
+
+// dial is dialByName, with the last late answer as its fallback.
+func (l *lateAnswers) dial(ctx context.Context, network, addr string, resolver resolvers) (net.Conn, error) {
+	return dialByName(ctx, network, addr, resolver, func() (string, bool) {
+		if _, running := l.running.LoadOrStore(addr, true); !running {
+			go l.lookUp(network, addr, resolver) // like the resolver's own goroutines, it ends by its timeout
+		}
+		known, _ := l.reached.Load(addr)
+		reached, ok := known.(string)
+		return reached, ok
+	})
+}
+
+// lookUp renews or forgets an answer. It connects, because only that tells which of several IP addresses works.
+func (l *lateAnswers) lookUp(network, addr string, resolver resolvers) {
+	defer l.running.Delete(addr)
+	ctx, cancel := context.WithTimeout(context.Background(), longestLookUp)
+	defer cancel()
+	c, err := dialByName(ctx, network, addr, resolver, nil)
+	if err != nil {
+		l.reached.Delete(addr)
+		return
+	}
+	l.reached.Store(addr, c.RemoteAddr().String())
+	_ = c.Close() // nothing was sent
+}
+
+// IsLateName reports whether a dial has run out of time while its name was looked up. A later dial may succeed.
+func IsLateName(err error) bool {
+	e, ok := errors.AsType[*net.DNSError](err)
+	return ok && e.Timeout()
+}
+
 // dialByName connects to an address. While the look-up of its name has no result, further attempts begin, each with
 // resolver(n) for the n attempts before it. Only the attempt that first finds the name makes a connection. That the
-// name does not exist is believed only of the first attempt.
-func dialByName(ctx context.Context, network, addr string, resolver func(skip int) *net.Resolver) (net.Conn, error) {
+// name does not exist is believed only of the first attempt. The last attempt goes to the address that fallback
+// returns, if any. fallback may be nil.
+func dialByName(ctx context.Context, network, addr string, resolver resolvers,
+	fallback func() (string, bool)) (net.Conn, error) {
 	var attempts sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var winner atomic.Pointer[net.Dialer]
 	var conn net.Conn
 	var failure error
-	attempt := func(skip int) {
+	attempt := func(skip int, addr string) {
 		d := &net.Dialer{Resolver: resolver(skip)}
 		wins := func() bool { return winner.CompareAndSwap(nil, d) || winner.Load() == d }
 		d.Control = func(string, string, syscall.RawConn) error { // runs between the look-up and the connection
@@ -51,14 +96,20 @@ func dialByName(ctx context.Context, network, addr string, resolver func(skip in
 			cancel()
 		}
 	}
-	for skip := 1; skip < maxNameServers; skip++ {
+	for skip := 1; skip <= maxNameServers; skip++ {
 		attempts.Go(func() {
-			if ticks.Sleep(ctx, time.Duration(skip)*nextServerAfter) && winner.Load() == nil {
-				attempt(skip)
+			switch {
+			case !ticks.Sleep(ctx, time.Duration(skip)*nextServerAfter) || winner.Load() != nil:
+			case skip < maxNameServers:
+				attempt(skip, addr)
+			case fallback != nil:
+				if known, ok := fallback(); ok {
+					attempt(skip, known)
+				}
 			}
 		})
 	}
-	attempt(0)
+	attempt(0, addr)
 	attempts.Wait()
 	return conn, failure
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // answerWithLoopback answers one query in the format of DNS over TCP. Every name has the address 127.0.0.1.
@@ -35,7 +37,7 @@ func TestSilentNameServersDoNotPreventAConnection(t *testing.T) {
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	for silent := range maxNameServers {
-		c, err := dialByName(t.Context(), "tcp4", "node.test.:"+port, func(skip int) *net.Resolver {
+		c, err := new(lateAnswers).dial(t.Context(), "tcp4", "node.test.:"+port, func(skip int) *net.Resolver {
 			return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				if skip < silent {
 					<-ctx.Done()
@@ -51,6 +53,37 @@ func TestSilentNameServersDoNotPreventAConnection(t *testing.T) {
 		}
 		_ = c.Close()
 	}
+}
+
+// slowResolver answers after two seconds.
+func slowResolver(int) *net.Resolver {
+	return &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		time.AfterFunc(2*time.Second, func() { answerWithLoopback(server) })
+		return client, nil
+	}}
+}
+
+func TestNameServersMayBeSlowerThanEveryCaller(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	var late lateAnswers
+	dial := func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		c, err := late.dial(ctx, "tcp4", "node.test.:"+port, slowResolver)
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	}
+	testenv.Eventually(t, "a connection", func() bool { return dial() == nil })
+	_ = l.Close()
+	testenv.Eventually(t, "an address without a server is forgotten", func() bool { return IsLateName(dial()) })
 }
 
 func TestResolverSkipsTheFirstNameServer(t *testing.T) {

@@ -13,15 +13,16 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// TCP is the network of the operating system.
-type TCP struct{}
+// TCP is the network of the operating system. The zero value is ready. The clients of a server should share one,
+// because it remembers the late answers of name servers.
+type TCP struct{ late lateAnswers }
 
 // Listen implements Network.
-func (TCP) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+func (*TCP) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
 
 // Dial implements Network. Go sets TCP_NODELAY on the connection.
-func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return dialByName(ctx, "tcp", addr, systemResolver)
+func (t *TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return t.late.dial(ctx, "tcp", addr, systemResolver)
 }
 
 // IsUnreachable reports whether err means that a whole machine does not answer. The kernel of a running machine accepts

@@ -83,7 +83,7 @@ func BenchmarkReadIndex(b *testing.B) {
 func newRealCluster(b *testing.B) *cluster {
 	dir := b.TempDir()
 	c := unstarted(b, func(c *Config) {
-		c.Network, c.Dir = rpc.TCP{}, filepath.Join(dir, c.ID)
+		c.Network, c.Dir = new(rpc.TCP), filepath.Join(dir, c.ID)
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaseTimeout = 5*time.Second, 5*time.Second, 5*time.Second
 	})
 	for i := range c.peers {

@@ -80,7 +80,7 @@ func TestStreamWithKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := newStream(rpc.TCP{}, l, raft.ServerAddress(l.Addr().String()), secure)
+		s := newStream(new(rpc.TCP), l, raft.ServerAddress(l.Addr().String()), secure)
 		t.Cleanup(func() { _ = s.Close() })
 		return s
 	}

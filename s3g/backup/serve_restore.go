@@ -197,7 +197,7 @@ func (s *Service) offer(ctx context.Context, address string, trouble func() erro
 // listen answers the reads of datanodes and other gateways. In secure mode only holders of the admin key can connect,
 // and block tokens are not checked.
 func (s *Service) listen(ctx context.Context) (address string, stop func(), err error) {
-	l, err := cmp.Or[rpc.Network](s.cfg.Network, rpc.TCP{}).Listen(s.cfg.Address)
+	l, err := cmp.Or[rpc.Network](s.cfg.Network, new(rpc.TCP)).Listen(s.cfg.Address)
 	if err != nil {
 		return "", nil, fmt.Errorf("mini.backup.address: %w", err)
 	}

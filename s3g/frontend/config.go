@@ -38,7 +38,7 @@ type Config struct {
 // DefaultConfig returns the default settings without those that have a key.
 func DefaultConfig() Config {
 	return Config{
-		Network:           rpc.TCP{},
+		Network:           new(rpc.TCP),
 		Memory:            memory.Ample,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,

@@ -28,20 +28,24 @@ type Connector func(ctx context.Context, oms []string, key []byte) (*client.Clie
 // to om fail after budget without progress.
 func ConnectWithin(budget time.Duration) Connector {
 	return func(ctx context.Context, oms []string, key []byte) (*client.Client, func() error, error) {
-		first, err := probe(ctx, oms)
+		tcp := new(rpc.TCP)
+		first, err := probe(ctx, tcp, oms)
+		for began := time.Now(); rpc.IsLateName(err) && ctx.Err() == nil && time.Since(began) < budget; {
+			first, err = probe(ctx, tcp, oms)
+		}
 		if err != nil {
 			return nil, nil, err
 		}
 		oms = slices.Concat([]string{first},
 			slices.DeleteFunc(slices.Clone(oms), func(a string) bool { return a == first }))
-		network := rpc.ClientOptions{Key: key}
+		network := rpc.ClientOptions{Key: key, Dial: tcp.Dial}
 		om, err := omclient.New(oms, omclient.Options{Budget: budget, RPC: network})
 		if err != nil {
 			return nil, nil, err
 		}
 		cfg := client.DefaultConfig()
 		cfg.OMTimeout = budget
-		datanodes := dnclient.NewPool(dnclient.Options{RPC: rpc.ClientOptions{Key: key, Dial: dialDatanode}})
+		datanodes := dnclient.NewPool(dnclient.Options{RPC: rpc.ClientOptions{Key: key, Dial: datanodeDialer(tcp)}})
 		c := client.New(om, datanodes, cfg)
 		closeAll := func() error { return errors.Join(c.Close(), datanodes.Close(), om.Close()) }
 		return c, closeAll, nil
@@ -53,12 +57,14 @@ type datanodeDialError struct{ error }
 
 func (e datanodeDialError) Unwrap() error { return e.error }
 
-func dialDatanode(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := rpc.TCP{}.Dial(ctx, address)
-	if err != nil {
-		return nil, datanodeDialError{err}
+func datanodeDialer(tcp *rpc.TCP) func(context.Context, string) (net.Conn, error) {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := tcp.Dial(ctx, address)
+		if err != nil {
+			return nil, datanodeDialError{err}
+		}
+		return conn, nil
 	}
-	return conn, nil
 }
 
 // dialTimeout limits the wait for an om that does not accept connections.
@@ -127,7 +133,7 @@ func withPort(host, port string) string {
 
 // probe returns the first of the addresses that accepts a connection. The client itself retries
 // for longer, because an om may be restarting; probe reports a wrong address within seconds.
-func probe(ctx context.Context, oms []string) (string, error) {
+func probe(ctx context.Context, tcp *rpc.TCP, oms []string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	type result struct {
@@ -136,7 +142,7 @@ func probe(ctx context.Context, oms []string) (string, error) {
 	}
 	results := make(chan result, len(oms))
 	for _, address := range oms {
-		go func() { results <- result{address, dialOnce(ctx, address)} }()
+		go func() { results <- result{address, dialOnce(ctx, tcp, address)} }()
 	}
 	var failed []error
 	for range oms {
@@ -157,8 +163,8 @@ func probe(ctx context.Context, oms []string) (string, error) {
 	}
 }
 
-func dialOnce(ctx context.Context, address string) error {
-	c, err := rpc.TCP{}.Dial(ctx, address)
+func dialOnce(ctx context.Context, tcp *rpc.TCP, address string) error {
+	c, err := tcp.Dial(ctx, address)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
 // StoreConfig returns the configuration for calls to a store. If neither --om, nor host, which comes from a URI,
@@ -74,7 +75,7 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 func listens(address string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 	defer cancel()
-	return dialOnce(ctx, address) == nil
+	return dialOnce(ctx, new(rpc.TCP), address) == nil
 }
 
 // choices lists the flag for each store.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
 )
 
 func TestReport(t *testing.T) {
@@ -59,7 +60,7 @@ func TestVerboseShowsCauses(t *testing.T) {
 func TestProbeIsBounded(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_, err := probe(ctx, []string{"127.0.0.1:1", "127.0.0.1:2"})
+	_, err := probe(ctx, new(rpc.TCP), []string{"127.0.0.1:1", "127.0.0.1:2"})
 	if !errors.Is(err, ozerr.Unavailable) || !strings.Contains(err.Error(), "127.0.0.1:1, 127.0.0.1:2") {
 		t.Error(err)
 	}
