@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/bench/ageing"
 	"github.com/mini-ozone/mini-ozone/integration/bench/backup"
+	"github.com/mini-ozone/mini-ozone/integration/bench/capacity"
 	"github.com/mini-ozone/mini-ozone/integration/bench/compare"
 	"github.com/mini-ozone/mini-ozone/integration/bench/erasure"
 	"github.com/mini-ozone/mini-ozone/integration/bench/fill"
@@ -28,6 +29,7 @@ func benchmarks() []benchmark {
 		{"compare", compare.Run, "the speed of several builds, MinIO and SeaweedFS, side by side"},
 		{"overload", overload.Run, "little memory, a full link or a slow disk; needs root"},
 		{"growth", growth.Run, "speed, memory and start time, from ten thousand to a hundred million keys"},
+		{"capacity", capacity.Run, "ten million objects on four folders in 512 MiB; needs root"},
 		{"ageing", ageing.Run, "an hour of churn, in which nothing may grow without a limit"},
 		{"erasure", erasure.Run, "erasure coding beside replicas: space, reads, conversion and rebuilding"},
 		{"fill", fill.Run, "how full one upload makes empty disks, and the bytes written per byte"},

@@ -5,10 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +27,7 @@ type store struct {
 // coldStart starts a store of which nothing is in the page cache, and returns the time until it has answered a GET.
 // Deleted objects have no undo window and a short grace period there; all other settings are the defaults.
 func coldStart(ctx context.Context, bin, dir string) (*store, time.Duration, error) {
-	if err := evict(dir); err != nil {
+	if err := meter.Evict(dir); err != nil {
 		return nil, 0, err
 	}
 	ports, release, err := harness.TakePorts(1)
@@ -48,21 +45,6 @@ func coldStart(ctx context.Context, bin, dir string) (*store, time.Duration, err
 		return nil, 0, errors.Join(err, server.Close())
 	}
 	return &store{server, dir, web}, time.Since(began), nil
-}
-
-// evict removes the files in a directory from the page cache.
-func evict(dir string) error {
-	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
-			return err
-		}
-		f, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		return errors.Join(f.Sync(), dropPages(int(f.Fd())))
-	})
 }
 
 // settle waits until the store has been almost idle for a second, which it is not while om verifies its tables.

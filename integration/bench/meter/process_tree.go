@@ -17,12 +17,18 @@ func ProcessTree(roots ...int) []int {
 	for i := 0; i < len(pids); i++ {
 		lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pids[i])) // the pattern is valid
 		for _, list := range lists {
-			text, _ := os.ReadFile(list) // the thread may have ended
-			for word := range strings.FieldsSeq(string(text)) {
-				pid, _ := strconv.Atoi(word)
-				pids = append(pids, pid)
-			}
+			pids = append(pids, readPIDs(list)...)
 		}
+	}
+	return pids
+}
+
+// readPIDs returns the process ids in a file of the kernel, or none if the file is gone.
+func readPIDs(file string) (pids []int) {
+	text, _ := os.ReadFile(file)
+	for word := range strings.FieldsSeq(string(text)) {
+		pid, _ := strconv.Atoi(word)
+		pids = append(pids, pid)
 	}
 	return pids
 }

@@ -83,11 +83,11 @@ func run(ctx context.Context, rows []row, selected *regexp.Regexp, programs []st
 // measure starts a new store, puts the load of a row on it, and prints one line.
 func measure(ctx context.Context, r row, program string) error {
 	group, err := r.limits.apply()
-	defer group.remove()
+	defer group.Remove()
 	if err != nil {
 		return err
 	}
-	server, err := meter.StartStore(ctx, program, meter.Folders(r.folders), group.prefix()...)
+	server, err := meter.StartStore(ctx, program, meter.Folders(r.folders), group.Prefix()...)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func measure(ctx context.Context, r row, program string) error {
 	took := time.Since(began).Seconds()
 	fmt.Printf("  %s: %d done, %d failed, %.1f/s, %.1f MB/s, longest %v, peak %d MiB, %d killed\n", program, c.done,
 		c.failed, float64(c.done)/took, float64(c.bytes)/took/1e6, c.longest.Round(time.Millisecond), peak(),
-		group.kills())
+		group.Kills())
 	if c.firstError != nil {
 		fmt.Println("    first error:", c.firstError)
 	}

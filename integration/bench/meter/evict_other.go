@@ -1,6 +1,6 @@
 //go:build !linux
 
-package growth
+package meter
 
 import "errors"
 

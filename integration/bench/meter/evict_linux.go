@@ -1,4 +1,4 @@
-package growth
+package meter
 
 import "golang.org/x/sys/unix"
 

@@ -1,0 +1,111 @@
+package capacity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
+	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// store is `ozone server` with default settings in a control group.
+type store struct {
+	*harness.Store
+	group   meter.Cgroup
+	load    *meter.Load
+	objects int
+	results []result
+}
+
+// open starts the store in dir, which may have the objects of an earlier run.
+func open(ctx context.Context, bin, dir string, group meter.Cgroup) (*store, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	server, err := harness.New(harness.Options{Bin: bin, Dir: dir, Folders: filepath.Join(dir, meter.Folders(4))})
+	if err != nil {
+		return nil, err
+	}
+	server.Server.Wrapper = group.Prefix()
+	s := &store{Store: server, group: group, load: meter.NewLoad(server.Endpoint+"/capacity/", clients)}
+	if err = s.Start(ctx); err == nil {
+		err = s.resume(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// resume reads how many objects the store has, or creates the bucket of a new store.
+func (s *store) resume(ctx context.Context) error {
+	text, err := os.ReadFile(s.countFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return s.load.Put(ctx, "", nil)
+	}
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &s.objects)
+	}
+	return err
+}
+
+func (s *store) countFile() string { return filepath.Join(s.Dir, "objects") }
+
+// start returns when the server has answered its first GET.
+func (s *store) start(ctx context.Context) error {
+	if err := s.Start(ctx); err != nil {
+		return err
+	}
+	return s.read(ctx, 0)
+}
+
+func (s *store) processorTime() time.Duration {
+	if !s.Server.Running() {
+		return 0
+	}
+	user, system, _ := meter.ProcessorTime(s.Server.PID()) // a server that has ended fails its step
+	return user + system
+}
+
+// command runs the command line in the control group of the server, as `docker exec` would.
+func (s *store) command(ctx context.Context, args ...string) error {
+	words := append(append(s.group.Prefix(), s.Server.Program, "--om", s.OMAddress), args...)
+	command := exec.CommandContext(ctx, words[0], words[1:]...)
+	command.Env = append(os.Environ(), "OZONE_BACKUP_PASSWORD=the-password-of-a-benchmark")
+	if output, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("ozone %v: %w: %s", args, err, output)
+	}
+	return nil
+}
+
+func (s *store) check(ctx context.Context) error { return s.command(ctx, "admin", "check") }
+
+func (s *store) backUp(ctx context.Context) error {
+	repository := filepath.Join(s.Dir, "backup")
+	return errors.Join(s.command(ctx, "backup", "run", "--new", repository), os.RemoveAll(repository))
+}
+
+// rebuildDisk swaps the first disk for an empty one, and waits until the store is healthy again.
+func (s *store) rebuildDisk(ctx context.Context) error {
+	disk := filepath.Join(s.Dir, "disk1")
+	if err := errors.Join(s.Stop(), os.RemoveAll(disk), os.Mkdir(disk, 0o755), s.start(ctx)); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Hour)
+	defer cancel()
+	var err error
+	for range ticks.Every(ctx, 5*time.Second) {
+		if err = s.command(ctx, "admin", "status", "--check"); err == nil {
+			return s.readSample(ctx)
+		}
+	}
+	return errors.Join(ctx.Err(), err)
+}
