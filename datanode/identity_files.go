@@ -27,15 +27,18 @@ var copiedFiles = [...]string{versionFile, nodeFile, clusterFile}
 
 // ClusterOf returns the id of the cluster to which the datanode in a directory on this machine belongs, "" if there is
 // none yet.
-func ClusterOf(dir string) (string, error) {
-	id := &identity{fs: vfs.Disk{}}
-	return id.read(dir, clusterFile)
-}
+func ClusterOf(dir string) (string, error) { return peek(dir, clusterFile) }
 
 // IDOf returns the id of the datanode in a directory on this machine, "" if there is none yet.
-func IDOf(dir string) (string, error) {
+func IDOf(dir string) (string, error) { return peek(dir, nodeFile) }
+
+// peek returns the content of an id file without restoring the file, because the directory may be another server's.
+func peek(dir, name string) (string, error) {
 	id := &identity{fs: vfs.Disk{}}
-	return id.read(dir, nodeFile)
+	if saved := id.readCopy(dir, name); saved != "" {
+		return saved, nil
+	}
+	return id.read(dir, name)
 }
 
 // read returns the trimmed content of an id file, "" if neither it nor its copy exists. A file that

@@ -1,6 +1,6 @@
 // A copy of a store has the replication targets of its original, and often its backup settings. So a test with the copy
-// would change the replicas and the backup of the original. A copy is recognised at its first start, if the original is
-// still at the path that the copy remembers. A file keeps that finding until the operator deletes the file.
+// would change the replicas and the backup of the original. A store that starts at a new path therefore counts as a copy,
+// unless it can see that it has left its former path. A file keeps that finding until the operator deletes the file.
 
 package standalone
 
@@ -36,30 +36,34 @@ func (c *Cluster) noteCopy(dir string) error {
 	return nil
 }
 
-// findOriginal returns the former path of a datanode's directory if another directory of the same datanode is there.
+// findOriginal returns the former path of a datanode's directory, or "" if the datanode has certainly left that path.
 func findOriginal(dir string) string {
 	former := datanode.LastPathOf(dir)
 	if former == "" || former == dir {
 		return ""
 	}
-	found := make(chan bool, 1)
-	go func() { found <- areTwins(dir, former) }() // it may hang like any use of a disk
+	answer := make(chan bool, 1)
+	go func() { answer <- hasLeft(dir, former) }() // it may hang like any use of a disk
 	select {
-	case isTwin := <-found:
-		if isTwin {
-			return former
+	case hasMoved := <-answer:
+		if hasMoved {
+			return ""
 		}
 	case <-time.After(originalWait):
 	}
-	return ""
+	return former
 }
 
-func areTwins(a, b string) bool {
-	idOfA, _ := datanode.IDOf(a) // after an error, the id is ""
-	idOfB, _ := datanode.IDOf(b)
-	folderA, errA := os.Stat(a)
-	folderB, errB := os.Stat(b)
-	return idOfA != "" && idOfA == idOfB && errA == nil && errB == nil && !os.SameFile(folderA, folderB)
+// hasLeft reports whether the former path is seen to have no second directory of the datanode in dir.
+func hasLeft(dir, former string) bool {
+	here, errHere := os.Stat(dir)
+	there, errThere := os.Stat(former)
+	if errHere == nil && errThere == nil && os.SameFile(here, there) {
+		return true
+	}
+	own, _ := datanode.IDOf(dir) // the datanode reports an unreadable id when it starts
+	other, err := datanode.IDOf(former)
+	return err == nil && (other == "" || other != own)
 }
 
 // isolateCopy turns off the backup and the replication if the store is a copy, and has the status say so.
@@ -73,8 +77,9 @@ func (c *Cluster) isolateCopy(cfg *s3g.Config) {
 	}
 	slices.Sort(notes)
 	problem := client.Problem{
-		Kind: "store-is-a-copy", Title: "This store is a copy", Items: notes,
-		Meaning: "To spare its original, it makes no backups and replicates nothing.",
+		Kind: "store-is-a-copy", Title: "This store counts as a copy", Items: notes,
+		Meaning: "At its first start here, its former folders still had the store, or could not be read. " +
+			"To spare the original, this store makes no backups and replicates nothing.",
 		Action:  "If this store replaces the original for good, delete these files, and restart the server.",
 	}
 	c.opts.Log.Warn().Strs("files", notes).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)

@@ -281,3 +281,23 @@ func TestAllMachinesGetSSDsAtOnce(t *testing.T) {
 		a.wantAllObjects()
 	})
 }
+
+func TestFourDisksShrinkToAMirror(t *testing.T) {
+	testenv.Slow(t)
+	withOperator(t, []int{4}, func(o *careless) {
+		m := o.machines["node1"]
+		for _, folder := range m.folders[2:] {
+			o.must(o.changeDisks(m.name, "", folder))
+		}
+		o.putRight()
+		o.whileOff(m.name, func() {
+			o.pull(m.folders[2])
+			o.pull(m.folders[3])
+			m.folders = m.folders[:2]
+		})
+		o.putRight()
+		o.pull(m.folders[0])
+		o.lookAway(time.Minute)
+		o.wantAllObjects()
+	})
+}

@@ -91,7 +91,7 @@ func (s *survey) layout(scheme ompb.Scheme) layout {
 	l.exposure = fleet.ShardExposure(fleet.BestDomains(s.targets, scheme), scheme.Parity)
 	l.tolerance = fleet.ToleranceOf(fleet.BestDomains(s.cluster, scheme), scheme.Parity)
 	if scheme.Shards() == 0 {
-		l.room = s.roomOn(s.targets, func(nodes []fleet.Candidate) bool { return len(nodes) >= 3 })
+		l.room = s.roomOn(s.targets, func(nodes []fleet.Candidate) bool { return len(nodes) >= s.view.Copies(3) })
 	} else {
 		l.room = s.roomOn(s.targets, func(nodes []fleet.Candidate) bool {
 			return l.allows(fleet.BestDomains(nodes, scheme), scheme)

@@ -20,8 +20,9 @@ func (s *Set) checkMoved(ctx context.Context, labelled []*Disk, added []string) 
 	if i < 0 {
 		return added, nil
 	}
-	unnamed := s.otherDisksAt(ctx, added, func(string) bool { return true })
-	unnamed = append(unnamed, s.otherDisksAt(ctx, s.earlierPaths(labelled), s.isMissingFrom(labelled))...)
+	unnamed, _ := s.otherDisksAt(ctx, added, func(string) bool { return true }) // unreadable disks count as lost
+	displaced, _ := s.otherDisksAt(ctx, s.earlierPaths(labelled), s.isMissingFrom(labelled))
+	unnamed = append(unnamed, displaced...)
 	if len(unnamed) > 0 {
 		return nil, ozerr.New(ozerr.InvalidRequest, "%s was at %s before, and its store also has disks that the "+
 			"command line does not name: %s. Nothing was changed. If this is a copy of the store, copy those "+
@@ -71,7 +72,8 @@ func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
 	hasStayed := slices.ContainsFunc(labelled, func(d *Disk) bool { return s.earlierPath(d, d.label.state) == "" })
 	isMissing := s.isMissingFrom(labelled)
 	isTwin := func(id string) bool { return !isMissing(id) }
-	twins := strings.Join(s.otherDisksAt(ctx, s.earlierPaths(labelled), isTwin), " ")
+	found, unreadable := s.otherDisksAt(ctx, s.earlierPaths(labelled), isTwin)
+	twins := strings.Join(append(found, unreadable...), " ")
 	if twins != "" && hasStayed {
 		return ozerr.New(ozerr.InvalidRequest, "the command line mixes the folders of a store with those of its "+
 			"copy. Nothing was changed. Name the folders of only one of the two. Only if the named folders replace "+
@@ -88,8 +90,8 @@ func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
 }
 
 // otherDisksAt returns the paths that have a matching disk of this store, and are no second name of an examined folder.
-// It only reads, and skips a path that hangs.
-func (s *Set) otherDisksAt(ctx context.Context, paths []string, matches func(id string) bool) (found []string) {
+// It also returns the paths whose label cannot be read, or that hang. It only reads.
+func (s *Set) otherDisksAt(ctx context.Context, paths []string, matches func(string) bool) (found, unreadable []string) {
 	var folders []*Disk
 	for _, path := range paths {
 		folders = append(folders, Folder(path))
@@ -105,10 +107,13 @@ func (s *Set) otherDisksAt(ctx context.Context, paths []string, matches func(id 
 	for _, o := range each(ctx, s.o.patience, false, folders, isOtherDisk) {
 		if o.value && matches(o.label.Disk) {
 			found = append(found, o.Path)
+		} else if !o.value && o.err != nil {
+			unreadable = append(unreadable, o.Path)
 		}
 	}
 	slices.Sort(found)
-	return found
+	slices.Sort(unreadable)
+	return found, unreadable
 }
 
 // hasTablesDir reports whether Options.TablesDir has metadata, or may have some once its disk is mounted or answers.

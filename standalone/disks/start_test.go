@@ -347,6 +347,10 @@ func TestCopyDoesNotShareTheTablesOfItsOriginal(t *testing.T) {
 	copied.o.TablesDir, copied.records = t.TempDir(), slices.Clone(s.records)
 	s.must(os.Mkdir(filepath.Join(copied.o.TablesDir, "tables-original"), 0o700))
 	copied.refuses("may also use " + copied.o.TablesDir)
+	for _, path := range s.o.Paths { // nobody can read through a link that points to itself
+		s.must(os.RemoveAll(path), os.Symlink(path, path))
+	}
+	copied.refuses("may also use " + copied.o.TablesDir)
 	copied.o.TablesDir = t.TempDir()
 	copied.starts()
 }

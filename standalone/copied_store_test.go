@@ -1,0 +1,55 @@
+package standalone
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/standalone/disks"
+)
+
+// copiedStore returns the folders of a stopped store and of its copy, which has never run.
+func copiedStore(t *testing.T) (original, copied string) {
+	original, copied = filepath.Join(t.TempDir(), "original"), t.TempDir()
+	c, err := Start(t.Context(), Options{DataDir: original})
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := datanodeName(1)
+	err = errors.Join(c.Close(), os.CopyFS(filepath.Join(copied, node), os.DirFS(filepath.Join(original, node))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return original, copied
+}
+
+func countsAsCopy(t *testing.T, folder string) bool {
+	if err := new(Cluster).noteCopy(filepath.Join(folder, datanodeName(1))); err != nil {
+		t.Fatal(err)
+	}
+	_, err := os.Stat(filepath.Join(folder, disks.CopyFile))
+	return err == nil
+}
+
+func TestStoreHasMovedOnlyIfItsFormerPathIsSeenToBeEmpty(t *testing.T) {
+	original, copied := copiedStore(t)
+	if err := os.RemoveAll(original); err != nil || countsAsCopy(t, copied) {
+		t.Fatal("a store that has moved counts as a copy:", err)
+	}
+	// Not even root can read through a link that points to itself.
+	if err := os.Symlink(original, original); err != nil || !countsAsCopy(t, copied) {
+		t.Fatal("a store whose former path is unreadable counts as moved:", err)
+	}
+}
+
+func TestCopyDoesNotRepairItsOriginal(t *testing.T) {
+	original, copied := copiedStore(t)
+	id := filepath.Join(original, datanodeName(1), "datanode.id")
+	if err := os.Remove(id); err != nil || !countsAsCopy(t, copied) {
+		t.Fatal("the copy was not recognised:", err)
+	}
+	if _, err := os.Stat(id); err == nil {
+		t.Error("the copy has written to its original")
+	}
+}
