@@ -80,7 +80,7 @@ func (c *Cluster) isolateCopy(cfg *s3g.Config) {
 		Kind: "store-is-a-copy", Title: "This store counts as a copy", Items: notes,
 		Meaning: "At its first start here, its former folders still had the store, or could not be read. " +
 			"To spare the original, this store makes no backups and replicates nothing.",
-		Action:  "If this store replaces the original for good, delete these files, and restart the server.",
+		Action: "If this store replaces the original for good, delete these files, and restart the server.",
 	}
 	c.opts.Log.Warn().Strs("files", notes).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)
 	hasBackup := cfg.Backup.To != ""

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
@@ -51,5 +52,19 @@ func TestCopyDoesNotRepairItsOriginal(t *testing.T) {
 	}
 	if _, err := os.Stat(id); err == nil {
 		t.Error("the copy has written to its original")
+	}
+}
+
+func TestFolderWithoutItsMetadataGetsAdvice(t *testing.T) {
+	folder, _ := copiedStore(t)
+	if err := os.RemoveAll(filepath.Join(folder, "om")); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Start(t.Context(), Options{DataDir: folder})
+	if err == nil || !strings.Contains(err.Error(), "ozone admin om restore") {
+		t.Error("the start gives no advice:", err)
+	}
+	if _, err := os.Stat(filepath.Join(folder, "om")); err == nil {
+		t.Error("the start has made new metadata")
 	}
 }

@@ -116,6 +116,7 @@ func RunOM(environ []string, out, errout io.Writer) int {
 		stop()
 	}()
 	program, dir := om.Program(), ""
+	var failure error
 	program.MemoryShare = memory.Budget.OM
 	program.Open = func(_ context.Context, c *conf.Config, traces trace.TracerProvider,
 		log zerolog.Logger) (daemon.Service, error) {
@@ -131,10 +132,12 @@ func RunOM(environ []string, out, errout io.Writer) int {
 		if err != nil {
 			return nil, err
 		}
-		return OpenOM(cfg, links, log)
+		server, err := OpenOM(cfg, links, log)
+		failure = err
+		return server, err
 	}
 	code := program.Run(ctx, nil, environ, out, errout)
-	if ctx.Err() == nil && raftnode.Refused(dir) {
+	if ctx.Err() == nil && raftnode.Refused(dir, failure) {
 		return exitRefused
 	}
 	return code

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
@@ -45,7 +46,8 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 	if err := f.lockFolder(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), c.checkSSEKey(f.has)); err != nil {
+	err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), f.checkHasMetadata(), c.checkSSEKey(f.has))
+	if err != nil {
 		return err
 	}
 	if err := f.recoverKeyFiles(); err != nil {
@@ -136,6 +138,17 @@ func (f *oneFolder) checkAlone() error {
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s belongs to a store on several disks; "+
 		"name the folders of all of them, also of those that are lost", f.c.DataDir())
+}
+
+// checkHasMetadata returns an error if the folder has data but no om, which would begin another store.
+func (f *oneFolder) checkHasMetadata() error {
+	dir := f.c.DataDir()
+	if cluster, _ := datanode.ClusterOf(filepath.Join(dir, datanodeName(1))); cluster == "" || f.has("om") {
+		return nil // the datanode reports an unreadable id
+	}
+	return ozerr.New(ozerr.InvalidRequest, "%s has objects, but their metadata in %[1]s/om is missing. Nothing was "+
+		"changed. If the folder is a copy, complete the copy. If the metadata is lost, run: "+
+		"ozone admin om restore %[1]s/datanode-1/om-backup --to %[1]s/om", dir)
 }
 
 // has reports whether the folder has a file.

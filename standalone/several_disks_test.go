@@ -289,15 +289,19 @@ func TestJournalOlderThanTheTables(t *testing.T) {
 	m.restart(func() { m.must(os.CopyFS(snapshot, os.DirFS(root))) })
 	m.put()
 	m.must(m.Close())
-	for _, name := range []string{"disk1/journal", "disk2/journal"} {
-		m.must(os.RemoveAll(filepath.Join(root, name)),
-			os.Rename(filepath.Join(snapshot, name), filepath.Join(root, name)))
+	swapJournals := func() {
+		for _, name := range []string{"disk1/journal", "disk2/journal"} {
+			inUse, other := filepath.Join(root, name), filepath.Join(snapshot, name)
+			m.must(os.Rename(inUse, other+".next"), os.Rename(other, inUse), os.Rename(other+".next", other))
+		}
 	}
+	swapJournals()
 	for range 2 {
 		if _, err := Start(t.Context(), m.o); !strings.Contains(fmt.Sprint(err), "the journal ends at entry") {
 			t.Fatal(err)
 		}
 	}
+	m.restart(swapJournals) // the advice is to mount the newer disks
 }
 
 func TestTwoDisks(t *testing.T) {

@@ -177,11 +177,15 @@ func (o *careless) insertNewDisk(folder string) {
 
 // leaveOff switches one of three machines off for longer than the store waits before it rebuilds lost data.
 func (o *careless) leaveOff(m *machine, _ string) bool {
-	if !o.isCluster() || len(o.readMessages()) > 0 || !o.mayStop(m, m.name) {
+	if !o.isCluster() || len(o.readMessages()) > 0 {
 		return false
 	}
 	const large = 8 << 20
 	o.ok(o.root, "PUT /bucket/large", recipe{size: large}.content())
+	// A gateway avoids a disk for a while after a failure, so this upload may lack a copy, which must then be made.
+	if len(o.readMessages()) > 0 || !o.mayStop(m, m.name) {
+		return false
+	}
 	o.switchOff(m.name)
 	before := o.usedBytes()
 	o.lookAway(4 * time.Minute)

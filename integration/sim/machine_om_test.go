@@ -45,7 +45,7 @@ func (b *boot) launchOM(settings *conf.Config, links int, log zerolog.Logger) (s
 	b.om.Store(p)
 	b.oms.Go(func() {
 		err := p.run(running, cfg, log)
-		if raftnode.Refused(cfg.Dir) {
+		if raftnode.Refused(cfg.Dir, err) {
 			err = fmt.Errorf("%w: %w", standalone.ErrMetadataRefused, err)
 		}
 		p.die(err)

@@ -301,3 +301,38 @@ func TestFourDisksShrinkToAMirror(t *testing.T) {
 		o.wantAllObjects()
 	})
 }
+
+// The om of the test has the latest term, so it wins an election against any one of the real oms.
+func TestMachineOfATestCopyDoesNotOustTheOriginals(t *testing.T) {
+	testenv.Slow(t)
+	withMachines(t, []int{1, 1, 1}, func(a *assembly) {
+		forEachDisk := func(do func(folder string)) {
+			a.stopAll()
+			for _, m := range a.machines {
+				do(m.folders[0])
+			}
+		}
+		a.moveIn()
+		forEachDisk(func(folder string) { a.cloneDisk(folder, folder+".test") })
+		a.switchAllOn()
+		a.write()
+		forEachDisk(func(folder string) { a.unmount(folder); a.moveDisk(folder+".test", folder) })
+		a.switchAllOn()
+		for range 50 {
+			a.ok(a.root, "PUT /bucket/test", "")
+		}
+		forEachDisk(func(folder string) {
+			if folder != a.machines["node3"].folders[0] {
+				a.moveDisk(folder, folder+".test")
+				a.mount(folder)
+			}
+		})
+		for _, name := range []string{"node3", "node1", "node2"} {
+			a.start(name)
+			time.Sleep(30 * time.Second)
+		}
+		a.cutPower(a.machineNames()...)
+		a.switchOnMachines("node1", "node2")
+		a.wantAllObjects()
+	})
+}

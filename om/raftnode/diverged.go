@@ -69,10 +69,11 @@ func (n *Node) supersededBy() uint64 {
 	return later
 }
 
-// Refused reports whether the state in dir must not be used until it is recovered, see Node.Refuse.
-func Refused(dir string) bool {
+// Refused reports whether the state in dir must neither be used nor be rebuilt elsewhere, see Node.Refuse. failure is
+// the error of Open, if any.
+func Refused(dir string, failure error) bool {
 	_, err := os.Stat(filepath.Join(dir, refusedFile))
-	return err == nil
+	return err == nil || errors.Is(failure, errAheadOfJournal)
 }
 
 // refused returns the reason why an earlier process has found that this state must not be used.
@@ -89,7 +90,11 @@ func (n *Node) refused() error {
 }
 
 // contradicts reports whether a request of the leader shows that its log contains entries that differ from
-// those this node has applied. If so, it answers the request with an error, and the node must exit.
+// those this node has applied. If so, it answers the request with an error.
+//
+// Invariant: the node gives its state up only if a majority has accepted the leader's log without this node. Votes do
+// not show that: one machine of a test copy can win them, because a candidate names only its last entry. A leader that
+// has committed nothing since its start has no such majority yet.
 func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 	why := t.node.compareLogs(rpc.Command)
 	if why == "" {
@@ -99,6 +104,12 @@ func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
 	}
 	rpc.Respond(nil, fmt.Errorf("%w (%s)", ErrDiverged, why))
+	if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex == 0 {
+		t.node.log.Error().Str("difference", why).Msgf("%s and %s are from different times or copies of the store. "+
+			"Nothing was changed. Stop the one that is from a snapshot or a test, and restart the other metadata "+
+			"servers", r.ID, t.node.cfg.ID)
+		return true
+	}
 	t.node.Diverge(wentBack + ": " + why)
 	return true
 }

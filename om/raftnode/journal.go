@@ -93,6 +93,9 @@ func (noFile) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
 func (noFile) Sync() error                            { return nil }
 func (noFile) Close() error                           { return nil }
 
+// errAheadOfJournal leaves no note in the directory, because the right disks may be mounted at the next start.
+var errAheadOfJournal = errors.New("the metadata database is ahead of the journal")
+
 // openJournal brings the table to the end of the journal, and lets raft begin there with this node as the only member.
 func (n *Node) openJournal() (m storedState, err error) {
 	base, last, err := n.cfg.Journal.Bounds()
@@ -103,9 +106,9 @@ func (n *Node) openJournal() (m storedState, err error) {
 		return m, err
 	}
 	if newest := n.fsm.db.Newest(); newest > last {
-		err := fmt.Errorf("the journal ends at entry %d, but the metadata database in %s has rows of entry %d; "+
-			"if the disks were put back to an earlier time on purpose, delete that folder", last, n.cfg.Dir, newest)
-		return m, errors.Join(err, n.Refuse(err))
+		return m, fmt.Errorf("%w: the journal ends at entry %d, but the database in %s has rows of entry %d; "+
+			"if the disks were put back to an earlier time on purpose, delete that folder",
+			errAheadOfJournal, last, n.cfg.Dir, newest)
 	}
 	appliedBefore := n.fsm.applied.get()
 	term, err := n.replayJournal(last)

@@ -40,7 +40,8 @@ func unreachableOMs(f *Facts) *ompb.Problem {
 		meaning = "Only one metadata server has the metadata. The cluster stops if it fails."
 	}
 	return warning("oms-down", plural(len(down), "metadata server")+" down", meaning,
-		"Start every metadata server again. One with an empty directory copies the metadata from the others.", down)
+		"Start every metadata server again. If its machine runs, its log says what is wrong. "+
+			"One with an empty directory copies the metadata from the others.", down)
 }
 
 func foreignOMs(f *Facts) *ompb.Problem {
@@ -90,6 +91,8 @@ func metadataCopies(f *Facts) *ompb.Problem {
 			small++
 			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free, even when empty", name,
 				humanize.IBytes(ombackup.MinRoom)))
+		case !n.HasDisk(0):
+			lacking = append(lacking, name+": it has reported no working disk")
 		case !n.HasDisk(ombackup.MinRoom):
 			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free", name, humanize.IBytes(ombackup.MinRoom)))
 		case n.OldBackup > 0:

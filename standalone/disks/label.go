@@ -29,7 +29,9 @@ type state struct {
 	Store string
 	version
 	// Stamp is random, and tells the states of a store and its clone apart if their versions are equal.
-	Stamp   string `json:",omitempty"`
+	Stamp string `json:",omitempty"`
+	// Earlier has the stamps of the latest states from which this state descends, oldest first.
+	Earlier []stamped `json:",omitempty"`
 	Members []Member
 	Former  []Former `json:",omitempty"` // the disks that have left most recently, limited to Most entries
 	// Before holds the ids of the previous voters while a membership change is in progress.

@@ -153,6 +153,9 @@ func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
 	if slices.ContainsFunc(s.all(), func(o *Disk) bool { return o.ID() == d.label.Disk && o.Ended() == nil }) {
 		return errClone
 	}
+	if s.auth.state.hasForkedFrom(d.label) {
+		return errDiverged
+	}
 	s.auth.meet(d.label)
 	return nil
 }

@@ -7,6 +7,28 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
+// rememberedStates is how many earlier states a label knows. Each start and each change of the disks makes a state.
+const rememberedStates = 100
+
+// stamped identifies a state.
+type stamped struct {
+	version
+	Stamp string
+}
+
+// ancestry returns the value of Earlier for the successor of a state.
+func (s state) ancestry() []stamped {
+	return slices.Concat(s.Earlier[max(0, len(s.Earlier)+1-rememberedStates):], []stamped{{s.version, s.Stamp}})
+}
+
+// hasForkedFrom reports whether a label belongs to another copy of the store. One store never uses a version twice,
+// even after a crash, because it reserves the version first. Labels of earlier releases have no stamp.
+func (s state) hasForkedFrom(l label) bool {
+	return !s.hasLeftJournal() && slices.ContainsFunc(s.ancestry(), func(own stamped) bool {
+		return own.version == l.version && own.Stamp != l.Stamp && own.Stamp != "" && l.Stamp != ""
+	})
+}
+
 // checkOneHistory refuses disks of a store together with disks of a clone that has run at the same paths. The newest
 // label may be that of the clone, whose journal would then replace the real one.
 //
@@ -18,7 +40,7 @@ func (s *Set) checkOneHistory(members []*Disk) error {
 	hasForked := false
 	for _, d := range members {
 		switch {
-		case d.label.version == now.version && d.label.Stamp != now.Stamp:
+		case now.hasForkedFrom(d.label):
 			others, hasForked = append(others, d.Path), true
 		case d.label.Reserved >= now.Generation:
 			newest = append(newest, d.Path)

@@ -45,6 +45,26 @@ func TestDiskOfACloneDoesNotOutvoteTheOriginal(t *testing.T) {
 	}
 }
 
+// To a disk of the original, such a clone looks like its own store, which has gone on without that disk.
+func TestCloneThatHasLostADiskDoesNotOutvoteTheOriginal(t *testing.T) {
+	s, clone := newShelf(t, 3), emptyShelf(t, 2)
+	s.stop()
+	s.must(os.CopyFS(clone.path(1), os.DirFS(s.path(1))), os.CopyFS(clone.path(2), os.DirFS(s.path(2))))
+	clone.records = slices.Clone(s.records)
+	for range 5 {
+		clone.starts()
+	}
+	clone.stop()
+	s.starts()
+	s.append(1, 20)
+	s.stop()
+	s.must(os.RemoveAll(clone.path(2)), os.RemoveAll(s.path(1)), os.Rename(clone.path(1), s.path(1)))
+	s.only(1, 3)
+	s.refuses("different times or copies")
+	s.only(2, 3)
+	s.starts()
+}
+
 func TestDiskOfACloneDoesNotJoinTheRunningOriginal(t *testing.T) {
 	s, clone := shelfWithDiskOfAClone(t, 5)
 	s.only(2, 3)

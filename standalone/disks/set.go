@@ -201,7 +201,7 @@ func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	case !s.auth.propose(&next):
 		return errTooFew
 	}
-	next.Stamp = newID()
+	next.Stamp, next.Earlier = newID(), s.auth.state.ancestry()
 	late := s.slowDiskLeft(next)
 	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d == late })
 	if err := s.writeLabels(ctx, disks, func(l *label) { l.Reserved = next.Generation }); err != nil {
