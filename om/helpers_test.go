@@ -60,7 +60,7 @@ func testConfig(t testing.TB, dir string) (Config, *clock) {
 	c.Blocks.AllocateWait, c.TaskInterval, c.Blocks.DeleteInterval, c.Blocks.DeleteGrace = 50*time.Millisecond, 5*time.Millisecond, 5*time.Millisecond, 0
 	c.Events.Pace = 5 * time.Millisecond
 	c.Blocks.ContainerSize, c.Blocks.BlockSize, c.Placement.StaleAfter = 1000, 100, time.Millisecond
-	c.Now, c.DatanodeWait, c.Raft.Network = clk.now, 0, withoutDatanodes{}
+	c.Now, c.DatanodeWait, c.Raft.Network = clk.now, 0, new(withoutDatanodes)
 	c.History.Window = 0 // most tests expect that a deletion frees blocks
 	c.Raft.SegmentBytes, c.Raft.MemTableSize = 4<<20, 4<<20
 	c.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
@@ -222,7 +222,7 @@ func containerInfo(t testing.TB, s *Server, id uint64) *ompb.ContainerInfo {
 // withoutDatanodes is a network that does not look up the made-up names of datanodes.
 type withoutDatanodes struct{ rpc.TCP }
 
-func (n withoutDatanodes) Dial(ctx context.Context, address string) (net.Conn, error) {
+func (n *withoutDatanodes) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if strings.HasSuffix(address, ":9859") {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}

@@ -1,5 +1,5 @@
 // A copy of a store has the replication targets of its original, and often its backup settings. So a test with the copy
-// would change the replicas and the backup of the original. A store that starts at a new path therefore counts as a copy,
+// would change the replicas and the backup of the original. A store that starts at a new path counts as a copy,
 // unless it can see that it has left its former path. A file keeps that finding until the operator deletes the file.
 
 package standalone

@@ -91,7 +91,8 @@ func (s *Set) checkUnmixed(ctx context.Context, labelled []*Disk) error {
 
 // otherDisksAt returns the paths that have a matching disk of this store, and are no second name of an examined folder.
 // It also returns the paths whose label cannot be read, or that hang. It only reads.
-func (s *Set) otherDisksAt(ctx context.Context, paths []string, matches func(string) bool) (found, unreadable []string) {
+func (s *Set) otherDisksAt(ctx context.Context, paths []string,
+	matches func(id string) bool) (found, unreadable []string) {
 	var folders []*Disk
 	for _, path := range paths {
 		folders = append(folders, Folder(path))
