@@ -56,9 +56,14 @@ func newLink(s *Server, om OM) *link {
 // beatSoon requests a heartbeat before the end of the interval.
 func (l *link) beatSoon() { signal(l.wake) }
 
+// maxDone bounds the finished orders that are kept for an om that does not answer. om repeats those that it misses.
+const maxDone = 8 * maxOrders
+
 func (l *link) acknowledge(order uint64) {
 	l.mu.Lock()
-	l.doneOrders = append(l.doneOrders, order)
+	if len(l.doneOrders) < maxDone {
+		l.doneOrders = append(l.doneOrders, order)
+	}
 	l.mu.Unlock()
 	l.beatSoon()
 }

@@ -108,3 +108,13 @@ func TestTheLatestProgressOnAnyDiskCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestAcknowledgementsForAnAbsentOMAreBounded(t *testing.T) {
+	l := newLink(nil, nil)
+	for order := range uint64(100 * maxOrders) {
+		l.acknowledge(order)
+	}
+	if n := len(l.doneOrders); n > 10*maxOrders {
+		t.Errorf("%d acknowledgements wait", n)
+	}
+}
