@@ -125,6 +125,7 @@ func (c *container) finishClose(ctx context.Context) error {
 	if c.state == dnpb.ContainerState_CLOSING {
 		c.state = dnpb.ContainerState_CLOSED
 	}
+	c.pending, c.cached = map[uint64]*pending{}, cachedWrites{} // only writers need them, and a map never shrinks
 	c.mu.Unlock()
 	c.stateChanged()
 	return nil

@@ -160,6 +160,9 @@ func (c *container) publish() (n int) {
 		n++
 	}
 	c.committing = c.committing[n:]
+	if len(c.committing) == 0 {
+		c.committing = nil // frees the array, which can have a place for each block of a new log
+	}
 	if n > 0 {
 		c.markChanged()
 	}
