@@ -13,8 +13,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// checkpoint makes the whole log durable and writes the index file. The rows of a closed container then leave the
-// memory. The caller holds appendLock.
+// checkpoint makes the whole log durable and writes the index file. The rows then leave the memory. The
+// caller holds appendLock.
 func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) error {
 	if err := c.syncAll(ctx); err != nil {
 		return err
@@ -58,9 +58,6 @@ func (c *container) useCheckpoint(cp checkpoint, file []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.checkpointed = cp.covered
-	if cp.state != dnpb.ContainerState_CLOSED {
-		return
-	}
 	if len(stored.pages) == 1 { // the reads of a few large blocks need no further seek
 		c.pages.Add(pageKey{stored, 0}, parseRows(nil, file[indexHeader:]))
 	}
@@ -73,15 +70,21 @@ func (c *container) useCheckpoint(cp checkpoint, file []byte) {
 	c.index.rows, c.index.stored = inQuarantine, stored
 }
 
-// saveChangedRows writes the checkpoint of a closed container again if its rows in memory take nearly a byte for each
-// block, or if the file has failed. The caller holds appendLock.
+// canCheckpoint reports whether the container is healthy and has no unfinished blocks, which a checkpoint cannot hold.
+// c.mu is held.
+func (c *container) canCheckpoint() bool {
+	isIdle := c.state == dnpb.ContainerState_OPEN && len(c.pending) == 0
+	return (isIdle || c.state == dnpb.ContainerState_CLOSED) && c.writeErr == nil && !c.stopped
+}
+
+// saveChangedRows writes the checkpoint again if the file has failed, or if a closed container has many rows in memory.
+// The caller holds appendLock.
 func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
-	const share, fewest, retryAfter = 32, 32, time.Minute
+	const retryAfter = time.Minute
 	c.mu.RLock()
-	x := &c.index
-	isDue := len(x.rows)-len(x.quarantined) > max(x.length()/share, fewest) ||
-		(x.stored != nil && x.stored.hasFailed.Load())
-	isDue = isDue && c.state == dnpb.ContainerState_CLOSED
+	x, state := &c.index, c.state
+	hasFailed := x.stored != nil && x.stored.hasFailed.Load()
+	isDue := c.canCheckpoint() && (hasFailed || (state == dnpb.ContainerState_CLOSED && x.hasManyChanges()))
 	c.mu.RUnlock()
 	if !isDue || c.disk.usable() != nil || now.Sub(c.checkpointFailed) < retryAfter {
 		return nil
@@ -89,7 +92,7 @@ func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	if end, ok := ctx.Deadline(); ok && time.Until(end) < maintainTimeout*3/4 {
 		return nil // the rest of this round belongs to the open containers
 	}
-	err := c.checkpoint(ctx, dnpb.ContainerState_CLOSED)
+	err := c.checkpoint(ctx, state)
 	if err != nil {
 		c.checkpointFailed = now
 	}
@@ -111,23 +114,17 @@ func (c *container) readCheckpoint(visit pageVisitor) (checkpoint, error) {
 
 // loadCheckpoint returns the checkpoint and its index, if the checkpoint belongs to this log.
 func (c *container) loadCheckpoint() (checkpoint, index, error) {
-	x, stored := index{pieces: c.name.Shard != 0}, &storedIndex{}
+	x := index{pieces: c.name.Shard != 0, stored: &storedIndex{}}
 	var rows []row
-	cp, err := c.readCheckpoint(func(header checkpoint, page []byte) {
+	cp, err := c.readCheckpoint(func(page []byte) {
 		rows = parseRows(rows[:0], page)
 		x.countAll(rows)
-		if header.state == dnpb.ContainerState_CLOSED {
-			stored.add(page)
-		} else {
-			x.rows = append(x.rows, rows...)
-		}
+		x.stored.add(page)
 	})
 	if err == nil && (cp.Container != c.id || cp.Salt != c.salt) {
 		err = fmt.Errorf("%w: checkpoint of another log", format.ErrInvalid)
 	}
-	if cp.state == dnpb.ContainerState_CLOSED {
-		x.stored, stored.covered = stored, cp.covered
-	}
+	x.stored.covered = cp.covered
 	return cp, x, err
 }
 
@@ -141,8 +138,7 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 	c.mu.RLock()
 	state := c.state
 	closed := state == dnpb.ContainerState_CLOSED
-	idle := state == dnpb.ContainerState_OPEN && len(c.pending) == 0 // a checkpoint has no unfinished blocks
-	fine := (closed || idle) && c.writeErr == nil && !c.stopped
+	fine := c.canCheckpoint()
 	c.mu.RUnlock()
 	if !fine {
 		return false, nil

@@ -60,7 +60,7 @@ func parseRows(rows []row, b []byte) []row {
 }
 
 // pageVisitor gets a page of a checkpoint, which is valid during the call, and is not verified yet.
-type pageVisitor func(header checkpoint, page []byte)
+type pageVisitor func(page []byte)
 
 // scanCheckpoint reads and verifies a file of size bytes, with little memory.
 func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, error) {
@@ -89,7 +89,7 @@ func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, e
 			isSorted, last = isSorted && last <= le.Uint64(r), le.Uint64(r)
 		}
 		for page := range slices.Chunk(buf, pageBytes) {
-			visit(c, page)
+			visit(page)
 		}
 	}
 	err := checkpointPreamble.CheckSum(header, sum)

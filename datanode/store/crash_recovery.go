@@ -1,7 +1,7 @@
 package store
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"strings"
 
@@ -119,9 +119,21 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 	if err := c.load(has); err != nil {
 		_ = c.fail(err)
 	}
+	c.saveReplayedRows()
 	c.markChanged()
 	c.measureSize()
 	return c, nil
+}
+
+// saveReplayedRows writes a checkpoint if many rows came from the log. Otherwise a start without checkpoints would hold
+// the rows of all containers, because they count as open until om closes them again. Nobody else uses c yet.
+func (c *container) saveReplayedRows() {
+	if c.disk.ReadOnly || !c.canCheckpoint() || !c.index.hasManyChanges() {
+		return
+	}
+	if err := c.checkpoint(context.Background(), c.state); err != nil {
+		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint not written, the index stays in memory")
+	}
 }
 
 // load restores the container from its files.
@@ -133,14 +145,10 @@ func (c *container) load(has foundFiles) error {
 	from := int64(format.FileHeaderSize)
 	c.checkpointed = from
 	if has.idx {
-		cp, saved, err := c.loadCheckpoint()
-		switch {
-		case err == nil:
+		if cp, saved, err := c.loadCheckpoint(); err == nil {
 			c.index, from, c.state, c.checkpointed = saved, cp.covered, cp.state, cp.covered
-		case errors.Is(err, format.ErrInvalid):
+		} else {
 			c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
-		default:
-			return err
 		}
 	}
 	res, err := c.replay(from)
@@ -171,7 +179,7 @@ func (c *container) load(has foundFiles) error {
 
 // replay applies the records from an offset on to the index.
 func (c *container) replay(from int64) (format.Result, error) {
-	b := builder{rows: c.index.rows, pieces: c.index.pieces}
+	b := builder{pieces: c.index.pieces}
 	res, err := format.Scan(c.file, c.salt, from, b.add)
 	if err != nil || c.index.stored == nil {
 		c.index = b.build()

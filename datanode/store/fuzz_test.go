@@ -20,7 +20,7 @@ func FuzzParseCheckpoint(f *testing.F) {
 	encode := func(c checkpoint, rows ...row) []byte { return c.seal(appendRows(make([]byte, indexHeader), rows...)) }
 	rewrite := func(b []byte) ([]byte, error) {
 		var rows []row
-		c, err := scanCheckpoint(bytes.NewReader(b), int64(len(b)), func(_ checkpoint, page []byte) { rows = parseRows(rows, page) })
+		c, err := scanCheckpoint(bytes.NewReader(b), int64(len(b)), func(page []byte) { rows = parseRows(rows, page) })
 		return encode(c, rows...), err
 	}
 	file := encode(good, newRow(1, 64, true, 10, 11), row{local: 2})

@@ -35,7 +35,7 @@ func (r row) off() int64    { return int64(r.place &^ 7) }
 // change of such a block. The blocks in quarantine are always in rows.
 type index struct {
 	rows    []row
-	stored  *storedIndex // nil until the container is closed
+	stored  *storedIndex // nil until the container has a checkpoint
 	deleted uint64       // number of rows of deleted blocks
 	pieces  bool         // of a shard: the digest leaves out the checksums, which differ between shards
 	blocks  uint64       // live
@@ -161,6 +161,12 @@ func (x *index) remove(local uint64) (old row, was bool) {
 
 // length returns the number of rows, wherever they are.
 func (x *index) length() int { return int(x.blocks+x.deleted) + len(x.quarantined) }
+
+// hasManyChanges reports whether the rows that a checkpoint would free take nearly a byte for each block.
+func (x *index) hasManyChanges() bool {
+	const share, fewest = 32, 32
+	return len(x.rows)-len(x.quarantined) > max(x.length()/share, fewest)
+}
 
 // countAll adds rows to the totals.
 func (x *index) countAll(rows []row) {

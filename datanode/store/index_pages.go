@@ -1,4 +1,4 @@
-// This file reads the index of a closed container from its checkpoint, one page at a time.
+// This file reads the index of a container from its checkpoint, one page at a time.
 
 package store
 
@@ -26,7 +26,7 @@ const (
 	cachedPageBytes = 4096 + 160
 )
 
-// storedIndex describes one version of the checkpoint of a closed container.
+// storedIndex describes one version of the checkpoint of a container.
 type storedIndex struct {
 	covered int64 // bytes of the log
 	rows    int

@@ -86,12 +86,16 @@ func (c *container) rebuildRows(x *storedIndex) ([]row, error) {
 // loggedRows returns the rows that follow from the records before the offset end.
 func (c *container) loggedRows(end int64) ([]row, error) {
 	var b builder
+	reachedEnd := errors.New("the rest of the log is not needed")
 	_, err := format.Scan(c.file, c.salt, format.FileHeaderSize, func(f format.Found) error {
 		if f.Off >= end {
-			return nil
+			return reachedEnd
 		}
 		return b.add(f)
 	})
+	if err == reachedEnd {
+		err = nil
+	}
 	return b.build().rows, err
 }
 

@@ -44,7 +44,7 @@ func (c *container) recoverHeader() (format.FileHeader, error) {
 // because a crash after a repair or a compaction leaves the checkpoint of the previous log.
 func (c *container) recoverSalt() (uint64, error) {
 	var rows []row
-	cp, err := c.readCheckpoint(func(_ checkpoint, page []byte) { rows = parseRows(rows, page) })
+	cp, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })
 	if err == nil {
 		for _, r := range slices.Backward(rows) {
 			if r.deleted() {
