@@ -71,7 +71,7 @@ func Run(ctx context.Context, args []string) error {
 }
 
 func (s *store) grow(ctx context.Context, numbers []string) error {
-	fmt.Println("| objects | step | time | processor time | peak memory |\n|--:|---|--:|--:|--:|")
+	fmt.Println("| objects | step | time | peak memory |\n|--:|---|--:|--:|")
 	for _, text := range numbers {
 		objects, err := strconv.Atoi(text)
 		if err != nil {
@@ -96,7 +96,7 @@ func (s *store) grow(ctx context.Context, numbers []string) error {
 // measure runs the steps in order, and prints a row for each.
 func (s *store) measure(ctx context.Context, steps ...step) error {
 	for _, step := range steps {
-		began, before, stopWatching := time.Now(), s.processorTime(), s.group.WatchMemory()
+		began, stopWatching := time.Now(), s.group.WatchMemory()
 		err := step.do(ctx)
 		r := result{s.objects, step.name, time.Since(began), stopWatching()}
 		if kills := s.group.Kills(); kills > 0 {
@@ -105,8 +105,7 @@ func (s *store) measure(ctx context.Context, steps ...step) error {
 		if err != nil {
 			return fmt.Errorf("%s with %d objects and %d MiB: %w", step.name, s.objects, r.peakMiB, err)
 		}
-		fmt.Printf("| %s | %s | %.1f s | %.1f s | %d MiB |\n", humanize.Comma(int64(r.objects)), r.step,
-			r.took.Seconds(), (s.processorTime() - before).Seconds(), r.peakMiB)
+		fmt.Printf("| %s | %s | %.1f s | %d MiB |\n", humanize.Comma(int64(r.objects)), r.step, r.took.Seconds(), r.peakMiB)
 		s.results = append(s.results, r)
 	}
 	return nil

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// clients is the number of concurrent requests.
-const clients = 64
+// clients is the number of concurrent requests for small objects.
+const clients = 256
 
 // keyName returns key n. Consecutive keys are far apart in the bucket, as those of many users are.
 func keyName(n int) string { return fmt.Sprintf("%08x/object", uint32(n)*2654435761) }
@@ -76,10 +76,10 @@ func (s *store) readSample(ctx context.Context) error {
 	return forEach(ctx, 10_000, func(ctx context.Context, _ int) error { return s.read(ctx, rand.IntN(s.objects)) })
 }
 
-// uploadAtOnce has each client upload 8 MiB, which is the size of a part of the aws CLI.
+// uploadAtOnce makes 64 uploads of 8 MiB, which is the size of a part of the aws CLI.
 func (s *store) uploadAtOnce(ctx context.Context) error {
 	body := bytes.Repeat([]byte{1}, 8<<20)
-	return forEach(ctx, clients, func(ctx context.Context, n int) error {
+	return forEach(ctx, 64, func(ctx context.Context, n int) error {
 		return s.load.Put(ctx, fmt.Sprintf("large/%d-%d", s.objects, n), body)
 	})
 }

@@ -67,14 +67,6 @@ func (s *store) start(ctx context.Context) error {
 	return s.read(ctx, 0)
 }
 
-func (s *store) processorTime() time.Duration {
-	if !s.Server.Running() {
-		return 0
-	}
-	user, system, _ := meter.ProcessorTime(s.Server.PID()) // a server that has ended fails its step
-	return user + system
-}
-
 // command runs the command line in the control group of the server, as `docker exec` would.
 func (s *store) command(ctx context.Context, args ...string) error {
 	words := append(append(s.group.Prefix(), s.Server.Program, "--om", s.OMAddress), args...)
