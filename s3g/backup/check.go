@@ -130,7 +130,7 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 
 // verifyChain reads the chain of the last point, and returns its files with metadata.
 func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pack, error) {
-	newest, err := c.store.checkOwner(ctx, c.at, points)
+	newest, err := c.store.checkOwner(ctx, c.at, points, withoutBlocks)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
 		newest, err = nil, fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), place.ErrDamaged)
 		if own >= 0 {
-			newest, err = load(ctx, c.at, points, points[own])
+			newest, err = load(ctx, c.at, points, points[own], withoutBlocks)
 		}
 	}
 	if errors.Is(err, place.ErrDamaged) {

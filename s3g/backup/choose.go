@@ -37,7 +37,7 @@ func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Lo
 		if i < 0 {
 			return nil, nil, ErrNoSuchPoint
 		}
-		point, err := load(ctx, at, all, all[i])
+		point, err := load(ctx, at, all, all[i], withBlocks)
 		if err == nil && point.Point != all[i] {
 			err = ErrNoSuchPoint // the file only has the name of a point
 		}

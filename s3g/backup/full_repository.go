@@ -32,7 +32,7 @@ func (n *needs) update(ctx context.Context, at *place.Place) error {
 		return err
 	}
 	for _, p := range points {
-		file, err := readPoint(ctx, at, p.Name(), p.size)
+		file, err := readPoint(ctx, at, p.Name(), p.size, withoutBlocks)
 		if errors.Is(err, place.ErrDamaged) {
 			n.unknown = max(n.unknown, p.chain.start)
 		} else if err != nil {

@@ -71,7 +71,7 @@ func readSuccession(ctx context.Context, at *place.Place, points []Point) (succe
 	s := succession{}
 	for _, lineage := range lineages(points)[1:] {
 		last := lineage[len(lineage)-1]
-		file, err := readPoint(ctx, at, last.Name(), last.size)
+		file, err := readPoint(ctx, at, last.Name(), last.size, withoutBlocks)
 		if err != nil && !errors.Is(err, place.ErrDamaged) {
 			return nil, err
 		}
@@ -101,7 +101,7 @@ func (w *Writer) noticeSuccessor(ctx context.Context) error {
 	if place.UnlessHidden(err) != nil {
 		return err
 	}
-	if _, err := w.store.checkOwner(ctx, w.at, points); err != nil {
+	if _, err := w.store.checkOwner(ctx, w.at, points, withoutBlocks); err != nil {
 		return err
 	}
 	for _, name := range younger {
@@ -207,7 +207,7 @@ func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.Re
 // silent is how long no point has been added. This process measures that time, because the writer's clock may be wrong.
 func checkNoPointFollows(ctx context.Context, at *place.Place, last []Point, silent time.Duration) error {
 	for i, p := range last {
-		file, err := readPoint(ctx, at, p.Name(), p.size)
+		file, err := readPoint(ctx, at, p.Name(), p.size, withoutBlocks)
 		if err != nil {
 			return err
 		}

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
@@ -194,12 +193,16 @@ func (l *Loaded) Metadata() (files []*backuppb.Pack) {
 
 // Newest returns the last of the points that can be read, or nil. damage says why later ones were skipped.
 func Newest(ctx context.Context, at *place.Place, points []Point) (newest *Loaded, damage []error, err error) {
+	return loadNewest(ctx, at, points, withBlocks)
+}
+
+func loadNewest(ctx context.Context, at *place.Place, points []Point, d detail) (_ *Loaded, damage []error, _ error) {
 	tried, ends := map[chain]*Loaded{}, chainEnds(points)
 	for _, p := range slices.Backward(points) {
 		l, known := tried[p.chain]
 		if !known {
 			var broken error
-			if l, broken = load(ctx, at, points, ends[p.chain]); errors.Is(broken, place.ErrDamaged) {
+			if l, broken = load(ctx, at, points, ends[p.chain], d); errors.Is(broken, place.ErrDamaged) {
 				damage = append(damage, broken)
 			} else if broken != nil {
 				return nil, nil, broken
@@ -226,7 +229,7 @@ func chainEnds(points []Point) map[chain]Point {
 
 // load reads the chain of a point up to that point. If a file is damaged, load returns place.ErrDamaged
 // together with the chain up to the preceding point, or nil if there is none.
-func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loaded, error) {
+func load(ctx context.Context, at *place.Place, all []Point, last Point, d detail) (*Loaded, error) {
 	points := slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
 		return p.chain != last.chain || p.number > last.number
 	})
@@ -236,7 +239,7 @@ func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loade
 	g.SetLimit(parallel)
 	for i, p := range points {
 		g.Go(func() (err error) {
-			if files[i], err = readPoint(ctx, at, p.Name(), p.size); errors.Is(err, place.ErrDamaged) {
+			if files[i], err = readPoint(ctx, at, p.Name(), p.size, d); errors.Is(err, place.ErrDamaged) {
 				return nil // somebody else may have added it
 			}
 			return err
@@ -260,23 +263,4 @@ func load(ctx context.Context, at *place.Place, all []Point, last Point) (*Loade
 		return nil, err
 	}
 	return l, err
-}
-
-func readPoint(ctx context.Context, at *place.Place, name string, size int64) (*backuppb.Point, error) {
-	data, err := at.ReadAll(ctx, name, size)
-	if errors.Is(err, place.ErrRefused) { // junk must not keep the other points from being read
-		return nil, fmt.Errorf("%w, so it counts as %w", err, place.ErrDamaged)
-	} else if err != nil {
-		return nil, err
-	}
-	p := &backuppb.Point{}
-	return p, proto.Unmarshal(data, p)
-}
-
-func writePoint(ctx context.Context, at *place.Place, name string, p *backuppb.Point, lock time.Time) error {
-	data, err := proto.MarshalOptions{}.MarshalAppend(place.Buffer(proto.Size(p)), p)
-	if err != nil {
-		return err
-	}
-	return at.Write(ctx, name, data, lock)
 }

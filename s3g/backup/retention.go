@@ -77,7 +77,7 @@ func (c *check) prune(ctx context.Context, points []Point, files place.Files) ([
 	for _, b := range bases {
 		limit = min(limit, b.chain.start)
 		if !remaining[b.chain.parent] {
-			file, err := readPoint(ctx, c.at, b.Name(), b.size)
+			file, err := readPoint(ctx, c.at, b.Name(), b.size, withoutBlocks)
 			if errors.Is(err, place.ErrRefused) && c.hasRelative(ctx, b, points) { // the refusal may end
 				return nil, fmt.Errorf("no packs are pruned: %w", err)
 			} else if errors.Is(err, place.ErrDamaged) {

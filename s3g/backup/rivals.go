@@ -52,7 +52,7 @@ func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 		if !sameLineage(p, w.last) || r.junk[p] || (known && p.number <= last.number) {
 			continue
 		}
-		file, err := readPoint(ctx, w.at, p.Name(), p.size)
+		file, err := readPoint(ctx, w.at, p.Name(), p.size, withoutBlocks)
 		if errors.Is(err, place.ErrDamaged) {
 			r.junk[p] = true
 			continue

@@ -308,7 +308,7 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 		if stampIn(name) < w.last.chain.start {
 			continue
 		}
-		file, err := readPoint(ctx, w.at, name, slices.Min(sizes))
+		file, err := readPoint(ctx, w.at, name, slices.Min(sizes), withBlocks)
 		if err != nil && !errors.Is(err, place.ErrDamaged) {
 			return err
 		}

@@ -133,7 +133,7 @@ func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*d
 	if place.UnlessHidden(err) != nil || i < 0 {
 		return nil, cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, restored.GetPoint()))
 	}
-	point, err := load(ctx, at, points, points[i])
+	point, err := load(ctx, at, points, points[i], withBlocks)
 	if err != nil {
 		return nil, err
 	}

@@ -124,7 +124,7 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 	})
 	intact, read, damaged := map[chain]int{}, map[string]bool{}, map[string]error{}
 	for c, p := range chainEnds(points) {
-		l, err := load(ctx, at, points, p)
+		l, err := load(ctx, at, points, p, withBlocks)
 		if errors.Is(err, place.ErrDamaged) {
 			damaged[p.Name()] = err
 		} else if err != nil {

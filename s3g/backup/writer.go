@@ -120,7 +120,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 	if place.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports hidden files
 		return nil, err
 	}
-	newest, err := w.store.checkOwner(ctx, w.at, points)
+	newest, err := w.store.checkOwner(ctx, w.at, points, withBlocks)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (w *Writer) refuseOwnBucket(ctx context.Context) error {
 var errOtherWriter = errors.New("has the backup of another store")
 
 // checkOwner returns the newest point, and an error if another store has made it.
-func (s Store) checkOwner(ctx context.Context, at *place.Place, points []Point) (*Loaded, error) {
+func (s Store) checkOwner(ctx context.Context, at *place.Place, points []Point, d detail) (*Loaded, error) {
 	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func (s Store) checkOwner(ctx context.Context, at *place.Place, points []Point) 
 	if state.GetRestore().GetPaused() {
 		return nil, errors.New(`this store was restored, and makes no backups until "ozone backup resume"`)
 	}
-	newest, _, err := Newest(ctx, at, points)
+	newest, _, err := loadNewest(ctx, at, points, d)
 	switch {
 	case err != nil || newest == nil:
 		return nil, err
