@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -116,7 +117,9 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 		return nil, err
 	}
 	c := s.newContainer(id.header(), d, f)
-	if err := c.load(has); err != nil {
+	if err := c.load(has); lacksDescriptors(err) {
+		return nil, errors.Join(err, f.Close())
+	} else if err != nil {
 		_ = c.fail(err)
 	}
 	c.saveReplayedRows()

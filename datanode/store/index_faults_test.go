@@ -102,7 +102,7 @@ func (d pagedDisk) useIndex() {
 func TestEveryIndexOperationFails(t *testing.T) {
 	first := newPagedDisk(t)
 	must(t, first.dropEvery(6))
-	for _, cause := range []error{syscall.EIO, syscall.ENOSPC}[:testenv.Cases(2)] {
+	for _, cause := range []error{syscall.EIO, syscall.EMFILE, syscall.ENOSPC}[:testenv.Cases(3)] {
 		for n := int64(1); ; n++ {
 			d, rng := first, rand.New(rand.NewPCG(uint64(n), 0))
 			var operations atomic.Int64

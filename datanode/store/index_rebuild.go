@@ -49,7 +49,7 @@ func (c *container) rebuildIndex(x *storedIndex, cause error) (rows []row, err e
 		return *kept, nil
 	case c.isStopped(): // the file may be that of a new log by now
 		return nil, c.closedError()
-	case errors.Is(cause, syscall.EMFILE), errors.Is(cause, syscall.ENFILE):
+	case lacksDescriptors(cause):
 		return nil, ozerr.Wrap(ozerr.Unavailable, cause, "reading the index of container %d", c.id)
 	case x.rebuildErr != nil && time.Since(x.rebuildEnd) < rebuildPause:
 		return nil, x.rebuildErr
@@ -119,4 +119,9 @@ func (c *container) bestRows(x *storedIndex, n int, logged []row) ([]row, error)
 		return logged, nil
 	}
 	return nil, ozerr.Wrap(ozerr.DiskFailed, err, "reading the index of container %d", c.id) // it may work later
+}
+
+// lacksDescriptors reports whether too many files are open, which says nothing about the file that was to be opened.
+func lacksDescriptors(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

@@ -63,7 +63,9 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 				if err := compareKeys(cmd.Context(), &store, withoutKeys); err != nil {
 					return err
 				}
-				err := runAsOwner(cmd.Context(), s, store, backup.FromConf(settings), args[0], create)
+				cfg := backup.FromConf(settings)
+				cfg.Memory = cfg.Memory.Gateway() // the command often runs in the container of the store
+				err := runAsOwner(cmd.Context(), s, store, cfg, args[0], create)
 				if err != nil || withoutKeys {
 					return failed(err)
 				}
