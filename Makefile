@@ -131,8 +131,12 @@ bench: build ## one benchmark, as in BENCH='erasure -size 1GiB'; by default the 
 rivals: build ## speed beside MinIO and SeaweedFS, if installed: make rivals MINIO=path/to/minio WEED=path/to/weed
 	integration/bench/rivals
 
-growth ageing: build ## hours with ever more keys (60 GB), or an hour of churn; both renew their plot in docs/
-	go run ./integration/bench $@ -plot docs/$@.svg
+growth: build ## hours with ever more objects (root, 60 GB); plots memory, start time and processor time in docs/
+	go run ./integration/bench capacity -plot docs/capacity.svg
+	go run ./integration/bench growth -plot docs/growth.svg
+
+ageing: build ## an hour of churn; renews its plot in docs/
+	go run ./integration/bench ageing -plot docs/ageing.svg
 
 ### Clusters in containers, see compose/README.md
 
