@@ -250,7 +250,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 // new log is filled from the sources alone, and replaces the old log only if they have every block.
 func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[uint64]store.Block, error) {
 	stored, err := r.repair.Blocks(ctx, after, last)
-	if errors.Is(err, ozerr.DiskFailed) && r.repair.LeavesFailedDisk() {
+	if errors.Is(err, ozerr.DiskFailed) && r.repair.MayDoWithoutIndex() {
 		r.indexFailed = true
 		return stored, nil
 	}

@@ -24,7 +24,9 @@ type container struct {
 	id   uint64 // name.Container
 	name LogID
 	salt uint64
-	born uint64 // see format.FileHeader
+	// unread is why the start could not read the log, or nil. The index is then unknown rather than empty.
+	unread error
+	born   uint64 // see format.FileHeader
 	// cacheKey is random, and distinguishes this file from all others in the disk's cache of manifests.
 	cacheKey [16]byte
 	disk     *disk

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
 func (s *Set) openDisk(d *disk) error {
@@ -142,22 +143,25 @@ func (c *container) saveReplayedRows() {
 // load restores the container from its files.
 func (c *container) load(has foundFiles) error {
 	headerLost, err := c.loadHeader()
-	if err != nil {
+	if errors.Is(err, format.ErrHeaderLost) && !isDiskError(err) {
 		return err
+	} else if err != nil {
+		return c.leaveUnread(err)
 	}
 	from := int64(format.FileHeaderSize)
 	c.checkpointed = from
 	if has.idx {
 		if cp, saved, err := c.loadCheckpoint(); err == nil {
 			c.index, from, c.state, c.checkpointed = saved, cp.covered, cp.state, cp.covered
+		} else if lacksDescriptors(err) {
+			return err
 		} else {
 			c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
 		}
 	}
 	res, err := c.replay(from)
 	if err != nil {
-		c.index = index{pieces: c.index.pieces} // the checkpoint alone may have blocks that were deleted later
-		return err
+		return c.leaveUnread(err)
 	}
 	if headerLost { // like any damaged log, this one is never truncated
 		res.Corrupt, res.End = append(res.Corrupt, format.Gap{End: format.FileHeaderSize}), format.AlignUp(res.Size)
@@ -178,6 +182,14 @@ func (c *container) load(has foundFiles) error {
 		return c.loadReason()
 	}
 	return nil
+}
+
+// leaveUnread makes every lookup fail with the returned error, because the log may be intact despite the cause.
+func (c *container) leaveUnread(cause error) error {
+	c.index = index{pieces: c.index.pieces} // the checkpoint alone may have blocks that were deleted later
+	c.unread = &ozerr.Error{Code: ozerr.DiskFailed, Err: cause, Message: fmt.Sprintf(
+		"container %d could not be read at the start (%v); restart the server when its disk works", c.id, cause)}
+	return c.unread
 }
 
 // replay applies the records from an offset on to the index.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 	"sync/atomic"
 	"time"
@@ -117,13 +118,13 @@ func (c *container) page(x *storedIndex, n int, from source) ([]row, error) {
 	}
 	rows, err := c.readPage(x, n)
 	if err != nil {
-		all, err := c.rebuildIndex(x, err)
-		return between(all, x.pages[n].first, x.lastOf(n)), err
+		rows, err = c.rebuildIndex(x, err)
+		rows = slices.Clone(between(rows, x.pages[n].first, x.lastOf(n)))
 	}
-	if from == fromDisk {
+	if err == nil && from == fromDisk {
 		c.pages.Add(pageKey{x, n}, rows)
 	}
-	return rows, nil
+	return rows, err
 }
 
 func (c *container) readPage(x *storedIndex, n int) ([]row, error) {

@@ -130,9 +130,15 @@ func (c *container) endRepair() { <-c.rebuildLock }
 // Put.
 func (r *Repair) WritesNewLog() bool { return r.old != r.to }
 
-// LeavesFailedDisk reports whether the new log replaces one on another disk, which is isolated.
-func (r *Repair) LeavesFailedDisk() bool {
-	return r.old != nil && r.old.disk != r.to.disk && r.old.disk.usable() != nil
+// MayDoWithoutIndex reports whether a new log is built even if the index of the old log cannot be read.
+func (r *Repair) MayDoWithoutIndex() bool {
+	return r.old != nil && r.WritesNewLog() && r.old.mayLeaveWithoutIndex(r.to.disk)
+}
+
+// mayLeaveWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the start
+// could not read this log, or the new log leaves an isolated disk.
+func (c *container) mayLeaveWithoutIndex(target *disk) bool {
+	return c.unread != nil || (c.disk != target && c.disk.usable() != nil)
 }
 
 // Missing reports whether there was no replica.

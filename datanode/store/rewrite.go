@@ -173,7 +173,7 @@ func (c *container) copyDeletions(ctx context.Context, old *container) error {
 // failed disk, so the rows in memory are enough then. They have all deletions since the log has become unhealthy.
 func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error) {
 	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, row.deleted)
-	if err == nil || ctx.Err() != nil || c.disk.usable() == nil || c.disk == target {
+	if err == nil || ctx.Err() != nil || !c.mayLeaveWithoutIndex(target) {
 		return rows, err
 	}
 	c.mu.RLock()

@@ -53,7 +53,7 @@ func (c *container) writeReason(kind string, err error) {
 		return // the file would be about the log that is being replaced
 	}
 	var werr error
-	if !errors.Is(err, errDeleted) { // that is about the open file; the next start may find the log back in its place
+	if !errors.Is(err, errDeleted) && c.unread == nil { // otherwise the next start may find a good log
 		werr = vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), []byte(kind+err.Error()+"\n"))
 	}
 	c.opt.Log.Error().Err(err).AnErr("note", werr).Uint64("container", c.id).Msg("container is unhealthy")

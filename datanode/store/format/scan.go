@@ -57,8 +57,8 @@ func Scan(f vfs.File, salt uint64, from int64, visit func(Found) error) (Result,
 		return Result{}, err
 	}
 	s.size = size
-	if size < from {
-		return Result{End: AlignUp(size), Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
+	if size < from { // new records must not take the places of the lost ones, to which the checkpoint still points
+		return Result{End: AlignUp(from), Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
 	}
 	for off := from; off < size; {
 		if off, err = s.step(off); err != nil {

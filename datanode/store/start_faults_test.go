@@ -1,0 +1,133 @@
+package store_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/datanode/store"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// startWith starts again with faults that end with the start.
+func (d pagedDisk) startWith(hook func(vfstest.Op) error) pagedDisk {
+	opt := store.DefaultOptions()
+	opt.MinFree = 0
+	d.mem = d.mem.Kill()
+	d.fault = vfstest.NewFault(d.mem, hook)
+	var err error
+	d.Set, err = store.Open([]store.Disk{{Dir: "/d", FS: d.fault}}, opt)
+	must(d.t, err)
+	d.t.Cleanup(func() { _ = d.Close(ctx) })
+	d.fault.SetHook(nil)
+	return d
+}
+
+func (d pagedDisk) readErr(local uint64) error {
+	_, _, err := read(ctx, d.Set, &dnpb.ReadRequest{Block: block(1, local), Length: 5})
+	return err
+}
+
+func TestReadErrorAtAStartHidesNoBlock(t *testing.T) {
+	for _, from := range []int64{0, 4096} { // the header can be read, or not
+		d := newPagedDisk(t)
+		must(t, d.drop(4))
+		delete(d.want, 4)
+		d = d.startWith(func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpRead && op.Name == firstLog+".log" && op.Off >= from {
+				return syscall.ETIMEDOUT
+			}
+			return nil
+		})
+		if _, err := d.listed(); err == nil || !errors.Is(d.readErr(802), ozerr.DiskFailed) {
+			t.Errorf("the listing ends with %v, and a read with %v", err, d.readErr(802))
+		}
+		next := d.on(d.mem.Kill())
+		next.check()
+		if state := reportOf(next.Set, 1).State; state != dnpb.ContainerState_CLOSED {
+			t.Error("after the next start, the container is", state)
+		}
+	}
+}
+
+// shortLog returns a container whose log has lost its end, which the checkpoint still covers.
+func shortLog(t *testing.T) pagedDisk {
+	d := newPagedDisk(t)
+	d.change(firstLog+".log", smallBlock(1000), vfs.File.Truncate)
+	return d.on(d.mem.Kill())
+}
+
+func TestShortLogKeepsADeletion(t *testing.T) {
+	d := shortLog(t)
+	must(t, d.drop(2))
+	holds(t, d.Set, block(1, 2), nil)
+	must(t, d.Close(ctx))
+	d = d.on(d.mem.Kill())
+	if got, _ := d.listed(); got[0] == 2 {
+		t.Errorf("the deleted block is listed; read: %v", d.readErr(2))
+	}
+}
+
+func TestShortLogKeepsARepair(t *testing.T) {
+	for _, by := range []string{"restart", "deletion"} {
+		t.Run(by, func(t *testing.T) {
+			d := shortLog(t)
+			r, err := d.RepairDamagedInPlace(store.LogID{Container: 1}, unbounded)
+			must(t, err)
+			data := bytesFor(1, 3000)
+			must(t, errors.Join(r.Put(ctx, stored(1200, data), source(data)), r.Finish(ctx)))
+			holds(t, d.Set, block(1, 1200), data)
+			if by == "restart" {
+				must(t, d.Close(ctx))
+				d = d.on(d.mem.Kill())
+			} else {
+				must(t, d.drop(1010))
+			}
+			holds(t, d.Set, block(1, 1200), data)
+		})
+	}
+}
+
+func TestRebuiltPagesAreCached(t *testing.T) {
+	d := pagedDisk{soleDisk{t: t}, nil, new(atomic.Bool)}.on(vfstest.NewMem(0))
+	for c := uint64(1); c <= 5; c++ {
+		for l := uint64(1); l <= 400; l++ {
+			keep(t, d.Set, block(c, l), bytes.Repeat([]byte("x"), 300))
+		}
+		must(t, d.CloseContainer(ctx, c))
+	}
+	d = d.startWith(nil)
+	for c := 1; c <= 5; c++ {
+		must(t, d.mem.Remove(fmt.Sprint(firstLog[:len(firstLog)-1], c, ".idx")))
+	}
+	d.fault.SetHook(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpCreate {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	var reads atomic.Int64
+	d.fault.AfterRead(func(op vfstest.Op) {
+		if strings.HasSuffix(op.Name, ".log") {
+			reads.Add(1)
+		}
+	})
+	for range 4 {
+		_ = d.Maintain(ctx, time.Now())
+		reads.Store(0)
+		for c := uint64(1); c <= 5; c++ {
+			holds(t, d.Set, block(c, 7), bytes.Repeat([]byte("x"), 300))
+		}
+	}
+	if reads.Load() > 20 {
+		t.Errorf("the fourth round of the same five reads took %d reads of logs", reads.Load())
+	}
+}
