@@ -72,6 +72,9 @@ func (m *member) startStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if decision.Role != nil && onDisks.RunsAlone != "" {
+		return disks.ErrGrownApart(onDisks.RunsAlone, "the other machines")
+	}
 	if m.role = decision.Role; m.role == nil {
 		if m.role, err = m.foundCluster(ctx, onDisks); err != nil {
 			return err

@@ -336,3 +336,51 @@ func TestMachineOfATestCopyDoesNotOustTheOriginals(t *testing.T) {
 		a.wantAllObjects()
 	})
 }
+
+// The operator returns to the snapshot from before a growth, uses the store, and tries again with the same disks.
+func TestSecondGrowthNeedsEmptyDisks(t *testing.T) {
+	testenv.Slow(t)
+	for name, grow := range map[string]func(*assembly){
+		"disks": func(a *assembly) { a.addDisks("node1", 3, 1<<30) },
+		"machines": func(a *assembly) {
+			a.addDisks("node2", 1, 1<<30)
+			a.addDisks("node3", 1, 1<<30)
+			a.shareLine()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMachines(t, []int{1}, func(a *assembly) {
+				m := a.machines["node1"]
+				a.moveIn()
+				a.stopAll()
+				alone, folder := *m, m.folders[0]
+				a.cloneDisk(folder, folder+".snapshot")
+				grow(a)
+				a.switchAllOn()
+				a.stopAll()
+				grown := *m
+
+				a.unmount(folder)
+				a.moveDisk(folder+".snapshot", folder)
+				*m = alone
+				a.switchOnMachines("node1")
+				a.write()
+				a.stopAll()
+
+				*m = grown
+				for _, name := range a.machineNames() {
+					a.start(name)
+				}
+				time.Sleep(time.Minute)
+				o := &careless{assembly: a, refusals: map[string]string{}}
+				if o.noticeEndedServers(); !strings.Contains(o.refusals["node1"], "start it alone") {
+					a.violation("the second growth was not refused: %q", o.refusals)
+				}
+				a.stopAll()
+				*m = alone
+				a.switchOnMachines("node1")
+				a.wantAllObjects()
+			})
+		})
+	}
+}

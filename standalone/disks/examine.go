@@ -43,6 +43,7 @@ type contents struct {
 	hasOM         bool   // the folder has the state of an om with a log of its own
 	keys          map[string][]byte
 	markedNew     bool
+	isEnrolled    bool     // the folder has a label or the ListFile, which may be damaged
 	isCopy        bool     // the folder has the CopyFile
 	others        []string // the folder's entries; nil if a store on several disks has written to the folder
 	minIO         bool
@@ -117,6 +118,7 @@ func (d *Disk) examine(o *Options) (err error) {
 			d.markedNew = err == nil && info.Size() == 0
 		}
 	}
+	d.isEnrolled = has[labelFile] || has[ListFile]
 	d.isCopy, d.resolved = has[CopyFile], resolve(d.Path)
 	d.mount, d.device = mountOf(d.resolved)
 	d.minIO, d.unmounted = has[".minio.sys"], CheckMounted(d.Path, o.Fstab)

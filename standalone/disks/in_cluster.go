@@ -23,11 +23,12 @@ func (s state) hasLeftJournal() bool { return s.Role != nil && len(s.Journal) ==
 
 // Findings are what Survey has found in the folders.
 type Findings struct {
-	Role     *machines.Role // nil unless the machine is a member of a cluster
-	Cluster  string         // the id of the store to which the data belong; "" if there is none yet
-	WithData []string       // the folders that a store has used
-	Absent   []string       // the disks that the labels name and that were not found, each with the reason
-	SSEKey   []byte         // the content of that key file; nil if there is no usable one
+	Role      *machines.Role // nil unless the machine is a member of a cluster
+	Cluster   string         // the id of the store to which the data belong; "" if there is none yet
+	WithData  []string       // the folders that a store has used
+	RunsAlone string         // a folder that is a whole store, or ""
+	Absent    []string       // the disks that the labels name and that were not found, each with the reason
+	SSEKey    []byte         // the content of that key file; nil if there is no usable one
 
 	HasOwnDisks bool     // no folder is on the disk of the operating system
 	MarkedNew   bool     // a folder has the NewFile
@@ -51,7 +52,7 @@ func Survey(ctx context.Context, o Options) (found Findings, err error) {
 		found.WithData, found.Cluster = append(found.WithData, d.Path), cmp.Or(found.Cluster, d.cluster)
 	}
 	found.SSEKey, _, _ = chooseKey(SSEKey, s.auth.state.Keys[SSEKey], used) // Open deals with a damaged key
-	found.Absent = s.absent(labelled)
+	found.Absent, found.RunsAlone = s.absent(labelled), s.folderThatRunsAlone()
 	found.MarkedNew = slices.ContainsFunc(s.answering(), func(d *Disk) bool { return d.markedNew })
 	found.HasOwnDisks = !slices.ContainsFunc(s.answering(), (*Disk).isOnSystemDisk)
 	if len(used) == 0 {
@@ -94,7 +95,8 @@ func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 	}
 	if len(labelled) > 0 && s.auth.state.Role == nil {
 		return ozerr.New(ozerr.InvalidRequest, "%s is from the time before this store became a cluster. Mount the "+
-			"present disks of this machine, or start it with empty ones", labelled[0].Path)
+			"present disks of this machine, or start it with empty ones. But if you have gone back to that time on "+
+			"purpose, keep these disks, and give the other machines empty ones", labelled[0].Path)
 	} else if len(labelled) > 0 {
 		return s.resume(ctx, labelled)
 	}

@@ -184,6 +184,8 @@ func (s *Set) checkAddable(d *Disk) error {
 		return errMinIO
 	case d.label.Generation > 0 && d.label.Store != now.Store, d.cluster != "" && d.cluster != now.Cluster:
 		return errForeign
+	case d.runsAlone():
+		return errDiverged
 	case d.label.Generation == 0 || d.label.Recovery == now.Recovery:
 	case former == nil:
 		return errors.New("it has data from before a recovery, which may not fit the store; " +

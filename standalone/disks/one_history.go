@@ -33,7 +33,8 @@ func (s state) hasForkedFrom(l label) bool {
 // label may be that of the clone, whose journal would then replace the real one.
 //
 // A crash explains at most one disk that lacks the reservation of a state which lists the disk as in use. Such disks
-// are taken for older copies only while they are a minority. In a cluster, the labels do not decide about any data.
+// are taken for older copies only while they are a minority, and the state has not used their twins at other paths. In
+// a cluster, the labels do not decide about any data.
 func (s *Set) checkOneHistory(members []*Disk) error {
 	now := s.auth.state
 	var newest, others []string
@@ -45,7 +46,7 @@ func (s *Set) checkOneHistory(members []*Disk) error {
 		case d.label.Reserved >= now.Generation:
 			newest = append(newest, d.Path)
 		case slices.Contains(now.InUse, d.label.Disk):
-			others = append(others, d.Path)
+			others, hasForked = append(others, d.Path), hasForked || s.earlierPath(d, now) != ""
 		}
 	}
 	if now.hasLeftJournal() || len(others) == 0 || (!hasForked && len(others) < len(newest)) {
@@ -60,4 +61,25 @@ func (s *Set) checkOneHistory(members []*Disk) error {
 func (s *Set) isAhead(l label) bool {
 	now := s.auth.state
 	return !now.hasLeftJournal() && l.Recovery == now.Recovery && l.Generation > s.auth.reserved
+}
+
+// runsAlone reports whether a folder is a whole store. A growth marks the folder before any other disk gets a state.
+// So disks with a state have grown from a copy or a snapshot of this folder, and lack whatever it has stored since.
+func (c *contents) runsAlone() bool { return c.hasOM && c.node != "" && !c.isEnrolled }
+
+// folderThatRunsAlone returns the path of such a folder, or "".
+func (s *Set) folderThatRunsAlone() string {
+	for _, d := range s.answering() {
+		if d.runsAlone() {
+			return d.Path
+		}
+	}
+	return ""
+}
+
+// ErrGrownApart refuses to merge a store in one folder with others, which are disks or machines.
+func ErrGrownApart(folder, others string) error {
+	return ozerr.New(ozerr.InvalidRequest, "%s is a store of its own, and %s have grown from another copy of that "+
+		"store. Nothing was changed. If %[1]s is the right one, start it alone, or give it empty folders to grow onto. "+
+		"Otherwise mount the right disk, or an empty one, in its place", folder, others)
 }

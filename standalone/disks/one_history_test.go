@@ -113,3 +113,23 @@ func TestSwapWithAnAddedDiskIsNoCopy(t *testing.T) {
 	s.starts()
 	s.want("+++")
 }
+
+func TestDisksFromARehearsedGrowthDoNotOutvoteTheOriginal(t *testing.T) {
+	s, rehearsal := newShelf(t, 2), emptyShelf(t, 2)
+	s.stop()
+	s.must(os.CopyFS(rehearsal.path(1), os.DirFS(s.path(1))), os.CopyFS(rehearsal.path(2), os.DirFS(s.path(2))))
+	rehearsal.records = slices.Clone(s.records)
+	rehearsal.starts()
+	for i := range 4 {
+		added := fmt.Sprint(s.path(1), "-added", i)
+		s.must(rehearsal.set.Add(t.Context(), added, false))
+		s.o.Paths = append(s.o.Paths, added)
+	}
+	s.must(rehearsal.set.addCopies(t.Context(), ""))
+	rehearsal.append(1, 10)
+	rehearsal.stop()
+	s.must(os.RemoveAll(rehearsal.path(1)), os.RemoveAll(rehearsal.path(2)))
+	s.refuses("different times or copies")
+	s.only(1, 2)
+	s.starts()
+}

@@ -66,6 +66,9 @@ func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err e
 		if err := s.checkOneStore(); err != nil {
 			return s, nil, err
 		}
+		if folder := s.folderThatRunsAlone(); folder != "" {
+			return s, nil, ErrGrownApart(folder, "the other disks")
+		}
 		var labels []label
 		for _, d := range labelled {
 			labels = append(labels, d.label)
