@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -96,6 +97,10 @@ type reconcile struct {
 	fetched  func(bytes int)                  // for the metrics
 
 	indexFailed bool // see storedBlocks
+	fenced      bool // no writer can commit a further block
+	// mayLackUnlisted is set if a read of the old log has failed, and the sources could not make up for the blocks that
+	// om does not list.
+	mayLackUnlisted atomic.Bool
 
 	mu         sync.Mutex
 	slow       map[string]bool // sources that failed to answer, which are asked last
@@ -143,7 +148,8 @@ func (r *reconcile) checkOldLogMayGo() error {
 	err := ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
 		r.order.GetContainer())
 	switch {
-	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.unreadable[l] || r.indexFailed }):
+	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.unreadable[l] || r.indexFailed }),
+		r.mayLackUnlisted.Load() && !r.fenced && !r.repair.LeavesFailedDisk():
 		return err
 	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.hidden[l] }):
 		return &lostError{r.lost, err}
@@ -206,7 +212,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	if err != nil {
 		return err
 	}
-	fenced := page.GetContainer().GetFenced()
+	r.fenced = page.GetContainer().GetFenced()
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(fetchers)
 	var freed []uint64
@@ -228,7 +234,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 		}
 		g.Go(func() error { return r.reconcileBlock(gctx, fromList(b), own, here, verify) })
 	}
-	unknown, err := r.unlistedBlocks(ctx, after, last, page, stored, fenced)
+	unknown, err := r.unlistedBlocks(ctx, after, last, page, stored)
 	if err != nil {
 		return errors.Join(err, g.Wait())
 	}
@@ -239,7 +245,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 		return err
 	}
 	for local := range stored {
-		if fenced {
+		if r.fenced {
 			r.repair.Quarantine(local)
 		}
 	}
@@ -334,14 +340,14 @@ func isLost(err error) bool {
 // fenced. A writer that lost this replica may still commit them, and the replicas would
 // then differ for a long time.
 func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page *ompb.ContainerBlocks,
-	stored map[uint64]store.Block, fenced bool) ([]wantedBlock, error) {
+	stored map[uint64]store.Block) ([]wantedBlock, error) {
 	all := map[uint64]wantedBlock{}
 	if r.repair.WritesNewLog() {
 		for _, b := range stored {
 			all[b.Local] = unlisted(b, r.shard)
 		}
 	}
-	if !fenced && (r.repair.WritesNewLog() || len(r.order.GetLocals()) == 0) {
+	if !r.fenced && (r.repair.WritesNewLog() || len(r.order.GetLocals()) == 0) {
 		listed := make(map[uint64]bool, len(page.GetBlocks()))
 		for _, b := range page.GetBlocks() {
 			listed[b.GetLocal()] = true
@@ -400,6 +406,9 @@ func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit f
 			failed = err
 		}
 	}
+	if r.indexFailed && (cmp.Or(failed, unreadable) != nil || !slices.ContainsFunc(r.order.GetSources(), isDatanode)) {
+		r.mayLackUnlisted.Store(true)
+	}
 	hasBackup := slices.ContainsFunc(r.order.GetSources(), func(n *commonpb.Node) bool { return !isDatanode(n) })
 	switch {
 	case !answered && !hasBackup:
@@ -446,12 +455,16 @@ func listBlocks(ctx context.Context, src lister, req *dnpb.ListBlocksRequest) (*
 // anywhere.
 func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[uint64]store.Block) error {
 	_, here := stored[w.Local]
+	var ofOldLog error
 	if here {
-		if err := r.repair.Keep(ctx, w.Local); err == nil || ctx.Err() != nil || !isUnreadable(err) {
-			return err
+		if ofOldLog = r.repair.Keep(ctx, w.Local); ofOldLog == nil || ctx.Err() != nil || !isUnreadable(ofOldLog) {
+			return ofOldLog
 		}
 	}
 	err := r.fetch(ctx, w, here, r.put)
+	if err != nil && (r.indexFailed || errors.Is(ofOldLog, ozerr.DiskFailed)) {
+		r.mayLackUnlisted.Store(true)
+	}
 	mayReturn := r.hasShards() && (errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout))
 	if err != nil && (ctx.Err() != nil || errors.Is(err, errLocalStore) || mayReturn) {
 		return err

@@ -2,8 +2,9 @@ package datanode_test
 
 import (
 	"bytes"
+	"os"
+	"slices"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -14,22 +15,34 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 )
 
-// restartUnread restarts a datanode whose logs cannot be read during the start.
-func restartUnread(t *testing.T, r *rig, i int) {
+// restartWithFaults restarts a datanode with faults that end with the start, and returns its file system.
+func restartWithFaults(r *rig, i int, faults func(vfstest.Op) error) *vfstest.Fault {
 	r.stop(i)
-	var hasStarted atomic.Bool
-	disk := vfstest.NewFault(vfs.Disk{}, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpRead && strings.HasSuffix(op.Name, ".log") && !hasStarted.Load() {
+	disk := vfstest.NewFault(vfs.Disk{}, faults)
+	s, err := datanode.Open(withFiles(r.cfg[i], disk), []datanode.OM{r.ask[i]}, zerolog.Nop())
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	disk.SetHook(nil)
+	r.dn[i], r.down[i] = s, false
+	return disk
+}
+
+func failedReadsOf(suffix string) func(vfstest.Op) error {
+	return func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRead && strings.HasSuffix(op.Name, suffix) {
 			return syscall.EIO
 		}
 		return nil
-	})
-	s, err := datanode.Open(withFiles(r.cfg[i], disk), []datanode.OM{r.ask[i]}, zerolog.Nop())
-	if err != nil {
-		t.Fatal(err)
 	}
-	hasStarted.Store(true)
-	r.dn[i], r.down[i] = s, false
+}
+
+func zeroLog(r *rig, i, offset, length int) {
+	content := r.logContent(i)
+	clear(content[offset : offset+length])
+	if err := os.WriteFile(logs(r.cfg[i])[0], content, 0o600); err != nil {
+		r.t.Fatal(err)
+	}
 }
 
 func TestUnreadLogIsReplacedOnlyByACompleteOne(t *testing.T) {
@@ -39,15 +52,79 @@ func TestUnreadLogIsReplacedOnlyByACompleteOne(t *testing.T) {
 		putBig(t, r.dn[i], 1, data)
 		r.closeContainer(i)
 	}
-	restartUnread(t, r, 0)
-	restartUnread(t, r, 1)
-	for _, sources := range [][]int{{1}, {}, {1, 2}} {
+	restartWithFaults(r, 0, failedReadsOf(".log"))
+	restartWithFaults(r, 1, failedReadsOf(".log"))
+	for _, sources := range [][]int{{1}, {}, {2}} {
 		err := r.reconcile(0, nil, sources...)
-		if hasGoodSource := len(sources) == 2; (err == nil) != hasGoodSource {
+		if hasGoodSource := slices.Contains(sources, 2); (err == nil) != hasGoodSource {
 			t.Errorf("the repair from %v: %v", sources, err)
 		}
 		if len(logs(r.cfg[0])) == 0 || !bytes.Contains(r.logContent(0), data) {
 			t.Fatalf("the repair from %v has erased the block", sources)
 		}
+	}
+}
+
+func TestLogStaysWhileOnlyItsUnreadIndexHasTheSalt(t *testing.T) {
+	r, first, last := newRig(t, 2), blockData(1, 20000), blockData(2, 1000)
+	r.om.know(1, first)
+	r.om.know(2, last)
+	for i := range 2 {
+		putBig(t, r.dn[i], 1, first)
+		putBig(t, r.dn[i], 2, last)
+		r.closeContainer(i)
+		r.stop(i)
+	}
+	zeroLog(r, 0, 0, 8192)
+	zeroLog(r, 1, bytes.Index(r.logContent(1), last), 8)
+	r.start(1)
+	restartWithFaults(r, 0, failedReadsOf(".idx"))
+	if err := r.reconcile(0, nil, 1); !bytes.Contains(r.logContent(0), last) {
+		t.Error("the repair has erased the last good copy:", err)
+	}
+}
+
+func TestUnreadLogsKeepTheBlockOfASlowWriter(t *testing.T) {
+	r, listed, unlisted := newRig(t, 3), blockData(1, 1000), blockData(2, 1000)
+	r.om.know(1, listed)
+	for i := range 3 {
+		putBig(t, r.dn[i], 1, listed)
+	}
+	for i := range 2 {
+		putBig(t, r.dn[i], 2, unlisted)
+		r.closeContainer(i)
+		restartWithFaults(r, i, failedReadsOf(".log"))
+	}
+	if err := r.reconcile(0, nil, 1, 2); !bytes.Contains(r.logContent(0), unlisted) {
+		t.Error("the repair has erased the block:", err)
+	}
+	r.om.mu.Lock()
+	r.om.fenced = true
+	r.om.mu.Unlock()
+	if err := r.reconcile(0, nil, 1, 2); err != nil {
+		t.Error("after the fence:", err)
+	}
+}
+
+func TestReadErrorInARewriteKeepsTheBlockOfASlowWriter(t *testing.T) {
+	r, unlisted := newRig(t, 1), blockData(9, 1000)
+	for local := uint64(1); local < 6; local++ {
+		r.om.know(local, blockData(local, 1000))
+		putBig(t, r.dn[0], local, blockData(local, 1000))
+	}
+	putBig(t, r.dn[0], 9, unlisted)
+	r.closeContainer(0)
+	r.stop(0)
+	zeroLog(r, 0, 0, 4096)
+	payload := int64(bytes.Index(r.logContent(0), unlisted))
+	restartWithFaults(r, 0, nil).SetHook(func(op vfstest.Op) error {
+		probesASector, readsTheBlock := op.Len == 1, op.Off > payload-90 && op.Off <= payload
+		if probesASector || readsTheBlock {
+			return failedReadsOf(".log")(op)
+		}
+		return nil
+	})
+	if err := r.reconcile(0, nil); !bytes.Contains(r.logContent(0), unlisted) {
+		t.Error("the repair has erased the block:", err)
 	}
 }

@@ -132,7 +132,9 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 		if err == nil {
 			err = d.do(context.Background(), func() error { return s.openDisk(d) })
 		}
-		if err != nil {
+		if lacksDescriptors(err) { // the disk works, and its containers must not look absent
+			return nil, errors.Join(err, s.Close(context.Background()))
+		} else if err != nil {
 			d.isolate(err, false)
 			last = err
 			continue

@@ -143,7 +143,7 @@ func (c *container) saveReplayedRows() {
 // load restores the container from its files.
 func (c *container) load(has foundFiles) error {
 	headerLost, err := c.loadHeader()
-	if errors.Is(err, format.ErrHeaderLost) && !isDiskError(err) {
+	if errors.Is(err, format.ErrHeaderLost) {
 		return err
 	} else if err != nil {
 		return c.leaveUnread(err)
@@ -167,12 +167,17 @@ func (c *container) load(has foundFiles) error {
 		res.Corrupt, res.End = append(res.Corrupt, format.Gap{End: format.FileHeaderSize}), format.AlignUp(res.Size)
 	}
 	if has.quar {
-		c.loadQuarantine()
+		if err := c.loadQuarantine(); err != nil {
+			return c.leaveUnread(err)
+		}
 	}
 	c.end, c.flushed, c.marked = res.End, res.End, min(res.Checked, res.End)
 	if len(res.Corrupt) > 0 {
 		c.durable = res.End
 		c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, res.Corrupt, res.Size))
+		if res.Size < from { // an append hides the lost end from the next start, so the note must be there
+			return c.loadReason()
+		}
 		return nil
 	}
 	if err := c.truncateTail(res); err != nil {
@@ -182,6 +187,12 @@ func (c *container) load(has foundFiles) error {
 		return c.loadReason()
 	}
 	return nil
+}
+
+// isDamage reports whether an error shows that the content of a file is lost. After any other error, the file may be
+// intact.
+func isDamage(err error) bool {
+	return errors.Is(err, format.ErrInvalid) || notExist(err)
 }
 
 // leaveUnread makes every lookup fail with the returned error, because the log may be intact despite the cause.

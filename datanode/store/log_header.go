@@ -20,7 +20,7 @@ func (c *container) readHeader() (format.FileHeader, error) {
 func (c *container) loadHeader() (lost bool, err error) {
 	h, err := c.readHeader()
 	if lost = errors.Is(err, format.ErrHeaderLost); lost {
-		if h, err = c.recoverHeader(); err != nil {
+		if h, err = c.recoverHeader(); isDamage(err) {
 			err = fmt.Errorf("%w, and so is the first record: %w", format.ErrHeaderLost, err)
 		}
 	}
@@ -33,8 +33,8 @@ func (c *container) loadHeader() (lost bool, err error) {
 // recoverHeader reads the copy of the header. Without a copy it recovers only the salt, which is all that reads and
 // deletions need.
 func (c *container) recoverHeader() (format.FileHeader, error) {
-	if h, err := format.ReadHeaderCopy(c.file); err == nil {
-		return h, nil
+	if h, err := format.ReadHeaderCopy(c.file); !isDamage(err) {
+		return h, err
 	}
 	salt, err := c.recoverSalt()
 	return format.FileHeader{Salt: salt}, err
@@ -43,19 +43,30 @@ func (c *container) recoverHeader() (format.FileHeader, error) {
 // recoverSalt prefers the checkpoint's salt, which survives the loss of many sectors. A record must confirm that salt,
 // because a crash after a repair or a compaction leaves the checkpoint of the previous log.
 func (c *container) recoverSalt() (uint64, error) {
+	salt, err := c.saltOfCheckpoint()
+	if err == nil {
+		return salt, nil
+	}
+	salt, ofLog := format.RecoverSalt(c.file)
+	if isDamage(ofLog) && !isDamage(err) {
+		return 0, err
+	}
+	return salt, ofLog
+}
+
+func (c *container) saltOfCheckpoint() (uint64, error) {
 	var rows []row
 	cp, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })
-	if err == nil {
-		for _, r := range slices.Backward(rows) {
-			if r.deleted() {
-				continue
-			}
-			if _, err := format.ReadRecord(c.file, cp.Salt, r.off()); err == nil {
-				return cp.Salt, nil
-			} else if isDiskError(err) {
-				break // each further attempt can take seconds
-			}
+	if errors.Is(err, format.ErrInvalid) { // in a file of one sector, a passing error looks like damage
+		return 0, fmt.Errorf("the salt of the checkpoint cannot be read: %v", err)
+	} else if err != nil {
+		return 0, err
+	}
+	for _, r := range slices.Backward(slices.DeleteFunc(rows, row.deleted)) {
+		// After an error of the disk, each further attempt can take seconds.
+		if _, err := format.ReadRecord(c.file, cp.Salt, r.off()); err == nil || isDiskError(err) {
+			return cp.Salt, err
 		}
 	}
-	return format.RecoverSalt(c.file)
+	return 0, fmt.Errorf("%w: no record has the salt of the checkpoint", format.ErrInvalid)
 }

@@ -52,19 +52,22 @@ func readQuarantine(d *disk, id LogID) (map[uint64]int64, error) {
 	return since, nil
 }
 
-// loadQuarantine reads the .quar file. If that fails, the blocks count as live again, which
-// is safe: om will have them put in quarantine again.
-func (c *container) loadQuarantine() {
+// loadQuarantine reads the .quar file. If the file is damaged, its blocks count as live again, until a repair puts them
+// in quarantine or the scrub finds their damage.
+func (c *container) loadQuarantine() error {
 	since, err := readQuarantine(c.disk, c.name)
+	if isDamage(err) {
+		c.opt.Log.Warn().Err(err).Uint64("container", c.id).
+			Msg("quarantine file is unreadable, its blocks count as live again")
+		return nil
+	}
 	if err == nil {
 		err = c.pin(slices.Collect(maps.Keys(since))...)
 	}
-	if err != nil {
-		c.opt.Log.Warn().Err(err).Uint64("container", c.id).
-			Msg("quarantine file is unreadable, its blocks count as live again")
-		return
+	if err == nil {
+		c.index.quarantine(since)
 	}
-	c.index.quarantine(since)
+	return err
 }
 
 // setQuarantine durably sets which blocks do not count as live, and since when.

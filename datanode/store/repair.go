@@ -135,6 +135,11 @@ func (r *Repair) MayDoWithoutIndex() bool {
 	return r.old != nil && r.WritesNewLog() && r.old.mayLeaveWithoutIndex(r.to.disk)
 }
 
+// LeavesFailedDisk reports whether the new log replaces one on another disk, which is isolated.
+func (r *Repair) LeavesFailedDisk() bool {
+	return r.old != nil && r.old.disk != r.to.disk && r.old.disk.usable() != nil
+}
+
 // mayLeaveWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the start
 // could not read this log, or the new log leaves an isolated disk.
 func (c *container) mayLeaveWithoutIndex(target *disk) bool {

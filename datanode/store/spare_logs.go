@@ -38,8 +38,12 @@ func preferred(a, b *container) bool {
 	return a.index.blocks > b.index.blocks
 }
 
-// moveToSpare renames an unused log. If there is a spare already, both keep their names.
+// moveToSpare renames an unused log. If there is a spare already, both keep their names. So does an unread log,
+// which the next start may find to be the better one.
 func (s *Set) moveToSpare(c *container) error {
+	if c.unread != nil {
+		return nil
+	}
 	s.addSpare(c.name, c.disk)
 	if f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".aside")); err == nil {
 		return f.Close()

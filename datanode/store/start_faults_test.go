@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -130,4 +131,67 @@ func TestRebuiltPagesAreCached(t *testing.T) {
 	if reads.Load() > 20 {
 		t.Errorf("the fourth round of the same five reads took %d reads of logs", reads.Load())
 	}
+}
+
+// failOn returns a hook that fails one kind of operation on the files whose names match a pattern.
+func failOn(kind vfstest.Kind, pattern string, cause error) func(vfstest.Op) error {
+	names := regexp.MustCompile(pattern)
+	return func(op vfstest.Op) error {
+		if op.Kind == kind && names.MatchString(op.Name) {
+			return cause
+		}
+		return nil
+	}
+}
+
+func openDirs(files vfs.FS, dirs ...string) (*store.Set, error) {
+	opt := store.DefaultOptions()
+	opt.MinFree = 0
+	var disks []store.Disk
+	for _, dir := range dirs {
+		disks = append(disks, store.Disk{Dir: dir, FS: files})
+	}
+	return store.Open(disks, opt)
+}
+
+func TestStartWithoutDescriptorsLeavesNoDiskOut(t *testing.T) {
+	files := vfstest.NewFault(newPagedDisk(t).mem.Kill(), failOn(vfstest.OpOpen, `\.idx$`, syscall.EMFILE))
+	if _, err := openDirs(files, "/d", "/other"); !errors.Is(err, syscall.EMFILE) {
+		t.Error("the start:", err)
+	}
+}
+
+func TestUnreadLogIsNotSetAsideForAnOlderOne(t *testing.T) {
+	mem := newPagedDisk(t).mem.Kill()
+	s, err := openDirs(mem, "/new")
+	must(t, err)
+	r, err := s.Repair(ctx, store.LogID{Container: 1}, unbounded)
+	must(t, err)
+	must(t, errors.Join(r.Put(ctx, stored(3, smallBlock(3)), source(smallBlock(3))), r.Finish(ctx), s.Close(ctx)))
+	s, err = openDirs(vfstest.NewFault(mem, failOn(vfstest.OpRead, `^/new/.*\.log$`, syscall.EIO)), "/d", "/new")
+	must(t, err)
+	must(t, s.Close(ctx))
+	s, err = openDirs(mem, "/d", "/new")
+	must(t, err)
+	holds(t, s, block(1, 3), smallBlock(3))
+	must(t, s.Close(ctx))
+}
+
+func TestUnreadQuarantineMakesNoBlockLive(t *testing.T) {
+	d := newPagedDisk(t)
+	r, err := d.Repair(ctx, store.LogID{Container: 1}, unbounded)
+	must(t, err)
+	r.Quarantine(2)
+	must(t, r.Finish(ctx))
+	if got, err := d.startWith(failOn(vfstest.OpOpen, `\.quar$`, syscall.EIO)).listed(); err == nil {
+		t.Errorf("%d blocks are listed", len(got))
+	}
+}
+
+func TestShortLogStaysUnhealthyWithoutItsNote(t *testing.T) {
+	d := newPagedDisk(t)
+	d.change(firstLog+".log", smallBlock(1000), vfs.File.Truncate)
+	d = d.startWith(failOn(vfstest.OpCreate, `\.bad`, syscall.ENOSPC))
+	_ = d.drop(2) // may be refused
+	d.startWith(nil).wantUnhealthy()
 }

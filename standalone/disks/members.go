@@ -184,7 +184,7 @@ func (s *Set) checkAddable(d *Disk) error {
 		return errMinIO
 	case d.label.Generation > 0 && d.label.Store != now.Store, d.cluster != "" && d.cluster != now.Cluster:
 		return errForeign
-	case d.runsAlone():
+	case d.runsAlone(), now.hasForkedFrom(d.label), now.isBehind(d.label):
 		return errDiverged
 	case d.label.Generation == 0 || d.label.Recovery == now.Recovery:
 	case former == nil:

@@ -29,6 +29,11 @@ func (s state) hasForkedFrom(l label) bool {
 	})
 }
 
+// isBehind reports whether a label has a later state, which no disk that has left this store can have.
+func (s state) isBehind(l label) bool {
+	return !s.hasLeftJournal() && l.Recovery == s.Recovery && l.Generation > s.Generation
+}
+
 // checkOneHistory refuses disks of a store together with disks of a clone that has run at the same paths. The newest
 // label may be that of the clone, whose journal would then replace the real one.
 //

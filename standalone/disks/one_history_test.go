@@ -130,6 +130,12 @@ func TestDisksFromARehearsedGrowthDoNotOutvoteTheOriginal(t *testing.T) {
 	rehearsal.stop()
 	s.must(os.RemoveAll(rehearsal.path(1)), os.RemoveAll(rehearsal.path(2)))
 	s.refuses("different times or copies")
-	s.only(1, 2)
-	s.starts()
+	used := s.path(3)
+	s.o.Paths = s.o.Paths[:2]
+	for range 15 { // the label of that disk is first ahead of the store, and then beside an earlier state
+		s.starts()
+		if err := s.set.Add(t.Context(), used, false); !strings.Contains(fmt.Sprint(err), errDiverged.Error()) {
+			t.Fatal("adding a disk of the rehearsal:", err)
+		}
+	}
 }

@@ -183,12 +183,12 @@ func (sh Shard) usable() bool {
 
 // dropEncoding switches an empty container from shards to replicas, because an empty container needs no replica at all.
 // The leftover shards are discarded afterwards. The switch waits while enough shards to read a block may exist: clients
-// may read freed blocks until datanodes have deleted them, and before the fence, offline nodes may hold a block that a
-// writer will commit.
+// may read freed blocks until datanodes have deleted them, and before the fence, offline nodes and unreadable shards
+// may hold a block that a writer will commit.
 func (j *evaluator) dropEncoding() {
 	possible := count(j.Shards, func(sh Shard) bool {
 		at := sh.condition()
-		return sh.hasBlocks() || at == unsure || ((at == dead || at == unclosed) && !j.Info.Fenced)
+		return sh.hasBlocks() || at == unsure || ((at == dead || at == unclosed || at == damaged) && !j.Info.Fenced)
 	})
 	if possible < j.Scheme().Data {
 		keeper := j.Info.Nodes[0] // a dead keeper could not be forgotten before the fence
