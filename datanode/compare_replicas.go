@@ -27,7 +27,8 @@ type comparison struct {
 	wake chan struct{} // capacity 1
 
 	mu         sync.Mutex
-	due        bool // all containers have to be compared
+	due        bool          // all containers have to be compared
+	created    []store.LogID // these logs have to be compared
 	running    bool
 	leader     leadership
 	incomplete map[uint64]bool // containers
@@ -46,6 +47,13 @@ var errIncomplete = errors.New("the replica lacks blocks that the metadata serve
 
 func newComparison(s *Server) *comparison {
 	return &comparison{s: s, wake: make(chan struct{}, 1), due: true, incomplete: map[uint64]bool{}}
+}
+
+// addCreated has a new log compared. om may list blocks of an earlier log, which was lost while the datanode was down.
+func (c *comparison) addCreated(log store.LogID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.created = append(c.created, log)
 }
 
 // noResponse records that an om did not answer a heartbeat.
@@ -71,7 +79,7 @@ func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
 			c.report(id)
 		}
 	}
-	if c.due {
+	if c.due || len(c.created) > 0 {
 		signal(c.wake)
 	}
 }
@@ -108,7 +116,7 @@ func (c *comparison) progress() (comparing bool, term uint64) {
 	return c.due || c.running, c.leader.term
 }
 
-// run compares all containers when that is due, until ctx ends.
+// run compares the containers that are due, until ctx ends.
 func (c *comparison) run(ctx context.Context) {
 	if c.s.cfg.Leader == nil {
 		return
@@ -120,19 +128,30 @@ func (c *comparison) run(ctx context.Context) {
 			return
 		}
 		c.mu.Lock()
-		c.due, c.running = false, true
+		all, created := c.due, c.created
+		c.due, c.created, c.running = false, nil, all
 		c.mu.Unlock()
-		reports, _, _ := c.s.set.Reports(0)
-		start := time.Now()
-		for _, r := range reports {
-			c.container(ctx, store.LogID{Container: r.GetId(), Shard: dnpb.Shard(r.GetShard())})
+		if all {
+			c.allContainers(ctx)
+			continue
 		}
-		c.mu.Lock()
-		c.running = ctx.Err() != nil
-		c.mu.Unlock()
-		c.s.log.Info().Int("containers", len(reports)).
-			Dur("took", time.Since(start)).Msg("containers compared with the metadata server's list")
+		for _, log := range created {
+			c.container(ctx, log)
+		}
 	}
+}
+
+func (c *comparison) allContainers(ctx context.Context) {
+	reports, _, _ := c.s.set.Reports(0)
+	start := time.Now()
+	for _, r := range reports {
+		c.container(ctx, store.LogID{Container: r.GetId(), Shard: dnpb.Shard(r.GetShard())})
+	}
+	c.mu.Lock()
+	c.running = ctx.Err() != nil
+	c.mu.Unlock()
+	c.s.log.Info().Int("containers", len(reports)).
+		Dur("took", time.Since(start)).Msg("containers compared with the metadata server's list")
 }
 
 // container compares one replica or shard, and retries until om has answered.

@@ -3,6 +3,7 @@ package datanode_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -36,4 +37,18 @@ func TestComparesWhenOMStartsAnew(t *testing.T) {
 		put(t, s, &commonpb.BlockID{Container: term, Local: 1}, data) // a new container causes a heartbeat
 		om.until(t, "the incomplete replica", incomplete)
 	}
+}
+
+// The log of an open container was lost while the datanode was down, and a write creates it again.
+func TestComparesALogThatAWriteCreates(t *testing.T) {
+	om, cfg, data := newLeader(), config(t), []byte("data")
+	cfg.Leader, cfg.Heartbeat = om, 10*time.Millisecond
+	s := start(t, cfg, om.fakeOM)
+	om.until(t, "the end of the first comparison", func(hb *dnpb.Heartbeat) bool { return !hb.Comparing })
+	om.mu.Lock()
+	om.nodes = []string{s.ID()}
+	om.mu.Unlock()
+	om.know(1, data)
+	put(t, s, &commonpb.BlockID{Container: 1, Local: 2}, data)
+	om.until(t, "the incomplete replica", func(hb *dnpb.Heartbeat) bool { return len(hb.BadBlocks) > 0 })
 }

@@ -68,3 +68,19 @@ func TestFolderWithoutItsMetadataGetsAdvice(t *testing.T) {
 		t.Error("the start has made new metadata")
 	}
 }
+
+func TestFailedGrowthHasAWayBack(t *testing.T) {
+	folder, _ := copiedStore(t)
+	list := filepath.Join(folder, disks.ListFile)
+	if err := os.WriteFile(list, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Start(t.Context(), Options{DataDir: folder})
+	if err == nil || !strings.Contains(err.Error(), "delete the file "+list) || os.Remove(list) != nil {
+		t.Fatal("the start gives no advice:", err)
+	}
+	c, err := Start(t.Context(), Options{DataDir: folder})
+	if err != nil || c.Close() != nil {
+		t.Fatal("the advice does not help:", err)
+	}
+}

@@ -136,6 +136,10 @@ func (f *oneFolder) checkAlone() error {
 	if !f.has(disks.ListFile) {
 		return nil
 	}
+	if disks.HasOnlyBegunToGrow(f.c.DataDir()) {
+		return ozerr.New(ozerr.InvalidRequest, "a start of %s with further disks has not finished. Repeat that start, "+
+			"or delete the file %[1]s/%s to go on with this folder alone", f.c.DataDir(), disks.ListFile)
+	}
 	return ozerr.New(ozerr.InvalidRequest, "%s belongs to a store on several disks; "+
 		"name the folders of all of them, also of those that are lost", f.c.DataDir())
 }

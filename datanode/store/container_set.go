@@ -56,6 +56,8 @@ type Options struct {
 	// OnChange is called after a container was created, removed, or changed its state. It
 	// must not block or call the Set.
 	OnChange func()
+	// OnCreate is called likewise after a write has created a log.
+	OnCreate func(LogID)
 	// OnCheck is called after every check of a disk.
 	OnCheck func(dir string, took time.Duration, err error)
 	// OnBadBlock is called each time a stored block cannot be read or fails its checksums.
@@ -73,6 +75,7 @@ func DefaultOptions() Options {
 		IsFenced:       func(context.Context, uint64) bool { return false },
 		OnSync:         func(time.Duration, int) {},
 		OnChange:       func() {},
+		OnCreate:       func(LogID) {},
 		OnCheck:        func(string, time.Duration, error) {},
 		OnBadBlock:     func(*commonpb.BlockID, error) {},
 	}

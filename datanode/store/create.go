@@ -60,6 +60,7 @@ func (s *Set) createOn(d *disk, id LogID) error {
 	if closed {
 		return errors.Join(errStopping, c.file.Close())
 	}
+	s.opt.OnCreate(id)
 	c.stateChanged()
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -44,6 +45,14 @@ func (s *Set) create(ctx context.Context) error {
 		return err
 	}
 	return s.beginJournal(ctx, disks, om)
+}
+
+// HasOnlyBegunToGrow reports whether a folder with the ListFile is still a whole store. No disk gets a state before
+// every disk has a label.
+func HasOnlyBegunToGrow(dir string) bool {
+	_, ofLabel := os.Stat(filepath.Join(dir, labelFile))
+	_, ofLog := os.Stat(filepath.Join(dir, oldOM, "log"))
+	return errors.Is(ofLabel, fs.ErrNotExist) && ofLog == nil
 }
 
 // enrol makes the disks the members of a first state, and writes the keys to them, but no labels yet.
