@@ -43,7 +43,8 @@ func TestLargePointIsReadInParts(t *testing.T) {
 		if err := os.Truncate(filepath.Join(dir, name), length); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := readPoint(t.Context(), at, name, size, withBlocks); got != nil || !errors.Is(err, place.ErrDamaged) {
+		got, err := readPoint(t.Context(), at, name, size, withBlocks)
+		if got != nil || !errors.Is(err, place.ErrDamaged) {
 			t.Errorf("a point that ends after %d bytes: %v", length, err)
 		}
 	}

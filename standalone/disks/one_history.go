@@ -85,6 +85,6 @@ func (s *Set) folderThatRunsAlone() string {
 // ErrGrownApart refuses to merge a store in one folder with others, which are disks or machines.
 func ErrGrownApart(folder, others string) error {
 	return ozerr.New(ozerr.InvalidRequest, "%s is a store of its own, and %s have grown from another copy of that "+
-		"store. Nothing was changed. If %[1]s is the right one, start it alone, or give it empty folders to grow onto. "+
-		"Otherwise mount the right disk, or an empty one, in its place", folder, others)
+		"store. Nothing was changed. If %[1]s is the right one, start it alone, or give it empty folders to grow "+
+		"onto. Otherwise mount the right disk, or an empty one, in its place", folder, others)
 }

@@ -1,4 +1,4 @@
-// Package capacity fills `ozone server` on four folders with small objects, while all its processes and their page cache
+// Package capacity fills `ozone server` on four folders with small objects, while its processes and their page cache
 // share a memory limit. At each number of objects, it restarts the server with an empty page cache, reads objects, and
 // makes 64 large uploads at once. At the last number, it also runs a check, a backup and the rebuild of a disk. No
 // request is retried, and any error or kill ends the benchmark. It needs root.
@@ -105,7 +105,8 @@ func (s *store) measure(ctx context.Context, steps ...step) error {
 		if err != nil {
 			return fmt.Errorf("%s with %d objects and %d MiB: %w", step.name, s.objects, r.peakMiB, err)
 		}
-		fmt.Printf("| %s | %s | %.1f s | %d MiB |\n", humanize.Comma(int64(r.objects)), r.step, r.took.Seconds(), r.peakMiB)
+		fmt.Printf("| %s | %s | %.1f s | %d MiB |\n", humanize.Comma(int64(r.objects)), r.step,
+			r.took.Seconds(), r.peakMiB)
 		s.results = append(s.results, r)
 	}
 	return nil
