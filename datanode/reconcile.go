@@ -97,6 +97,7 @@ type reconcile struct {
 	fetched  func(bytes int)                  // for the metrics
 
 	indexFailed bool // see storedBlocks
+	converts    bool // the log is of another scheme than the container
 	fenced      bool // no writer can commit a further block
 	// mayLackUnlisted is set if a read of the old log has failed, and the sources could not make up for the blocks that
 	// om does not list.
@@ -207,7 +208,7 @@ func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb
 // page.
 func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlocks, after, last uint64,
 	verify bool) error {
-	converts := page.GetContainer().Stripes() != ompb.SchemeOfShard(r.shard)
+	r.converts = page.GetContainer().Stripes() != ompb.SchemeOfShard(r.shard)
 	stored, err := r.storedBlocks(ctx, after, last)
 	if err != nil {
 		return err
@@ -222,9 +223,9 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 		if b.GetFreed() {
 			// A freed block may still have readers. om orders its deletion after the grace period.
 			switch {
-			case converts && !here: // what the container has now will not be kept
+			case r.converts && !here: // what the container has now will not be kept
 				g.Go(func() error { return r.copyUnlisted(gctx, fromList(b), nil) })
-			case !converts && r.repair.WritesNewLog():
+			case !r.converts && r.repair.WritesNewLog():
 				freed = append(freed, b.GetLocal())
 			}
 			continue
@@ -466,6 +467,7 @@ func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[
 		r.mayLackUnlisted.Store(true)
 	}
 	mayReturn := r.hasShards() && (errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout))
+	mayReturn = mayReturn || (r.converts && !r.fenced && errors.Is(err, ozerr.DiskFailed))
 	if err != nil && (ctx.Err() != nil || errors.Is(err, errLocalStore) || mayReturn) {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // restartWithFaults restarts a datanode with faults that end with the start, and returns its file system.
@@ -126,5 +127,39 @@ func TestReadErrorInARewriteKeepsTheBlockOfASlowWriter(t *testing.T) {
 	})
 	if err := r.reconcile(0, nil); !bytes.Contains(r.logContent(0), unlisted) {
 		t.Error("the repair has erased the block:", err)
+	}
+}
+
+func TestConversionWaitsForTheUnreadBlockOfASlowWriter(t *testing.T) {
+	r := newShardRig(t)
+	at := int64(bytes.Index(r.logContent(0), r.blocks[unlistedBlock][:100]))
+	name := logs(r.cfg[0])[0]
+	restartWithFaults(r.rig, 0, nil).SetHook(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRead && op.Name == name && op.Off >= at {
+			return syscall.ETIMEDOUT
+		}
+		return nil
+	})
+	if r.build(1, ompb.Scheme{Data: 3, Parity: 2}, 0) == nil {
+		t.Error("a shard was built without the block")
+	}
+}
+
+func TestDestroyedLogIsRebuiltDespiteALostBlock(t *testing.T) {
+	r, good := newRig(t, 2), blockData(1, 5000)
+	r.om.know(1, good)
+	r.om.know(2, blockData(2, 5000))
+	for i := range 2 {
+		putBig(t, r.dn[i], 1, good)
+		r.closeContainer(i)
+	}
+	r.stop(0)
+	zeroLog(r, 0, 0, len(r.logContent(0)))
+	if err := os.Truncate(strings.TrimSuffix(logs(r.cfg[0])[0], ".log")+".idx", 0); err != nil {
+		t.Fatal(err)
+	}
+	r.start(0)
+	if err := r.reconcile(0, nil, 1); !bytes.Contains(r.logContent(0), good) {
+		t.Error("the log was not rebuilt:", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
@@ -109,7 +110,11 @@ func (c *container) readCheckpoint(visit pageVisitor) (checkpoint, error) {
 	if err != nil {
 		return checkpoint{}, err
 	}
-	return scanCheckpoint(f, size, visit)
+	cp, err := scanCheckpoint(f, size, visit)
+	if z, ok := f.(zeroingFile); ok && err != nil && z.FoundBadSector() {
+		err = errors.Join(err, sectors.ErrBad)
+	}
+	return cp, err
 }
 
 // loadCheckpoint returns the checkpoint and its index, if the checkpoint belongs to this log.

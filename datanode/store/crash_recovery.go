@@ -150,6 +150,7 @@ func (c *container) load(has foundFiles) error {
 	}
 	from := int64(format.FileHeaderSize)
 	c.checkpointed = from
+	var unreadIndex error
 	if has.idx {
 		if cp, saved, err := c.loadCheckpoint(); err == nil {
 			c.index, from, c.state, c.checkpointed = saved, cp.covered, cp.state, cp.covered
@@ -157,14 +158,25 @@ func (c *container) load(has foundFiles) error {
 			return err
 		} else {
 			c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
+			if !isDamage(err) {
+				unreadIndex = err
+			}
 		}
 	}
 	res, err := c.replay(from)
+	if err == nil && (len(res.Corrupt) > 0 || res.End < res.Size) { // the checkpoint may know what the log has lost
+		err = unreadIndex
+	}
 	if err != nil {
 		return c.leaveUnread(err)
 	}
+	return c.continueAfter(res, from, headerLost, has)
+}
+
+// continueAfter decides how the log goes on after its replay from an offset.
+func (c *container) continueAfter(res format.Result, from int64, headerLost bool, has foundFiles) error {
 	if headerLost { // like any damaged log, this one is never truncated
-		res.Corrupt, res.End = append(res.Corrupt, format.Gap{End: format.FileHeaderSize}), format.AlignUp(res.Size)
+		res.Corrupt, res.End = append(res.Corrupt, format.Gap{End: format.FileHeaderSize}), res.UncutEnd
 	}
 	if has.quar {
 		if err := c.loadQuarantine(); err != nil {
@@ -176,7 +188,7 @@ func (c *container) load(has foundFiles) error {
 		c.durable = res.End
 		c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, res.Corrupt, res.Size))
 		if res.Size < from { // an append hides the lost end from the next start, so the note must be there
-			return c.loadReason()
+			c.loadReason()
 		}
 		return nil
 	}
@@ -184,7 +196,7 @@ func (c *container) load(has foundFiles) error {
 		return err
 	}
 	if has.bad {
-		return c.loadReason()
+		c.loadReason()
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
+	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
 func (c *container) readHeader() (format.FileHeader, error) {
@@ -57,7 +58,7 @@ func (c *container) recoverSalt() (uint64, error) {
 func (c *container) saltOfCheckpoint() (uint64, error) {
 	var rows []row
 	cp, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })
-	if errors.Is(err, format.ErrInvalid) { // in a file of one sector, a passing error looks like damage
+	if errors.Is(err, sectors.ErrBad) { // in a file of one sector, a passing error looks like damage
 		return 0, fmt.Errorf("the salt of the checkpoint cannot be read: %v", err)
 	} else if err != nil {
 		return 0, err

@@ -26,11 +26,14 @@ func (s *Set) addOpened(c *container) {
 		Str("spare", c.disk.Dir).Msg("a container is on two disks, keeping one log as a spare")
 }
 
-// preferred reports whether a is the better log: the healthy one, else the later one, else
+// preferred reports whether a is the better log: the healthy one, else an unread one, else the later one, else
 // the one with more blocks.
 func preferred(a, b *container) bool {
 	if ah, bh := a.healthy(), b.healthy(); ah != bh {
 		return ah
+	}
+	if (a.unread != nil) != (b.unread != nil) { // a repair protects only the log that is in use
+		return a.unread != nil
 	}
 	if a.born != b.born {
 		return a.born > b.born

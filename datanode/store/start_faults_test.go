@@ -195,3 +195,37 @@ func TestShortLogStaysUnhealthyWithoutItsNote(t *testing.T) {
 	_ = d.drop(2) // may be refused
 	d.startWith(nil).wantUnhealthy()
 }
+
+func TestTornRecordOfADamagedLogHidesNoLaterRecord(t *testing.T) {
+	d, first := startOn(t, vfstest.NewMem(0)), bytesFor(1, 5000)
+	d.put(1, 2, 3, 4)
+	d.change(firstLog+".log", first, func(f vfs.File, at int64) error { return overwrite(f, at-40) })
+	d.change(firstLog+".log", bytesFor(4, 5000), func(f vfs.File, at int64) error { return f.Truncate(at + 1000) })
+	d = d.killed()
+	must(t, d.drop(2))
+	r, err := d.RepairDamagedInPlace(store.LogID{Container: 1}, unbounded)
+	must(t, err)
+	must(t, errors.Join(r.Put(ctx, stored(1, first), source(first)), r.Finish(ctx)))
+	d = d.killed()
+	d.has(1)
+	holds(t, d.Set, block(1, 2), nil)
+}
+
+func TestDamagedLogDoesNotReplaceAnUnreadIndex(t *testing.T) {
+	for _, local := range []uint64{802, 1200} { // damage to the last records looks like a torn write
+		d := newPagedDisk(t)
+		d.damageRecordOf(local)
+		d.damageAt(".log", int64(len(d.file(firstLog+".log")))-20)
+		d = d.startWith(failOn(vfstest.OpRead, `\.idx$`, syscall.EIO))
+		if err := d.readErr(local); errors.Is(err, ozerr.BlockNotFound) {
+			t.Error(err)
+		}
+		holds(t, d.startWith(nil).Set, block(1, local), smallBlock(local))
+	}
+}
+
+func TestUnreadNoteIsKept(t *testing.T) {
+	d := shortLog(t)
+	must(t, d.drop(2))
+	must(t, d.startWith(failOn(vfstest.OpOpen, `\.bad$`, syscall.EIO)).startWith(nil).drop(6))
+}

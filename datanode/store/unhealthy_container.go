@@ -61,18 +61,16 @@ func (c *container) writeReason(kind string, err error) {
 }
 
 // loadReason makes the container unhealthy again for the reason in its .bad file.
-func (c *container) loadReason() error {
+func (c *container) loadReason() {
 	why, err := vfs.ReadFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), 64<<10)
-	if err != nil {
-		return err
+	if err != nil { // nothing is written until a start can read the note
+		why = []byte(err.Error())
 	}
 	c.state = dnpb.ContainerState_UNHEALTHY
-	if strings.HasPrefix(string(why), noteSuspect) {
-		return nil
+	if !strings.HasPrefix(string(why), noteSuspect) {
+		c.writeErr = ozerr.New(ozerr.DiskFailed, "container %d is unhealthy since an earlier run: %s", c.id,
+			strings.TrimSpace(string(why)))
 	}
-	c.writeErr = ozerr.New(ozerr.DiskFailed, "container %d is unhealthy since an earlier run: %s", c.id,
-		strings.TrimSpace(string(why)))
-	return nil
 }
 
 func (c *container) healthy() bool { return c.report().State != dnpb.ContainerState_UNHEALTHY }

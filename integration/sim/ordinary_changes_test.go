@@ -373,7 +373,8 @@ func TestSecondGrowthNeedsEmptyDisks(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				o := &careless{assembly: a, refusals: map[string]string{}}
-				if o.noticeEndedServers(); !strings.Contains(o.refusals["node1"], "start it alone") {
+				o.noticeEndedServers()
+				if !strings.Contains(o.refusals["node1"], "start it alone") {
 					a.violation("the second growth was not refused: %q", o.refusals)
 				}
 				a.stopAll()

@@ -29,6 +29,9 @@ type Result struct {
 	Checked int64
 	// Corrupt lists damage to durable bytes. The log must not be written if there is any.
 	Corrupt []Gap
+	// UncutEnd is where the next record goes if the log is not truncated. A record within the payload that a torn
+	// record claims would be skipped by the next scan.
+	UncutEnd int64
 }
 
 // Scan reads the records from offset from to the end, and calls visit with each valid one
@@ -58,7 +61,8 @@ func Scan(f vfs.File, salt uint64, from int64, visit func(Found) error) (Result,
 	}
 	s.size = size
 	if size < from { // new records must not take the places of the lost ones, to which the checkpoint still points
-		return Result{End: AlignUp(from), Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
+		end := AlignUp(from)
+		return Result{End: end, UncutEnd: end, Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
 	}
 	for off := from; off < size; {
 		if off, err = s.step(off); err != nil {
@@ -77,6 +81,7 @@ type scanner struct {
 	tail    []Found // valid headers not below durable, not visited yet
 	gaps    []Gap
 	last    int64 // where the last valid record ends
+	tornEnd int64 // where a record would end whose payload is cut short
 	buf     []byte
 	bufAt   int64 // where in the log buf begins
 }
@@ -118,6 +123,7 @@ func (s *scanner) flush() error {
 // finish verifies the tail and finds its end.
 func (s *scanner) finish(from int64) (Result, error) {
 	res := Result{End: max(from, s.last), Size: s.size, Checked: s.durable}
+	res.UncutEnd = AlignUp(max(s.size, s.tornEnd))
 	cut := s.size
 	for _, g := range s.gaps {
 		if g.Off < s.durable {
@@ -143,7 +149,7 @@ func (s *scanner) finish(from int64) (Result, error) {
 	}
 	res.End = min(res.End, AlignUp(cut))
 	if len(res.Corrupt) > 0 {
-		res.End = AlignUp(s.size)
+		res.End = res.UncutEnd
 	}
 	return res, nil
 }
@@ -211,7 +217,7 @@ func (s *scanner) record(off int64) (Record, error) {
 	}
 	r, err := ParseRecord(b, s.salt, off)
 	if err == nil && r.PayloadAt(off)+int64(r.PayloadLen) > s.size {
-		err = fmt.Errorf("%w: payload cut short", ErrInvalid)
+		s.tornEnd, err = max(s.tornEnd, r.End(off)), fmt.Errorf("%w: payload cut short", ErrInvalid)
 	}
 	return r, err
 }
