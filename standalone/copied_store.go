@@ -25,7 +25,7 @@ const originalWait = 30 * time.Second
 // noteCopy finds out whether the directory of a datanode is a copy. Call it before the datanode records its new path.
 func (c *Cluster) noteCopy(dir string) error {
 	note := filepath.Join(filepath.Dir(dir), disks.CopyFile)
-	if original := findOriginal(dir); original != "" {
+	if original := findOriginal(dir, c.opts.Host.Fstab); original != "" {
 		if err := atomicfile.ReplaceFile(note, []byte(filepath.Dir(original)+"\n"), atomicfile.Sync); err != nil {
 			return err
 		}
@@ -37,13 +37,13 @@ func (c *Cluster) noteCopy(dir string) error {
 }
 
 // findOriginal returns the former path of a datanode's directory, or "" if the datanode has certainly left that path.
-func findOriginal(dir string) string {
+func findOriginal(dir, fstab string) string {
 	former := datanode.LastPathOf(dir)
 	if former == "" || former == dir {
 		return ""
 	}
 	answer := make(chan bool, 1)
-	go func() { answer <- hasLeft(dir, former) }() // it may hang like any use of a disk
+	go func() { answer <- hasLeft(dir, former, fstab) }() // it may hang like any use of a disk
 	select {
 	case hasMoved := <-answer:
 		if hasMoved {
@@ -55,7 +55,7 @@ func findOriginal(dir string) string {
 }
 
 // hasLeft reports whether the former path is seen to have no second directory of the datanode in dir.
-func hasLeft(dir, former string) bool {
+func hasLeft(dir, former, fstab string) bool {
 	here, errHere := os.Stat(dir)
 	there, errThere := os.Stat(former)
 	if errHere == nil && errThere == nil && os.SameFile(here, there) {
@@ -63,7 +63,7 @@ func hasLeft(dir, former string) bool {
 	}
 	own, _ := datanode.IDOf(dir) // the datanode reports an unreadable id when it starts
 	other, err := datanode.IDOf(former)
-	return err == nil && (other == "" || other != own)
+	return err == nil && (other == "" || other != own) && disks.CheckMounted(former, fstab) == nil
 }
 
 // isolateCopy turns off the backup and the replication if the store is a copy, and has the status say so.

@@ -84,3 +84,15 @@ func TestFailedGrowthHasAWayBack(t *testing.T) {
 		t.Fatal("the advice does not help:", err)
 	}
 }
+
+func TestOriginalMayBeOnADiskThatIsNotMounted(t *testing.T) {
+	original, copied := copiedStore(t)
+	fstab := filepath.Join(t.TempDir(), "fstab")
+	line := []byte("/dev/sdz " + filepath.Dir(original) + " ext4 defaults 0 2\n")
+	if err := errors.Join(os.RemoveAll(original), os.WriteFile(fstab, line, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if findOriginal(filepath.Join(copied, datanodeName(1)), fstab) == "" {
+		t.Error("the store counts as moved")
+	}
+}
