@@ -273,9 +273,18 @@ func TestDeletionDuringTheCompactionOfAFencedContainer(t *testing.T) {
 	d.on(d.mem.Kill()).check()
 }
 
+// emptyDisk is the disk of this machine, as if that disk were empty. Holes are left alone on a nearly full disk.
+type emptyDisk struct{ vfs.Disk }
+
+func (d emptyDisk) Usage(dir string) (vfs.Usage, error) {
+	usage, err := d.Disk.Usage(dir)
+	usage.Free = usage.Capacity
+	return usage, err
+}
+
 func TestHolesCountTowardsCompaction(t *testing.T) {
 	dir := t.TempDir()
-	s := openDisk(t, dir, store.DefaultOptions())
+	s := openOn(t, store.Disk{Dir: dir, FS: emptyDisk{}})
 	must(t, errors.Join(put(s, 1, smallBlock(1)), put(s, 2, make([]byte, 4<<20)), s.CloseContainer(ctx, 1),
 		s.Delete(ctx, []*commonpb.BlockID{block(1, 2)}), s.Maintain(ctx, time.Now())))
 	_, err := s.Compact(ctx, dir, store.Compaction{MinDead: 1 << 20, Ratio: 0.33}, unbounded)
