@@ -54,7 +54,7 @@ func TestJournalLeavesASlowDiskOnlyForASpare(t *testing.T) {
 			s.stop()
 			s.must(os.WriteFile(labelPath, oldLabel, 0o600)) // as after a crash before the slow disk had its label
 			if !stays {
-				s.only(slow, (slow+1)%disks, (slow+2)%disks)
+				s.only(slow, slow%disks+1, (slow+1)%disks+1) // disks count from 1
 			}
 			s.starts()
 		})
