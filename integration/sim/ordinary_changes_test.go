@@ -353,21 +353,21 @@ func TestSecondGrowthNeedsEmptyDisks(t *testing.T) {
 				m := a.machines["node1"]
 				a.moveIn()
 				a.stopAll()
-				alone, folder := *m, m.folders[0]
+				folder := m.folders[0]
 				a.cloneDisk(folder, folder+".snapshot")
 				grow(a)
 				a.switchAllOn()
 				a.stopAll()
-				grown := *m
+				folders, line := m.folders, m.line
 
 				a.unmount(folder)
 				a.moveDisk(folder+".snapshot", folder)
-				*m = alone
+				m.folders, m.line = folders[:1], nil
 				a.switchOnMachines("node1")
 				a.write()
 				a.stopAll()
 
-				*m = grown
+				m.folders, m.line = folders, line
 				for _, name := range a.machineNames() {
 					a.start(name)
 				}
@@ -378,7 +378,7 @@ func TestSecondGrowthNeedsEmptyDisks(t *testing.T) {
 					a.violation("the second growth was not refused: %q", o.refusals)
 				}
 				a.stopAll()
-				*m = alone
+				m.folders, m.line = folders[:1], nil
 				a.switchOnMachines("node1")
 				a.wantAllObjects()
 			})
