@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -104,14 +105,25 @@ func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
 	}
 	rpc.Respond(nil, fmt.Errorf("%w (%s)", ErrDiverged, why))
-	if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex == 0 {
+	if leader, unconfirmed := leaderOf(rpc.Command); unconfirmed {
 		t.node.log.Error().Str("difference", why).Msgf("%s and %s are from different times or copies of the store. "+
 			"Nothing was changed. Stop the one that is from a snapshot or a test, and restart the other metadata "+
-			"servers", r.ID, t.node.cfg.ID)
+			"servers", leader, t.node.cfg.ID)
 		return true
 	}
 	t.node.Diverge(wentBack + ": " + why)
 	return true
+}
+
+// leaderOf returns the id of the leader that has sent a request, and whether that leader has committed nothing yet.
+func leaderOf(request any) (id []byte, unconfirmed bool) {
+	switch r := request.(type) {
+	case *raft.AppendEntriesRequest:
+		return r.ID, r.LeaderCommitIndex == 0
+	case *raft.InstallSnapshotRequest:
+		return r.ID, originOf(r).Unconfirmed
+	}
+	return nil, false
 }
 
 // Diverge terminates the process with ErrDiverged and this reason. Open then fails in the same way.
@@ -125,7 +137,9 @@ func (n *Node) compareLogs(request any) (difference string) {
 	switch r := request.(type) {
 	case *raft.InstallSnapshotRequest:
 		if r.Term >= n.raft.CurrentTerm() {
-			difference = n.compareEntry(r.LastLogIndex, r.LastLogTerm)
+			applied := n.fsm.applied.get()
+			difference = cmp.Or(n.compareEntry(r.LastLogIndex, r.LastLogTerm),
+				n.compareEntry(applied, originOf(r).Trimmed.termAt(applied)))
 		}
 	case *raft.AppendEntriesRequest:
 		if r.Term < n.raft.CurrentTerm() {
@@ -140,9 +154,10 @@ func (n *Node) compareLogs(request any) (difference string) {
 }
 
 // compareEntry compares the term of the leader's entry at index with that of the entry that was applied here, if any.
+// The term 0 is unknown.
 func (n *Node) compareEntry(index, term uint64) (difference string) {
 	applied, own := n.fsm.position()
-	if index == 0 || index > applied {
+	if index == 0 || term == 0 || index > applied {
 		return ""
 	}
 	if index < applied {

@@ -86,6 +86,11 @@ func (n *Node) trimLog() error {
 	if keep <= m.first {
 		return nil
 	}
+	if n.cfg.Journal == nil {
+		if err := n.recordTerms(m.first, keep-1); err != nil { // a full disk needs the space of the entries
+			n.log.Warn().Err(err).Msg("could not record the terms of deleted log entries")
+		}
+	}
 	return n.cache.DeleteRange(m.first, keep-1)
 }
 

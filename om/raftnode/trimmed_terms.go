@@ -1,0 +1,110 @@
+// Raft compares two logs by the terms of their entries, but accepts a snapshot without any comparison. So each node
+// remembers the terms of the entries that it has deleted from its log, and sends these terms with a snapshot. The
+// receiver can then tell whether the snapshot continues its own history.
+//
+// Invariant: only committed entries are recorded, so a record never becomes false. A lost record proves nothing.
+
+package raftnode
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"sort"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+)
+
+const (
+	trimmedTermsFile = "trimmed-terms"
+	maxTrimmedTerms  = 1000
+)
+
+// termSpan says that the entries from First to Last, inclusive, are of one term.
+type termSpan struct{ Term, First, Last uint64 }
+
+// termSpans are sorted by index, and may have gaps.
+type termSpans []termSpan
+
+// termAt returns the term of an entry, or 0 if the term is unknown.
+func (spans termSpans) termAt(index uint64) uint64 {
+	for _, s := range spans {
+		if s.First <= index && index <= s.Last {
+			return s.Term
+		}
+	}
+	return 0
+}
+
+// trimmedTerms returns what recordTerms has written.
+func (n *Node) trimmedTerms() (spans termSpans) {
+	stored, _ := os.ReadFile(filepath.Join(n.snaps.dir, trimmedTermsFile))
+	if text, ok := crc32c.ParseLine(string(stored)); !ok || json.Unmarshal([]byte(text), &spans) != nil {
+		return nil
+	}
+	return spans
+}
+
+// recordTerms adds the terms of the committed entries from first to last, which are still in the log.
+func (n *Node) recordTerms(first, last uint64) error {
+	spans := n.trimmedTerms()
+	for first <= last {
+		next, err := n.spanFrom(first, last)
+		if err != nil {
+			return err
+		}
+		if end := len(spans) - 1; end >= 0 && spans[end].Term == next.Term {
+			spans[end].Last = next.Last
+		} else {
+			spans = append(spans, next)
+		}
+		first = next.Last + 1
+	}
+	text, err := json.Marshal(spans[max(0, len(spans)-maxTrimmedTerms):])
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(n.snaps.dir, trimmedTermsFile)
+	return atomicfile.ReplaceFile(path, []byte(crc32c.FormatLine(string(text))), atomicfile.Sync)
+}
+
+// spanFrom returns the entries up to last that have the term of the entry first.
+func (n *Node) spanFrom(first, last uint64) (_ termSpan, err error) {
+	termAt := func(index uint64) uint64 {
+		var entry raft.Log
+		err = errors.Join(err, n.logs.GetLog(index, &entry))
+		return entry.Term
+	}
+	term := termAt(first)
+	further := sort.Search(int(last-first), func(i int) bool { return termAt(first+1+uint64(i)) != term })
+	return termSpan{Term: term, First: first, Last: first + uint64(further)}, err
+}
+
+// snapshotOrigin follows the sender in the header of a snapshot. Earlier releases neither send nor read it.
+type snapshotOrigin struct {
+	Trimmed termSpans
+	// Unconfirmed says that the leader has committed nothing since its start.
+	Unconfirmed bool
+}
+
+const originMark = " origin="
+
+// addOrigin completes the header of a snapshot that this node sends.
+func (n *Node) addOrigin(req *raft.InstallSnapshotRequest) error {
+	text, err := json.Marshal(snapshotOrigin{Trimmed: n.trimmedTerms(), Unconfirmed: n.raft.CommitIndex() == 0})
+	req.Addr = bytes.Join([][]byte{req.Addr, text}, []byte(originMark))
+	return err
+}
+
+// originOf returns what addOrigin has added, or the zero value.
+func originOf(req *raft.InstallSnapshotRequest) (origin snapshotOrigin) {
+	if _, text, _ := bytes.Cut(req.Addr, []byte(originMark)); json.Unmarshal(text, &origin) != nil {
+		return snapshotOrigin{}
+	}
+	return origin
+}

@@ -1,0 +1,81 @@
+package raftnode
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
+)
+
+// withTestCopy returns a stopped group that has the volume "real", and the folders of an earlier copy of the group.
+// The copy has done so much since then that its logs no longer reach back to the end of the real logs.
+func withTestCopy(t *testing.T, diverged func(error)) (c *cluster, copied map[string]string) {
+	c = newCluster(t, func(cfg *Config) {
+		cfg.TrailingLogs, cfg.Diverged = 5, diverged
+		cfg.MeetPeers = func() (led bool, _ error) { return false, nil }
+	})
+	work := func(volume string, buckets int) {
+		leader := c.propose(createVolume(volume))
+		for i := range buckets {
+			leader = c.propose(createBucket(volume, fmt.Sprint("bucket-", i)))
+		}
+		for id, n := range c.nodes {
+			c.caughtUp(id, leader)
+			if err := n.Checkpoint(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for id := range c.nodes {
+			c.stop(id)
+		}
+	}
+	work("common", 1)
+	real, copied := maps.Clone(c.dirs), map[string]string{}
+	for id, dir := range real {
+		copied[id] = filepath.Join(filepath.Dir(dir), "copy")
+		copyDir(t, dir, copied[id])
+	}
+	c.startAll()
+	work("real", 1)
+	c.dirs = copied
+	c.startAll()
+	work("test", 60)
+	c.dirs = real
+	return c, copied
+}
+
+func TestSnapshotOfATestCopyIsRefused(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c, copied := withTestCopy(t, func(err error) { t.Errorf("a node gives its state up: %v", err) })
+		c.dirs["om3"] = copied["om3"]
+		for _, id := range []string{"om3", "om1", "om2"} {
+			c.start(id, false)
+			time.Sleep(30 * time.Second) // simulated
+		}
+		c.stop("om3")
+		if !hasVolume(t, c.leader(), "real") {
+			t.Error("the copy has replaced the real metadata")
+		}
+	})
+}
+
+// A node that diverges keeps its state in another folder, whereas a snapshot would delete the state.
+func TestSnapshotOfAnotherMajorityMakesANodeDiverge(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c, copied := withTestCopy(t, func(error) {})
+		c.dirs["om2"], c.dirs["om3"] = copied["om2"], copied["om3"]
+		c.start("om2", false)
+		c.start("om3", false)
+		c.propose(createVolume("later"))
+		c.start("om1", false)
+		testenv.Eventually(t, "om1 diverges", func() bool { return errors.Is(c.nodes["om1"].refused(), ErrDiverged) })
+		if !hasVolumeNow(t, c.nodes["om1"], "real") {
+			t.Error("the snapshot was installed")
+		}
+	})
+}
