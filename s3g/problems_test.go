@@ -197,6 +197,7 @@ func testMissingClusterKey(t *testing.T, kind string) {
 		t.Errorf("PUT: %d %s", status, answer)
 	}
 	s = restartGateway(t, cluster, s, withKeys("new"))
+	awaitProblem(t, cluster, "encryption-keys-missing", true) // before a request has needed the key
 	if status, _, _ := ask(t, "GET", url+"/key", ""); status != 500 {
 		t.Errorf("GET without the key: %d", status)
 	} else if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Keys of encrypted objects are missing" ||

@@ -16,7 +16,7 @@ import (
 )
 
 // count returns what needs each encryption key. It also lists the keys that no object needs, if they were recorded
-// earlier or a gateway keeps them for decrypting. Keys in use come first, and then those that were in use last.
+// earlier or a gateway has them. Keys in use come first, and then those that were in use last.
 func count(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
 	now time.Time) ([]*ompb.KeyUse, error) {
 	uses := knownKeys(tx, gateways, now)
@@ -51,7 +51,11 @@ func knownKeys(tx *table.Txn, gateways []*ompb.AnnounceGateway, now time.Time) m
 		use.UnusedSinceNs = cmp.Or(use.UnusedSinceNs, now.UnixNano())
 		uses[use.Fingerprint()] = use
 	}
-	maps.DeleteFunc(uses, func(_ string, use *ompb.KeyUse) bool { return encrypts(gateways, use) })
+	for _, use := range uses {
+		if encrypts(gateways, use) { // the next upload can need the key
+			use.UnusedSinceNs = 0
+		}
+	}
 	return uses
 }
 
@@ -66,5 +70,19 @@ func encrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
 func decrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
 	return slices.ContainsFunc(gateways, func(gateway *ompb.AnnounceGateway) bool {
 		return slices.Contains(gateway.EncryptionKeys, key.Fingerprint())
+	})
+}
+
+// isLacking reports whether gateways run, and none of them has a key that is in use. The gateways do not announce keys
+// in Vault, and objects of the first release do not say which key of an id they need.
+func isLacking(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
+	isComparable := key.VaultVersion == "" && key.KeyChecksum != ""
+	return len(gateways) > 0 && key.UnusedSinceNs == 0 && isComparable && !decrypts(gateways, key)
+}
+
+// Lacking returns the keys that objects need, and that no running gateway has.
+func (c Count) Lacking(gateways []*ompb.AnnounceGateway) []*ompb.KeyUse {
+	return slices.DeleteFunc(slices.Clone(c.Keys), func(key *ompb.KeyUse) bool {
+		return key.Total() == 0 || !isLacking(gateways, key)
 	})
 }

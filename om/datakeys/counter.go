@@ -33,8 +33,8 @@ type Count struct {
 	basis string // see basisOf
 }
 
-// Counter keeps a leader's Count. A count reads the rows of all objects, so it runs only on request, and while the
-// gateways can have more than one key. The zero value is ready.
+// Counter keeps a leader's Count. A count reads the rows of all objects, so it runs only on request, and while
+// isChanging is true. The zero value is ready.
 type Counter struct {
 	mu        sync.Mutex
 	last      Count
@@ -66,7 +66,7 @@ func (c *Counter) Poll(id string) (_ Count, ok bool) {
 func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Count) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if severalKeys(gateways) {
+	if isChanging(tx, gateways) {
 		return c.last
 	}
 	for _, key := range table.Backup.Get(tx, nil).GetKeys() {
@@ -77,23 +77,37 @@ func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Co
 	return last
 }
 
-func severalKeys(gateways []*ompb.AnnounceGateway) bool {
-	return slices.ContainsFunc(gateways, func(gateway *ompb.AnnounceGateway) bool {
-		return gateway.HasVault || len(gateway.EncryptionKeys) > 1
-	})
+// isChanging reports whether the gateways can have more than one key, or have another key than the recorded one.
+func isChanging(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
+	recorded := table.Backup.Get(tx, nil).GetKeys()
+	isNew := func(fingerprint string) bool {
+		return canRecord(tx) && !slices.ContainsFunc(recorded, func(key *ompb.KeyUse) bool {
+			return key.Fingerprint() == fingerprint && key.UnusedSinceNs == 0
+		})
+	}
+	for _, gateway := range gateways {
+		if gateway.HasVault || len(gateway.EncryptionKeys) > 1 || slices.ContainsFunc(gateway.EncryptionKeys, isNew) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(recorded, func(key *ompb.KeyUse) bool { return isLacking(gateways, key) })
 }
+
+// canRecord reports whether the upgrade to a release that knows RecordKeyUses is finalized.
+func canRecord(tx *table.Txn) bool { return state.FeatureLevel(tx) >= 2 }
 
 // CountIfDue makes a count if one is due, and records which keys are in use. Calls must not overlap.
 func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways []*ompb.AnnounceGateway) error {
-	if !c.begin(gateways) {
-		return nil
+	changing, err := raftnode.Read(node, func(tx *table.Txn) bool { return isChanging(tx, gateways) })
+	if err != nil || !c.begin(changing) {
+		return err
 	}
 	if err := node.ReadIndex(ctx); err != nil {
 		return err
 	}
 	result := c.last // only this function writes it
 	var record *ompb.RecordKeyUses
-	err := node.View(func(tx *table.Txn) (err error) {
+	err = node.View(func(tx *table.Txn) (err error) {
 		result.At = time.Now()
 		if basis := basisOf(tx, gateways); basis != result.basis {
 			result.Keys, err = count(ctx, tx, gateways, result.At)
@@ -105,13 +119,13 @@ func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways 
 	if err == nil && record != nil {
 		_, err = node.Change(ctx, ompb.New(record))
 	}
-	if err != nil {
-		return err
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last, c.finished, c.next = result, c.begun, time.Now().Add(rest)
-	return nil
+	c.next = time.Now().Add(rest)
+	if err == nil {
+		c.last, c.finished = result, c.begun
+	}
+	return err
 }
 
 // basisOf returns a text with all that a count depends on, so that an idle store reads nothing.
@@ -124,20 +138,20 @@ func basisOf(tx *table.Txn, gateways []*ompb.AnnounceGateway) string {
 }
 
 // begin reports whether a count is due, and then gives it a number.
-func (c *Counter) begin(gateways []*ompb.AnnounceGateway) bool {
+func (c *Counter) begin(changing bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	due := c.wanted > c.finished || (severalKeys(gateways) && !time.Now().Before(c.next))
+	due := c.wanted > c.finished || (changing && !time.Now().Before(c.next))
 	if due {
 		c.begun++
 	}
 	return due
 }
 
-// newRecord returns the request that records as many of the keys as fit. It is nil if nothing has changed, and until
-// the upgrade to a release that knows the request is finalized.
+// newRecord returns the request that records as many of the keys as fit. It is nil if nothing has changed, or
+// nothing can be recorded yet.
 func newRecord(tx *table.Txn, keys []*ompb.KeyUse) *ompb.RecordKeyUses {
-	const level, framingBytes = 2, 4
+	const framingBytes = 4
 	record, size := &ompb.RecordKeyUses{}, 0
 	for _, key := range keys {
 		key = proto.CloneOf(key)
@@ -147,7 +161,7 @@ func newRecord(tx *table.Txn, keys []*ompb.KeyUse) *ompb.RecordKeyUses {
 		}
 	}
 	stored := &ompb.RecordKeyUses{Keys: table.Backup.Get(tx, nil).GetKeys()}
-	if state.FeatureLevel(tx) < level || proto.Equal(record, stored) {
+	if !canRecord(tx) || proto.Equal(record, stored) {
 		return nil
 	}
 	return record

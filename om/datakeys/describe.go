@@ -21,6 +21,7 @@ func (c Count) Describe(gateways []*ompb.AnnounceGateway, keep time.Duration) (l
 		switch {
 		case key.Total() > 0:
 			lines = append(lines, c.describeUsed(key, gateways))
+		case key.UnusedSinceNs == 0: // the key is ready for new objects
 		case unusedFor < keep, decrypts(gateways, key), inVault && keep == 0 && unusedFor < shownWithoutBackup:
 			lines = append(lines, title(key)+" is needed by no object. "+describeRestorePoints(key, keep))
 		}

@@ -16,6 +16,22 @@ func lostSecrets(f *Facts) *ompb.Problem {
 			"Replace access keys of IAM users.", f.Unreadable)
 }
 
+// lackingKeys names missing master keys before a request fails. The gateways report the keys of failed requests.
+func lackingKeys(f *Facts) *ompb.Problem {
+	var items []string
+	for _, key := range f.LackingKeys {
+		items = append(items, fmt.Sprintf("key %s on all gateways (checksum %s), which is needed by %s",
+			key.KeyId, key.KeyChecksum, plural(int(key.Total()), "object")))
+	}
+	if len(items) == 0 {
+		return nil
+	}
+	return problem("encryption-keys-missing", ompb.Problem_ERROR, "Keys of encrypted objects are missing",
+		"Objects that are encrypted with these keys cannot be read.",
+		"Find a copy of the old key file, and add its lines below those of the present one (sse.key in "+
+			"the data folder, or ozone.s3g.sse.key.file). Then restart the gateways.", items)
+}
+
 // differingRoots tells root passwords apart by the time at which each was new to the store.
 func differingRoots(f *Facts) *ompb.Problem {
 	type credentials struct {

@@ -21,6 +21,7 @@ type Facts struct {
 	OMs         []OM
 	Datanodes   []fleet.Status
 	Gateways    []*ompb.AnnounceGateway // those that run
+	LackingKeys []*ompb.KeyUse          // master keys that objects need, and that no gateway has
 	Foreign     []string                // datanodes of other clusters
 	Unadopted   []string                // datanodes that follow the metadata from before a recovery
 	Unused      error                   // why the datanodes do not follow this metadata, and what to do
@@ -99,7 +100,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 	}
 	for _, check := range []check{
 		restoring, paused,
-		missingObjects, missingPastVersions,
+		missingObjects, missingPastVersions, lackingKeys,
 		lostContainers, unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
 		symptom(deadDatanodes), symptom(failedDisks), symptom(unresponsiveDisks), fullDisks, underReplicated,
 		unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards,
