@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
@@ -54,6 +56,19 @@ func (c *container) checkLength() error {
 		return fmt.Errorf("%w: the file has %d of its %d bytes", format.ErrInvalid, size, end)
 	}
 	return nil
+}
+
+// nameCheckInterval is the longest time for which a deleted log counts as a copy.
+const nameCheckInterval = 30 * time.Second
+
+// findsLostLog looks up the logs of a disk, if that is due. The kernel keeps the names of open files in memory, so a
+// sleeping disk stays asleep. Only Maintain calls this method.
+func (d *disk) findsLostLog(all []*container, now time.Time) bool {
+	if now.Sub(d.namesSeen).Abs() < nameCheckInterval {
+		return false
+	}
+	d.namesSeen = now
+	return slices.ContainsFunc(all, func(c *container) bool { return c.disk == d && c.checkName() != nil })
 }
 
 // markDeleted makes all containers of a disk unhealthy whose logs have lost their names or their ends.

@@ -57,6 +57,7 @@ type disk struct {
 
 	hung        chan struct{} // closed when the disk is known to hang
 	lostLog     atomic.Bool   // a sync has found its log deleted, so Maintain looks up the other logs
+	namesSeen   time.Time     // when Maintain has last looked up all logs
 	maintaining atomic.Bool
 	checking    atomic.Bool
 	checkTurn   ticks.Mutex               // checks and probes use the same file

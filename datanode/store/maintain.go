@@ -32,7 +32,7 @@ func (s *Set) Maintain(ctx context.Context, now time.Time) error {
 // maintainDisk maintains the containers of one disk.
 func (s *Set) maintainDisk(ctx context.Context, d *disk, all []*container, now time.Time) error {
 	var errs []error
-	if d.lostLog.Swap(false) {
+	if d.lostLog.Swap(false) || d.findsLostLog(all, now) {
 		errs = append(errs, s.markDeleted(ctx, d))
 	}
 	for _, c := range all {

@@ -273,7 +273,7 @@ func TestDeletedLogs(t *testing.T) {
 		},
 	}
 	for name, harm := range harms {
-		for _, by := range []string{"write", "scrub", "check"} {
+		for _, by := range []string{"write", "scrub", "check", "waiting"} {
 			t.Run(name+"/"+by, func(t *testing.T) {
 				dir, opt := t.TempDir(), store.DefaultOptions()
 				opt.MinFree = 0
@@ -290,6 +290,8 @@ func TestDeletedLogs(t *testing.T) {
 				case "write":
 					refusesWrite(t, s, block(2, 3))
 					must(t, s.Maintain(ctx, time.Now()))
+				case "waiting":
+					must(t, s.Maintain(ctx, time.Now().Add(time.Minute)))
 				case "scrub":
 					must(t, s.Scrubber(dir, unbounded).Pass(ctx))
 				case "check":
