@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -104,7 +105,7 @@ func join(own Greeting, members []Greeting) (Decision, error) {
 		}
 	}
 	if keysOf(members) == nil {
-		return Decision{waitsFor: first.Host + " is starting"}, nil
+		return Decision{waitsFor: cmp.Or(disputeOverKeys(members), first.Host+" is starting")}, nil
 	}
 	role, err := first.Role.forMachine(own, members, nil) // only members choose a replacement
 	if err != nil {
@@ -113,11 +114,29 @@ func join(own Greeting, members []Greeting) (Decision, error) {
 	return Decision{Role: role, Keys: keysOf(members)}, nil
 }
 
+// keysOf returns the key files for a machine that lacks its own, or nil. A member that does not serve S3 may have
+// missed a change of the master key, so its keys count only if no other member contradicts them.
 func keysOf(members []Greeting) map[string][]byte {
-	if i := slices.IndexFunc(members, func(g Greeting) bool { return g.Keys != nil }); i >= 0 {
+	if i := slices.IndexFunc(members, func(g Greeting) bool { return g.Keys != nil && g.Serving }); i >= 0 {
 		return members[i].Keys
 	}
-	return nil
+	i := slices.IndexFunc(members, func(g Greeting) bool { return g.Keys != nil })
+	if i < 0 || disputeOverKeys(members) != "" {
+		return nil
+	}
+	return members[i].Keys
+}
+
+// disputeOverKeys names two members with different master keys, or returns "".
+func disputeOverKeys(members []Greeting) string {
+	for i, a := range members {
+		for _, b := range members[:i] {
+			if !shareMasterKeys(a, b) {
+				return differentMasterKeys(b, a)
+			}
+		}
+	}
+	return ""
 }
 
 // chooseFounder decides when all machines agree with this one, and none is a member.

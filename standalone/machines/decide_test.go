@@ -111,6 +111,7 @@ func TestDecide(t *testing.T) {
 		"a abc nearby=/old, b abc member=1, c abc silent": "starts",
 
 		"a abc master=n, b abc member=1 master=o, c abc silent":                        "waits: a and b have different master",
+		"a abc, b abc member=1 master=o, c abc member=1 master=n":                      "waits: b and c have different master",
 		"a abc, b abc member=1 master=o, c abc silent":                                 "starts",
 		"a abc member=1 master=no, b abc member=1 master=o, c abc member=1 master=o":   "refused: a and b have different master",
 		"a abc member=1 master=o, b abc member=1 master=no, c abc member=1 master=no":  "refused: a and b have different master",
@@ -134,6 +135,15 @@ func TestDecide(t *testing.T) {
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("%s\n got: %s\nwant: %s", machines, got, want)
 		}
+	}
+}
+
+func TestEmptyMachineTakesTheKeysThatServe(t *testing.T) {
+	stale, current := answerOf("b abc member=1 master=o"), answerOf("c abc member=1 master=n")
+	current.Serving, current.Keys["sse.key"] = true, []byte("new")
+	decision, err := decide(answerOf("a abc").Greeting, []answer{stale, current})
+	if string(decision.Keys["sse.key"]) != "new" {
+		t.Errorf("%+v, %v", decision, err)
 	}
 }
 
