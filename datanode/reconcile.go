@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -98,23 +97,19 @@ type reconcile struct {
 
 	indexFailed bool // see storedBlocks
 	converts    bool // the log is of another scheme than the container
-	fenced      bool // no writer can commit a further block
-	// mayLackUnlisted is set if a read of the old log has failed, and the sources could not make up for the blocks that
-	// om does not list.
-	mayLackUnlisted atomic.Bool
+	fenced      bool // no writer could commit a further block when om listed the current page
 
-	mu         sync.Mutex
-	slow       map[string]bool // sources that failed to answer, which are asked last
-	lost       []uint64        // listed by om, without good bytes at any source that answered
-	unreadable map[uint64]bool // lost blocks that the disk has failed to read from the old log
-	hidden     map[uint64]bool // lost blocks whose bytes may be behind a damaged record of the only log
-	retryable  error           // the first error that may not occur again
+	mu        sync.Mutex
+	slow      map[string]bool  // sources that failed to answer, which are asked last
+	lost      []uint64         // listed by om, without good bytes at any source that answered
+	doubts    map[uint64]doubt // by the id of a lost block, or anyUnlisted
+	retryable error            // the first error that may not occur again
 }
 
 func (o *orders) newReconcile(what *dnpb.ReconcileContainer, repair *store.Repair) *reconcile {
 	return &reconcile{
 		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
-		unreadable: map[uint64]bool{}, hidden: map[uint64]bool{}, shard: logOf(what).Shard, reader: o.s.reader,
+		doubts: map[uint64]doubt{}, shard: logOf(what).Shard, reader: o.s.reader,
 		throttle: o.throttle, fetched: o.s.metrics.fetched,
 	}
 }
@@ -141,21 +136,6 @@ func (r *reconcile) run(ctx context.Context) error {
 				len(r.lost), r.order.GetContainer(), r.lost[0])}
 	}
 	return err
-}
-
-// checkOldLogMayGo returns an error if the old log may have bytes of lost blocks that the new log lacks. The error
-// names the lost blocks unless a read has failed, which may succeed later.
-func (r *reconcile) checkOldLogMayGo() error {
-	err := ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
-		r.order.GetContainer())
-	switch {
-	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.unreadable[l] || r.indexFailed }),
-		r.mayLackUnlisted.Load() && !r.fenced && !r.repair.LeavesFailedDisk():
-		return err
-	case slices.ContainsFunc(r.lost, func(l uint64) bool { return r.hidden[l] }):
-		return &lostError{r.lost, err}
-	}
-	return nil
 }
 
 func (r *reconcile) reconcileAll(ctx context.Context) error {
@@ -253,8 +233,8 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	return r.repair.Delete(ctx, freed)
 }
 
-// storedBlocks returns the blocks of the old log with ids in (after, last]. If a failed disk cannot read the index, a
-// new log is filled from the sources alone, and replaces the old log only if they have every block.
+// storedBlocks returns the blocks of the old log with ids in (after, last]. If the start could not read the log, or a
+// failed disk cannot read the index, a new log is filled from the sources alone.
 func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[uint64]store.Block, error) {
 	stored, err := r.repair.Blocks(ctx, after, last)
 	if errors.Is(err, ozerr.DiskFailed) && r.repair.MayDoWithoutIndex() {
@@ -316,12 +296,10 @@ func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, here bool) e
 			return err
 		}
 	}
-	onlyLog := !slices.ContainsFunc(r.order.GetSources(), isDatanode) && !r.repair.Missing()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lost = append(r.lost, local)
-	r.unreadable[local] = errors.Is(err, ozerr.DiskFailed)
-	r.hidden[local] = onlyLog && !kept
+	r.doubts[local] = r.doubtAbout(kept, err)
 	return nil
 }
 
@@ -408,7 +386,7 @@ func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit f
 		}
 	}
 	if r.indexFailed && (cmp.Or(failed, unreadable) != nil || !slices.ContainsFunc(r.order.GetSources(), isDatanode)) {
-		r.mayLackUnlisted.Store(true)
+		r.doubtUnlisted()
 	}
 	hasBackup := slices.ContainsFunc(r.order.GetSources(), func(n *commonpb.Node) bool { return !isDatanode(n) })
 	switch {
@@ -464,7 +442,7 @@ func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[
 	}
 	err := r.fetch(ctx, w, here, r.put)
 	if err != nil && (r.indexFailed || errors.Is(ofOldLog, ozerr.DiskFailed)) {
-		r.mayLackUnlisted.Store(true)
+		r.doubtUnlisted()
 	}
 	mayReturn := r.hasShards() && (errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout))
 	mayReturn = mayReturn || (r.converts && !r.fenced && errors.Is(err, ozerr.DiskFailed))

@@ -85,6 +85,30 @@ func TestLogStaysWhileOnlyItsUnreadIndexHasTheSalt(t *testing.T) {
 	}
 }
 
+// The index is the only way to a block behind a damaged record, and a sector that fails may be readable later.
+func TestLogStaysWhileOnlyItsUnreadIndexHasABlock(t *testing.T) {
+	r, data := newRig(t, 2), blockData(2, 1000)
+	for i := range 2 {
+		for local := uint64(1); local <= 3; local++ {
+			r.om.know(local, blockData(local, 1000))
+			putBig(t, r.dn[i], local, blockData(local, 1000))
+		}
+		r.closeContainer(i)
+		r.stop(i)
+	}
+	zeroLog(r, 0, bytes.Index(r.logContent(0), data)-40, 40)
+	zeroLog(r, 1, bytes.Index(r.logContent(1), data), 8)
+	r.start(1)
+	restartWithFaults(r, 0, failedReadsOf(".idx"))
+	if err := r.reconcile(0, nil, 1); !bytes.Contains(r.logContent(0), data) {
+		t.Fatal("the repair has erased the last good copy:", err)
+	}
+	restartWithFaults(r, 0, nil)
+	if err := r.reconcile(0, nil, 1); err != nil || !bytes.Contains(r.logContent(0), data) {
+		t.Error("with the index:", err)
+	}
+}
+
 func TestUnreadLogsKeepTheBlockOfASlowWriter(t *testing.T) {
 	r, listed, unlisted := newRig(t, 3), blockData(1, 1000), blockData(2, 1000)
 	r.om.know(1, listed)
@@ -104,6 +128,35 @@ func TestUnreadLogsKeepTheBlockOfASlowWriter(t *testing.T) {
 	r.om.mu.Unlock()
 	if err := r.reconcile(0, nil, 1, 2); err != nil {
 		t.Error("after the fence:", err)
+	}
+}
+
+func TestFenceDuringARepairKeepsTheBlockOfASlowWriter(t *testing.T) {
+	r, late := newRig(t, 3), blockData(1, 1000)
+	for i := range 3 {
+		for local := uint64(2); local < 9; local++ { // two pages
+			r.om.know(local, blockData(local, 1000))
+			putBig(t, r.dn[i], local, blockData(local, 1000))
+		}
+	}
+	for i := range 2 {
+		putBig(t, r.dn[i], 1, late)
+		r.closeContainer(i)
+		restartWithFaults(r, i, failedReadsOf(".log"))
+	}
+	r.om.mu.Lock()
+	secondPage := r.om.n + 1
+	r.om.asked = func(n int) {
+		if n == secondPage {
+			r.om.know(1, late)
+			r.om.mu.Lock()
+			defer r.om.mu.Unlock()
+			r.om.fenced = true
+		}
+	}
+	r.om.mu.Unlock()
+	if err := r.reconcile(0, nil, 1, 2); !bytes.Contains(r.logContent(0), late) {
+		t.Error("the repair has erased the block:", err)
 	}
 }
 

@@ -42,6 +42,7 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 		return ozerr.Wrap(ozerr.DiskFailed, err, "checkpoint of container %d", c.id)
 	}
 	c.useCheckpoint(cp, file)
+	c.indexHasBadSector.Store(false)
 	if old != nil {
 		old.superseded = true
 		old.rebuilt.Store(nil)
@@ -111,10 +112,16 @@ func (c *container) readCheckpoint(visit pageVisitor) (checkpoint, error) {
 		return checkpoint{}, err
 	}
 	cp, err := scanCheckpoint(f, size, visit)
+	return cp, c.noteBadSector(f, err)
+}
+
+// noteBadSector adds sectors.ErrBad to the error of a read of the checkpoint f, if a bad sector was the cause.
+func (c *container) noteBadSector(f vfs.File, err error) error {
 	if z, ok := f.(zeroingFile); ok && err != nil && z.FoundBadSector() {
-		err = errors.Join(err, sectors.ErrBad)
+		c.indexHasBadSector.Store(true)
+		return errors.Join(err, sectors.ErrBad)
 	}
-	return cp, err
+	return err
 }
 
 // loadCheckpoint returns the checkpoint and its index, if the checkpoint belongs to this log.

@@ -41,6 +41,8 @@ type container struct {
 	sizeStale   atomic.Bool   // allocated may be out of date
 	retiring    atomic.Bool   // this datanode is replacing or removing the file, perhaps during a sync
 
+	indexHasBadSector atomic.Bool // a read has found one since the checkpoint was written
+
 	mayBorrow        int64       // the size up to which a new log may lie in the reserve, in bytes
 	fenced           atomic.Bool // see Options.IsFenced
 	checkpointFailed time.Time   // see saveChangedRows; guarded by appendLock

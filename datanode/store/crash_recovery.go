@@ -178,6 +178,9 @@ func (c *container) continueAfter(res format.Result, from int64, headerLost bool
 	if headerLost { // like any damaged log, this one is never truncated
 		res.Corrupt, res.End = append(res.Corrupt, format.Gap{End: format.FileHeaderSize}), res.UncutEnd
 	}
+	if res.End < res.Size && len(res.Corrupt) == 0 && c.indexHasBadSector.Load() { // the checkpoint may cover the end
+		res.Corrupt, res.End = []format.Gap{{Off: res.End, End: res.Size}}, res.UncutEnd
+	}
 	if has.quar {
 		if err := c.loadQuarantine(); err != nil {
 			return c.leaveUnread(err)

@@ -138,7 +138,7 @@ func (c *container) readPage(x *storedIndex, n int) ([]row, error) {
 		return nil, err
 	}
 	if crc32c.Sum(page) != x.pages[n].crc {
-		return nil, fmt.Errorf("%w: checksum of page %d of the checkpoint", format.ErrInvalid, n)
+		return nil, c.noteBadSector(f, fmt.Errorf("%w: checksum of page %d of the checkpoint", format.ErrInvalid, n))
 	}
 	return parseRows(nil, page), nil
 }

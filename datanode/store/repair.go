@@ -137,13 +137,20 @@ func (r *Repair) MayDoWithoutIndex() bool {
 
 // LeavesFailedDisk reports whether the new log replaces one on another disk, which is isolated.
 func (r *Repair) LeavesFailedDisk() bool {
-	return r.old != nil && r.old.disk != r.to.disk && r.old.disk.usable() != nil
+	return r.old != nil && r.old.leavesFailedDisk(r.to.disk)
 }
+
+func (c *container) leavesFailedDisk(target *disk) bool {
+	return c.disk != target && c.disk.usable() != nil
+}
+
+// IndexHasBadSector reports whether a later start may find blocks of the old log that are behind damaged records now.
+func (r *Repair) IndexHasBadSector() bool { return r.old != nil && r.old.indexHasBadSector.Load() }
 
 // mayLeaveWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the start
 // could not read this log, or the new log leaves an isolated disk.
 func (c *container) mayLeaveWithoutIndex(target *disk) bool {
-	return c.unread != nil || (c.disk != target && c.disk.usable() != nil)
+	return c.unread != nil || c.leavesFailedDisk(target)
 }
 
 // Missing reports whether there was no replica.

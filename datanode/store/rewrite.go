@@ -169,8 +169,8 @@ func (c *container) copyDeletions(ctx context.Context, old *container) error {
 	return err
 }
 
-// deletedRows returns the rows of the deleted blocks, for a new log on the disk target. A log must be able to leave a
-// failed disk, so the rows in memory are enough then. They have all deletions since the log has become unhealthy.
+// deletedRows returns the rows of the deleted blocks, for a new log on the disk target. An unread log, or one on a
+// failed disk, must be replaceable. The rows in memory are enough then: they have all deletions since the failure.
 func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error) {
 	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, row.deleted)
 	if err == nil || ctx.Err() != nil || !c.mayLeaveWithoutIndex(target) {

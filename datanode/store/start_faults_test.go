@@ -224,6 +224,20 @@ func TestDamagedLogDoesNotReplaceAnUnreadIndex(t *testing.T) {
 	}
 }
 
+func TestEndOfALogIsKeptWhileItsIndexHasABadSector(t *testing.T) {
+	d := newPagedDisk(t)
+	d.damageRecordOf(1200)
+	d.damageAt(".log", int64(len(d.file(firstLog+".log")))-20)
+	d = d.startWith(func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpRead && op.Name == firstLog+".idx" && op.Off < 4096 {
+			return syscall.EIO
+		}
+		return nil
+	})
+	holds(t, d.Set, block(1, 802), smallBlock(802))
+	holds(t, d.startWith(nil).Set, block(1, 1200), smallBlock(1200))
+}
+
 func TestUnreadNoteIsKept(t *testing.T) {
 	d := shortLog(t)
 	must(t, d.drop(2))
