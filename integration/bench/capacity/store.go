@@ -1,7 +1,10 @@
 package capacity
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -69,11 +72,44 @@ func (s *store) start(ctx context.Context) error {
 
 // command runs the command line in the control group of the server, as `docker exec` would.
 func (s *store) command(ctx context.Context, args ...string) error {
+	_, err := s.output(ctx, args...)
+	return err
+}
+
+// output is like command, and returns the standard output.
+func (s *store) output(ctx context.Context, args ...string) ([]byte, error) {
 	words := append(append(s.group.Prefix(), s.Server.Program, "--om", s.OMAddress), args...)
 	command := exec.CommandContext(ctx, words[0], words[1:]...)
 	command.Env = append(os.Environ(), "OZONE_BACKUP_PASSWORD=the-password-of-a-benchmark")
-	if output, err := command.CombinedOutput(); err != nil {
-		return fmt.Errorf("ozone %v: %w: %s", args, err, output)
+	var complaints bytes.Buffer
+	command.Stderr = &complaints
+	output, err := command.Output()
+	if err != nil {
+		return nil, fmt.Errorf("ozone %v: %w: %s%s", args, err, output, &complaints)
+	}
+	return output, nil
+}
+
+// checkRebuilt returns an error while the status has a problem. A warning about memory does not end with a rebuild,
+// and is printed as a result of the measurement.
+func (s *store) checkRebuilt(ctx context.Context) error {
+	var status struct {
+		Problems []struct {
+			Kind  string
+			Items []string
+		}
+	}
+	output, err := s.output(ctx, "admin", "status", "--json")
+	if err := cmp.Or(err, json.Unmarshal(output, &status)); err != nil {
+		return err
+	}
+	for _, problem := range status.Problems {
+		if problem.Kind != "memory-too-small" {
+			return fmt.Errorf("the status has the problem %s", problem.Kind)
+		}
+	}
+	for _, problem := range status.Problems {
+		fmt.Println("The status warns:", problem.Items)
 	}
 	return nil
 }
@@ -95,7 +131,7 @@ func (s *store) rebuildDisk(ctx context.Context) error {
 	defer cancel()
 	var err error
 	for range ticks.Every(ctx, 5*time.Second) {
-		if err = s.command(ctx, "admin", "status", "--check"); err == nil {
+		if err = s.checkRebuilt(ctx); err == nil {
 			return s.readSample(ctx)
 		}
 	}
