@@ -39,6 +39,8 @@ type leader struct {
 	asked   func(n int) // called with the number of earlier list requests
 	n       int
 
+	fencesLaterPages bool // the fence falls after the first page of each list
+
 	restarted string // the datanode whose next heartbeat finds an om that does not know it
 
 	encoding *commonpb.Encoding
@@ -85,7 +87,8 @@ func (l *leader) Submit(_ context.Context, req *ompb.Request) (*ompb.Response, e
 	if l.refusal != nil {
 		return nil, l.refusal
 	}
-	page := &ompb.ContainerBlocks{Container: &ompb.ContainerInfo{Id: q.Container, Fenced: l.fenced, Nodes: l.nodes, Encoding: l.encoding}, Nodes: l.holders}
+	fenced := l.fenced || (l.fencesLaterPages && q.AfterLocal > 0)
+	page := &ompb.ContainerBlocks{Container: &ompb.ContainerInfo{Id: q.Container, Fenced: fenced, Nodes: l.nodes, Encoding: l.encoding}, Nodes: l.holders}
 	var locals []uint64
 	for local := range l.blocks {
 		if local > q.AfterLocal {

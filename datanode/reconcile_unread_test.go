@@ -145,15 +145,7 @@ func TestFenceDuringARepairKeepsTheBlockOfASlowWriter(t *testing.T) {
 		restartWithFaults(r, i, failedReadsOf(".log"))
 	}
 	r.om.mu.Lock()
-	secondPage := r.om.n + 1
-	r.om.asked = func(n int) {
-		if n == secondPage {
-			r.om.know(1, late)
-			r.om.mu.Lock()
-			defer r.om.mu.Unlock()
-			r.om.fenced = true
-		}
-	}
+	r.om.fencesLaterPages = true // the writer commits after the first page, so no page lists the block
 	r.om.mu.Unlock()
 	if err := r.reconcile(0, nil, 1, 2); !bytes.Contains(r.logContent(0), late) {
 		t.Error("the repair has erased the block:", err)
