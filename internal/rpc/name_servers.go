@@ -32,21 +32,29 @@ type resolvers func(skip int) *net.Resolver
 
 // lateAnswers waits for slow name servers on behalf of callers that cannot. Callers give a peer only seconds, so that
 // a dead one holds nobody up, and then try again. The look-up outlasts them, and a later try uses its answer.
+// While no name server answers at all, the last answer stays in use.
 type lateAnswers struct {
 	running sync.Map // the addresses that are being looked up
-	reached sync.Map // from host:port to the IP address and port that the last look-up has led to
+	reached sync.Map // from a host to the IP address that its last look-up has led to
 }
 
-// dial is dialByName, with the last late answer as its fallback.
+// dial is dialByName, with the last answer as its fallback.
 func (l *lateAnswers) dial(ctx context.Context, network, addr string, resolver resolvers) (net.Conn, error) {
-	return dialByName(ctx, network, addr, resolver, func() (string, bool) {
+	isLate := false
+	c, err := dialByName(ctx, network, addr, resolver, func() (string, bool) {
+		isLate = true
 		if _, running := l.running.LoadOrStore(addr, true); !running {
 			go l.lookUp(network, addr, resolver) // like the resolver's own goroutines, it ends by its timeout
 		}
-		known, _ := l.reached.Load(addr)
-		reached, ok := known.(string)
-		return reached, ok
+		return l.lastAnswer(addr)
 	})
+	if !isLate {
+		l.remember(addr, c, err)
+	}
+	if known, ok := l.lastAnswer(addr); ok && errors.As(err, new(*net.DNSError)) && ctx.Err() == nil {
+		return new(net.Dialer).DialContext(ctx, network, known) // the name servers have failed at once
+	}
+	return c, err
 }
 
 // lookUp renews or forgets an answer. It connects, because only that tells which of several IP addresses works.
@@ -55,12 +63,27 @@ func (l *lateAnswers) lookUp(network, addr string, resolver resolvers) {
 	ctx, cancel := context.WithTimeout(context.Background(), longestLookUp)
 	defer cancel()
 	c, err := dialByName(ctx, network, addr, resolver, nil)
-	if err != nil {
-		l.reached.Delete(addr)
-		return
+	l.remember(addr, c, err)
+	if err == nil {
+		_ = c.Close() // nothing was sent
 	}
-	l.reached.Store(addr, c.RemoteAddr().String())
-	_ = c.Close() // nothing was sent
+}
+
+// remember records the result of a dial whose name was looked up.
+func (l *lateAnswers) remember(addr string, c net.Conn, err error) {
+	if err == nil {
+		l.reached.Store(HostOf(addr), HostOf(c.RemoteAddr().String()))
+	} else if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
+		l.reached.Delete(HostOf(addr))
+	}
+}
+
+// lastAnswer returns addr with the last known IP address in place of the host.
+func (l *lateAnswers) lastAnswer(addr string) (_ string, ok bool) {
+	host, port, _ := net.SplitHostPort(addr)
+	known, _ := l.reached.Load(host)
+	ip, ok := known.(string)
+	return net.JoinHostPort(ip, port), ok
 }
 
 // IsLateName reports whether a dial has run out of time while its name was looked up. A later dial may succeed.

@@ -15,7 +15,9 @@ import (
 )
 
 // answerWithLoopback answers one query in the format of DNS over TCP. Every name has the address 127.0.0.1.
-func answerWithLoopback(c net.Conn) {
+func answerWithLoopback(c net.Conn) { answerQuery(c, 0) }
+
+func answerQuery(c net.Conn, responseCode byte) {
 	defer c.Close()
 	const header, typeAndClass = 12, 4
 	query := make([]byte, 512)
@@ -24,7 +26,7 @@ func answerWithLoopback(c net.Conn) {
 	}
 	m := query[2:]
 	m = m[:header+bytes.IndexByte(m[header:], 0)+1+typeAndClass]
-	copy(m[2:], []byte{0x81, 0x80, 0, 1, 0, 1, 0, 0, 0, 0}) // a response with one question and one answer
+	copy(m[2:], []byte{0x81, 0x80 | responseCode, 0, 1, 0, 1, 0, 0, 0, 0}) // one question and one answer
 	m = append(m, 0xc0, header, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
 	_, _ = c.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(m))), m...))
 }
@@ -82,8 +84,37 @@ func TestNameServersMayBeSlowerThanEveryCaller(t *testing.T) {
 		return c.Close()
 	}
 	testenv.Eventually(t, "a connection", func() bool { return dial() == nil })
-	_ = l.Close()
-	testenv.Eventually(t, "an address without a server is forgotten", func() bool { return IsLateName(dial()) })
+}
+
+func TestLastAnswerOutlastsTheNameServers(t *testing.T) {
+	var late lateAnswers
+	dialNewPort := func(nameServer func(net.Conn)) error {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		_, port, _ := net.SplitHostPort(l.Addr().String())
+		c, err := late.dial(t.Context(), "tcp4", "node.test.:"+port, func(int) *net.Resolver {
+			return &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+				client, server := net.Pipe()
+				go nameServer(server)
+				return client, nil
+			}}
+		})
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	}
+	fail := func(c net.Conn) { _ = c.Close() }
+	if err := errors.Join(dialNewPort(answerWithLoopback), dialNewPort(fail)); err != nil {
+		t.Fatal(err)
+	}
+	const noSuchName = 3
+	if dialNewPort(func(c net.Conn) { answerQuery(c, noSuchName) }) == nil || dialNewPort(fail) == nil {
+		t.Error("a name that no longer exists was not forgotten")
+	}
 }
 
 func TestResolverSkipsTheFirstNameServer(t *testing.T) {
