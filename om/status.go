@@ -83,7 +83,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	err = s.node.View(func(tx *table.Txn) error {
 		s.describeStore(tx, f)
 		f.Check = table.Check.Get(tx, nil)
-		f.LackingKeys = t.keyUses.Last(tx, f.Gateways).Lacking(f.Gateways)
+		f.LackingKeys = t.keyUses.Lacking(tx, f.Gateways)
 		f.Contradictions = t.blocks.Contradictions(tx)
 		return nil
 	})

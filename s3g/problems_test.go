@@ -174,11 +174,11 @@ func TestMissingClusterKey(t *testing.T) {
 }
 
 func testMissingClusterKey(t *testing.T, kind string) {
-	cluster := ozonetest.Start(t)
+	secret := ":" + strings.Repeat("A", 43) + "=\n"
+	cluster := ozonetest.Start(t, ozonetest.Set("ozone.s3g.sse.keys", "lost"+secret)) // its own gateway keeps the key
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress = "127.0.0.1:0", ""
 	withKeys := func(ids ...string) s3g.Config {
-		secret := ":" + strings.Repeat("A", 43) + "=\n"
 		keys, err := sse.ParseKeyring([]byte(strings.Join(ids, secret) + secret))
 		if err != nil {
 			t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -87,6 +88,18 @@ func (s *diskStore) keyFolders() []string {
 		}
 	}
 	return folders
+}
+
+// gatewayConfig returns the configuration of the gateway, and leaves no copy of a configured master key on the disks.
+func (s *diskStore) gatewayConfig() (s3g.Config, error) {
+	cfg, err := s.c.gatewayConfig(s.keyFolders()...)
+	if err != nil {
+		return cfg, err
+	}
+	if err := s.set.DropMasterKeyCopies(context.Background(), cfg.ClusterKeys); err != nil {
+		s.c.opts.Log.Warn().Err(err).Msg("could not delete the copy of a master key; the next start tries again")
+	}
+	return cfg, nil
 }
 
 // awaitDatanodes waits until om has heard from the datanodes, except those that are much slower than the first.

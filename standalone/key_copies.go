@@ -2,9 +2,7 @@ package standalone
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -87,11 +85,10 @@ func includesKeysOf(inUse *sse.Keyring, path string) bool {
 
 // setAside saves the lines that a key file has lost, under a name that other lines do not get.
 func (f *oneFolder) setAside(path string, lines []byte) error {
-	saved := fmt.Sprintf("%s.removed-%.4x", path, sha256.Sum256(lines))
+	saved := keyfile.RemovedName(path, lines)
 	if _, err := atomicfile.CreateFile(saved, lines); err != nil {
 		return err
 	}
-	f.c.opts.Log.Warn().Str("file", saved).Msg("saved the keys that were removed from " + disks.SSEKey +
-		`; delete the file if "ozone admin check" passes, and otherwise append its lines to ` + disks.SSEKey)
+	f.c.opts.Log.Warn().Str("file", saved).Msg(disks.SavedRemovedKeys)
 	return nil
 }

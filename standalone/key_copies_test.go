@@ -5,11 +5,15 @@ import (
 	"encoding/base64"
 	"errors"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
 func TestKeysSurviveZeroedSectorsOnOneDisk(t *testing.T) {
@@ -71,5 +75,33 @@ func TestLastCopyOfAMasterKeyStays(t *testing.T) {
 		start(t, Options{DataDir: dir, Conf: other}).Close())
 	if _, missing := os.Stat(filepath.Join(dir, "sse.key.copy")); err != nil || missing != nil {
 		t.Error(err, missing)
+	}
+}
+
+func TestMasterKeyIsOverwrittenOnAllDisks(t *testing.T) {
+	m := newMachine(t, 2, nil)
+	do(t, http.MethodPut, m.Endpoint()+"/bucket?encryption", []byte("<ServerSideEncryptionConfiguration><Rule>"+
+		"<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm>"+
+		"</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"))
+	m.put()
+	install := func(keys []byte) {
+		m.must(os.WriteFile(m.disk(1)+"/sse.key", keys, 0o600), os.WriteFile(m.disk(2)+"/sse.key", keys, 0o600))
+	}
+	keys := sse.NewKeyFile()
+	install(keys)
+	m.must(m.Close())
+	m.Cluster = start(t, m.o)
+	m.follow(advice.Quotes{"encryption-keys-missing": "sse.key.removed-*"}, func() {
+		saved, _ := filepath.Glob(m.disk(2) + "/sse.key.removed-*")
+		old, err := os.ReadFile(strings.Join(saved, " "))
+		m.must(err)
+		m.restart(func() { install(append(keys, old...)) })
+	})
+
+	moved := filepath.Join(t.TempDir(), "moved")
+	m.must(os.Rename(m.disk(1)+"/sse.key", moved), os.Remove(m.disk(2)+"/sse.key"))
+	m.restartWith("ozone.s3g.sse.key.file", moved)
+	if exists(m.disk(1)+"/sse.key.copy") || exists(m.disk(2)+"/sse.key.copy") {
+		t.Error("a disk still has the key that was moved away")
 	}
 }

@@ -104,7 +104,7 @@ func (m *member) startServers() {
 }
 
 func (m *member) startGateway() error {
-	cfg, err := m.c.gatewayConfig(m.keyFolders()...)
+	cfg, err := m.gatewayConfig()
 	if err != nil {
 		return err
 	}

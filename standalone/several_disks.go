@@ -56,7 +56,7 @@ func (s *severalDisks) startStore(ctx context.Context) error {
 }
 
 func (s *severalDisks) startGateway() error {
-	cfg, err := s.c.gatewayConfig(s.keyFolders()...)
+	cfg, err := s.gatewayConfig()
 	if err != nil {
 		return err
 	}

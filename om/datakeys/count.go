@@ -73,16 +73,18 @@ func decrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
 	})
 }
 
-// isLacking reports whether gateways run, and none of them has a key that is in use. The gateways do not announce keys
-// in Vault, and objects of the first release do not say which key of an id they need.
-func isLacking(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
-	isComparable := key.VaultVersion == "" && key.KeyChecksum != ""
-	return len(gateways) > 0 && key.UnusedSinceNs == 0 && isComparable && !decrypts(gateways, key)
-}
-
-// Lacking returns the keys that objects need, and that no running gateway has.
-func (c Count) Lacking(gateways []*ompb.AnnounceGateway) []*ompb.KeyUse {
-	return slices.DeleteFunc(slices.Clone(c.Keys), func(key *ompb.KeyUse) bool {
-		return key.Total() == 0 || !isLacking(gateways, key)
-	})
+// gatewaysWithout returns the titles of the gateways that lack a key that is in use. A gateway without any keys counts
+// only if no other gateway has the key. The gateways do not announce keys in Vault, and objects of the first release do
+// not say which key of an id they need.
+func gatewaysWithout(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) (titles []string) {
+	if key.UnusedSinceNs != 0 || key.VaultVersion != "" || key.KeyChecksum == "" {
+		return nil
+	}
+	for _, gateway := range gateways {
+		counts := len(gateway.EncryptionKeys) > 0 || !decrypts(gateways, key)
+		if counts && !slices.Contains(gateway.EncryptionKeys, key.Fingerprint()) {
+			titles = append(titles, gateway.Title())
+		}
+	}
+	return titles
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -77,6 +78,24 @@ func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Co
 	return last
 }
 
+// Lacking returns a line for each key that objects need, and that a running gateway lacks. Until this leader has made a
+// count, objects may need every key that is recorded as being in use.
+func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (lines []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	keys, isCounted := c.last.Keys, !c.last.At.IsZero()
+	if !isCounted {
+		keys = table.Backup.Get(tx, nil).GetKeys()
+	}
+	for _, key := range keys {
+		if without := gatewaysWithout(gateways, key); without != nil && (key.Total() > 0 || !isCounted) {
+			lines = append(lines,
+				fmt.Sprintf("key %s on %s (checksum %s)", key.KeyId, strings.Join(without, ", "), key.KeyChecksum))
+		}
+	}
+	return lines
+}
+
 // isChanging reports whether the gateways can have more than one key, or have another key than the recorded one.
 func isChanging(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
 	recorded := table.Backup.Get(tx, nil).GetKeys()
@@ -90,7 +109,7 @@ func isChanging(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(recorded, func(key *ompb.KeyUse) bool { return isLacking(gateways, key) })
+	return slices.ContainsFunc(recorded, func(key *ompb.KeyUse) bool { return gatewaysWithout(gateways, key) != nil })
 }
 
 // canRecord reports whether the upgrade to a release that knows RecordKeyUses is finalized.

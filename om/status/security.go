@@ -18,18 +18,14 @@ func lostSecrets(f *Facts) *ompb.Problem {
 
 // lackingKeys names missing master keys before a request fails. The gateways report the keys of failed requests.
 func lackingKeys(f *Facts) *ompb.Problem {
-	var items []string
-	for _, key := range f.LackingKeys {
-		items = append(items, fmt.Sprintf("key %s on all gateways (checksum %s), which is needed by %s",
-			key.KeyId, key.KeyChecksum, plural(int(key.Total()), "object")))
-	}
-	if len(items) == 0 {
+	if len(f.LackingKeys) == 0 {
 		return nil
 	}
 	return problem("encryption-keys-missing", ompb.Problem_ERROR, "Keys of encrypted objects are missing",
 		"Objects that are encrypted with these keys cannot be read.",
-		"Find a copy of the old key file, and add its lines below those of the present one (sse.key in "+
-			"the data folder, or ozone.s3g.sse.key.file). Then restart the gateways.", items)
+		"Find a copy of the old key file, such as sse.key.removed-* in the data folder, and add its lines below "+
+			"those of the present one (sse.key in each data folder, or ozone.s3g.sse.key.file). "+
+			"Then restart the gateways.", f.LackingKeys)
 }
 
 // differingRoots tells root passwords apart by the time at which each was new to the store.

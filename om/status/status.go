@@ -21,7 +21,7 @@ type Facts struct {
 	OMs         []OM
 	Datanodes   []fleet.Status
 	Gateways    []*ompb.AnnounceGateway // those that run
-	LackingKeys []*ompb.KeyUse          // master keys that objects need, and that no gateway has
+	LackingKeys []string                // master keys that objects need, and that a gateway lacks
 	Foreign     []string                // datanodes of other clusters
 	Unadopted   []string                // datanodes that follow the metadata from before a recovery
 	Unused      error                   // why the datanodes do not follow this metadata, and what to do

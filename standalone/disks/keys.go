@@ -25,7 +25,7 @@ const (
 
 func keyFiles() []string { return []string{AdminKey, SecretKey, SSEKey, SSEKeyNeeded} }
 
-// KeyCopy returns the name of the copy of a key file. Only a store on one disk has such copies.
+// KeyCopy returns the name of the copy of a key file. A store on several disks copies only the SSEKey.
 func KeyCopy(name string) string { return filepath.Base(name) + ".copy" }
 
 func checksum(key []byte) string {
@@ -105,6 +105,9 @@ func (s *Set) furnish(d *Disk) error {
 			}
 		}
 	}
+	if err := s.copyMasterKeys(d); !isFull(err) { // the old copy stays until a start finds room
+		return err
+	}
 	return nil
 }
 
@@ -113,7 +116,7 @@ func (s *Set) furnish(d *Disk) error {
 func (s *Set) dropKeyCopies(d *Disk) error {
 	for name, inUse := range s.keys {
 		spare, err := d.root.ReadFile(KeyCopy(name))
-		if err != nil || (name != AdminKey && !keyfile.Keeps(inUse, spare)) {
+		if err != nil || name == SSEKey || (name != AdminKey && !keyfile.Keeps(inUse, spare)) {
 			continue
 		}
 		if err := d.root.Remove(KeyCopy(name)); err != nil {

@@ -87,8 +87,9 @@ func checkHTTPS(own Greeting, answers []answer) error {
 func shareMasterKeys(a, b Greeting) bool { return decrypts(a, b) && decrypts(b, a) }
 
 func differentMasterKeys(a, b Greeting) string {
-	return fmt.Sprintf("%s and %s have different master keys: give every machine the same MINIO_KMS_SECRET_KEY or "+
-		"sse.key, and add a new key in second place at first (docs/secrets.md)", a.Host, b.Host)
+	return fmt.Sprintf("%s and %s have different master keys. Never overwrite a key: append to the sse.key or "+
+		"MINIO_KMS_SECRET_KEY of every machine the keys that it lacks, and restart it (docs/secrets.md)",
+		a.Host, b.Host)
 }
 
 // decrypts reports whether one machine can read the objects that another machine encrypts.

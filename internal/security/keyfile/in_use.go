@@ -27,3 +27,8 @@ func Dropped(present, loaded []byte) (dropped []byte) {
 func InUseName(path string, loaded []byte) string {
 	return fmt.Sprintf("%s.in-use-%.4x", path, sha256.Sum256(loaded))
 }
+
+// RemovedName returns the name under which a server saves the lines that a key file has lost since the last start.
+func RemovedName(path string, lines []byte) string {
+	return fmt.Sprintf("%s.removed-%.4x", path, sha256.Sum256(lines))
+}
