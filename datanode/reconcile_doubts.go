@@ -28,7 +28,7 @@ func (r *reconcile) doubtAbout(kept bool, readErr error) doubt {
 	switch {
 	case r.indexFailed || errors.Is(readErr, ozerr.DiskFailed):
 		return unreadableNow
-	case !kept && (isOnlyLog || r.repair.IndexHasBadSector()):
+	case !kept && isOnlyLog:
 		return behindDamage
 	}
 	return noDoubt

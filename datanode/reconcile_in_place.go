@@ -47,7 +47,7 @@ func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContaine
 // healInPlace verifies and repairs the blocks of a damaged log, and leaves other logs alone. It returns an error if no
 // new log should be built.
 func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer) (healing, error) {
-	repair, err := o.s.set.RepairDamagedInPlace(logOf(what), o.throttle)
+	repair, err := o.s.set.RepairDamagedInPlace(ctx, logOf(what), o.throttle)
 	if repair == nil {
 		return healing{}, err
 	}

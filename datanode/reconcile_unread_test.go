@@ -86,7 +86,7 @@ func TestLogStaysWhileOnlyItsUnreadIndexHasTheSalt(t *testing.T) {
 }
 
 // The index is the only way to a block behind a damaged record, and a sector that fails may be readable later.
-func TestLogStaysWhileOnlyItsUnreadIndexHasABlock(t *testing.T) {
+func TestRepairReadsAWeakSectorOfTheIndexAgain(t *testing.T) {
 	r, data := newRig(t, 2), blockData(2, 1000)
 	for i := range 2 {
 		for local := uint64(1); local <= 3; local++ {
@@ -100,12 +100,26 @@ func TestLogStaysWhileOnlyItsUnreadIndexHasABlock(t *testing.T) {
 	zeroLog(r, 1, bytes.Index(r.logContent(1), data), 8)
 	r.start(1)
 	restartWithFaults(r, 0, failedReadsOf(".idx"))
-	if err := r.reconcile(0, nil, 1); !bytes.Contains(r.logContent(0), data) {
-		t.Fatal("the repair has erased the last good copy:", err)
-	}
-	restartWithFaults(r, 0, nil)
 	if err := r.reconcile(0, nil, 1); err != nil || !bytes.Contains(r.logContent(0), data) {
-		t.Error("with the index:", err)
+		t.Error("the repair has not kept the last good copy:", err)
+	}
+}
+
+func TestRepairReadsAWeakSectorOfTheLogAgain(t *testing.T) {
+	r, unlisted := newRig(t, 1), blockData(2, 9000)
+	r.om.know(3, blockData(3, 9000))
+	for local := uint64(1); local <= 3; local++ {
+		putBig(t, r.dn[0], local, blockData(local, 9000))
+	}
+	r.closeContainer(0)
+	r.stop(0)
+	log := logs(r.cfg[0])[0]
+	if err := os.Remove(strings.TrimSuffix(log, ".log") + ".idx"); err != nil {
+		t.Fatal(err)
+	}
+	restartWithFaults(r, 0, vfstest.BadSector(log, int64(bytes.Index(r.logContent(0), unlisted)-40)))
+	if err := r.reconcile(0, nil); err != nil || !bytes.Contains(r.logContent(0), unlisted) {
+		t.Error("the repair has not kept the block of a slow writer:", err)
 	}
 }
 

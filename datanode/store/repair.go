@@ -32,7 +32,7 @@ func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Contex
 	if err != nil {
 		return s.repairMissing(ctx, id, err, throttle)
 	}
-	r, err := s.repairInPlace(old, throttle)
+	r, err := s.repairInPlace(ctx, old, throttle)
 	if err != nil || old.healthy() {
 		return r, err
 	}
@@ -45,15 +45,21 @@ func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Contex
 
 // RepairDamagedInPlace is like Repair for an unhealthy log, but builds no new log. The log stays unhealthy. The result
 // is nil if there is no such log.
-func (s *Set) RepairDamagedInPlace(id LogID, throttle func(context.Context, int) error) (*Repair, error) {
+func (s *Set) RepairDamagedInPlace(ctx context.Context, id LogID,
+	throttle func(context.Context, int) error) (*Repair, error) {
 	if old, err := s.find(id); err == nil && !old.healthy() && old.disk.usable() == nil {
-		return s.repairInPlace(old, throttle)
+		return s.repairInPlace(ctx, old, throttle)
 	}
 	return nil, nil
 }
 
-func (s *Set) repairInPlace(old *container, throttle func(context.Context, int) error) (*Repair, error) {
+func (s *Set) repairInPlace(ctx context.Context, old *container,
+	throttle func(context.Context, int) error) (*Repair, error) {
 	if err := old.startRepair(); err != nil {
+		return nil, err
+	}
+	if err := old.recoverRows(ctx); err != nil {
+		old.endRepair()
 		return nil, err
 	}
 	return &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantine()}, nil
@@ -143,9 +149,6 @@ func (r *Repair) LeavesFailedDisk() bool {
 func (c *container) leavesFailedDisk(target *disk) bool {
 	return c.disk != target && c.disk.usable() != nil
 }
-
-// IndexHasBadSector reports whether a later start may find blocks of the old log that are behind damaged records now.
-func (r *Repair) IndexHasBadSector() bool { return r.old != nil && r.old.indexHasBadSector.Load() }
 
 // mayLeaveWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the start
 // could not read this log, or the new log leaves an isolated disk.

@@ -111,6 +111,7 @@ func (s *Set) install(ctx context.Context, c, old *container) error {
 		if cerr := c.checkpoint(ctx, dnpb.ContainerState_CLOSED); cerr != nil {
 			s.opt.Log.Warn().Err(cerr).Uint64("container", c.id).Msg("new log without a checkpoint")
 		}
+		c.punchDead() // the blocks that were deleted during the rewrite
 	}
 	c.measureSize()
 	c.stateChanged()

@@ -100,6 +100,7 @@ func (c *container) syncLoop() {
 		c.mu.Lock()
 		if c.writeErr != nil || c.syncTarget <= c.durable {
 			c.syncing = false
+			c.wakeSyncWaiters()
 			c.mu.Unlock()
 			return
 		}
@@ -121,12 +122,17 @@ func (c *container) syncLoop() {
 			n := c.publish()
 			c.opt.OnSync(took, n)
 		}
-		close(c.syncDone)
-		c.syncDone = make(chan struct{})
+		c.wakeSyncWaiters()
 		old := c.cached.evict(c.durable)
 		c.mu.Unlock()
 		c.dropCached(old)
 	}
+}
+
+// wakeSyncWaiters makes the callers of syncTo look again. c.mu is held.
+func (c *container) wakeSyncWaiters() {
+	close(c.syncDone)
+	c.syncDone = make(chan struct{})
 }
 
 // sync makes the log durable from offset from, and returns up to where. It writes out the

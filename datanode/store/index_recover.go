@@ -1,0 +1,63 @@
+package store
+
+import (
+	"context"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+)
+
+// recoverRows reads a damaged log and its checkpoint again if they have had bad sectors, and adds the blocks that the
+// index lacks. A weak sector may be readable by now, and a new log gets only the blocks of the index.
+func (c *container) recoverRows(ctx context.Context) error {
+	log, ok := c.file.(zeroingFile)
+	hadBadSector := c.indexHasBadSector.Load() || (ok && log.FoundBadSector())
+	if !hadBadSector || c.healthy() || c.unread != nil || c.disk.usable() != nil {
+		return nil
+	}
+	return c.disk.do(ctx, func() error {
+		rows, err := c.rereadRows()
+		if err != nil {
+			return ozerr.Wrap(ozerr.DiskFailed, err, "reading container %d again", c.id)
+		}
+		return c.addUnknownRows(ctx, slices.DeleteFunc(rows, row.deleted))
+	})
+}
+
+// rereadRows returns the rows that the durable part of the log and the checkpoint have now.
+func (c *container) rereadRows() ([]row, error) {
+	c.mu.RLock()
+	durable := c.durable
+	c.mu.RUnlock()
+	logged, err := c.loggedRows(durable)
+	if err != nil {
+		return nil, err
+	}
+	var saved []row
+	cp, err := c.readCheckpoint(func(page []byte) { saved = parseRows(saved, page) })
+	if err != nil || cp.Salt != c.salt {
+		return logged, nil
+	}
+	deleted := slices.DeleteFunc(slices.Clone(saved), row.exists) // the log may have lost these deletions
+	return merge(deleted, merge(logged, saved)), nil
+}
+
+// addUnknownRows adds those of the rows about whose blocks the index knows nothing, so a deleted block stays deleted.
+func (c *container) addUnknownRows(ctx context.Context, rows []row) error {
+	if err := c.lockAppend(ctx); err != nil {
+		return err
+	}
+	defer c.unlockAppend()
+	for _, r := range rows {
+		_, known, err := c.rowOf(r.local, fromDisk)
+		if err != nil {
+			return err
+		}
+		if !known {
+			c.mu.Lock()
+			c.index.replace(r)
+			c.mu.Unlock()
+		}
+	}
+	return nil
+}
