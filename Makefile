@@ -63,7 +63,7 @@ help: ## this list
 print-%:
 	@echo '$($*)'
 
-### The gate and the search, see docs/testing.md
+### The gate and the search, see docs/internals/testing.md
 
 # This is go test, with all failures repeated at the end.
 GOTEST := $(shell command -v gotestsum || echo go run gotest.tools/gotestsum@v1.13.0) --hide-summary skipped \
@@ -123,7 +123,7 @@ upgrade: ## upgrade a cluster under load from the previous release
 vulncheck: ## known vulnerabilities in the programs, also those of the Go that builds them; asks vuln.go.dev
 	GOWORK=off release/tool govulncheck ./cmd/...
 
-### Measurements, see docs/performance.md
+### Measurements, see docs/reference/performance.md
 
 bench: build ## one benchmark, as in BENCH='erasure -size 1GiB'; by default the speed of small PUTs
 	go run ./integration/bench $(or $(BENCH),compare bin/ozone)
@@ -131,12 +131,12 @@ bench: build ## one benchmark, as in BENCH='erasure -size 1GiB'; by default the 
 rivals: build ## speed beside MinIO and SeaweedFS, if installed: make rivals MINIO=path/to/minio WEED=path/to/weed
 	integration/bench/rivals
 
-growth: build ## hours with ever more objects (root, 60 GB); plots memory, start time and processor time in docs/
-	go run ./integration/bench capacity -plot docs/capacity.svg
-	go run ./integration/bench growth -plot docs/growth.svg
+growth: build ## hours with ever more objects (root, 60 GB); plots memory, start time and processor time in docs/images
+	go run ./integration/bench capacity -plot docs/images/capacity.svg
+	go run ./integration/bench growth -plot docs/images/growth.svg
 
-ageing: build ## an hour of churn; renews its plot in docs/
-	go run ./integration/bench ageing -plot docs/ageing.svg
+ageing: build ## an hour of churn; renews its plot in docs/images
+	go run ./integration/bench ageing -plot docs/images/ageing.svg
 
 ### Clusters in containers, see compose/README.md
 

@@ -42,7 +42,8 @@ func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatR
 		return fmt.Errorf("%w: the metadata of %s was recovered or restored; if it is the right one, run: %s",
 			errForeignOM, l, ompb.AdoptCommand)
 	case recovery < own:
-		return fmt.Errorf("%w: %s does not report the last recovery; see docs/metadata-recovery.md", errForeignOM, l)
+		return fmt.Errorf("%w: %s does not report the last recovery; see docs/guides/metadata-recovery.md",
+			errForeignOM, l)
 	}
 	return nil
 }

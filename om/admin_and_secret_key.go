@@ -92,7 +92,7 @@ func (s *Server) checkKeyFiles() error {
 		}
 		return errors.Join(fmt.Errorf("the S3 secrets of all users are encrypted with another secret key than the "+
 			"one in %s: put the old %s there; if it is lost for good, set ozone.om.s3.secret.key.lost=%s and give "+
-			"all users new secrets (docs/security.md)", file, secretKeyName, missing), s.dropNewKeyFiles())
+			"all users new secrets (docs/reference/security.md)", file, secretKeyName, missing), s.dropNewKeyFiles())
 	})
 }
 

@@ -158,7 +158,7 @@ func (s *Server) checkFollowed() error {
 	}
 	if len(others) > 0 {
 		return ozerr.New(ozerr.NotLeader, "datanode %s follows other metadata than that of %s, and no datanode "+
-			"follows this: see docs/metadata-recovery.md", describeNode(others[0].Node), s.cfg.ID)
+			"follows this: see docs/guides/metadata-recovery.md", describeNode(others[0].Node), s.cfg.ID)
 	}
 	return nil
 }

@@ -54,6 +54,7 @@ func (s *Server) checkAbandoned() error {
 	}
 	return ozerr.New(ozerr.Unavailable,
 		"cluster %v is new, but the datanodes belong to another one: if its metadata was lost, restore it "+
-			"(docs/metadata-recovery.md); otherwise correct the settings of the metadata server or of the datanodes",
+			"(docs/guides/metadata-recovery.md); "+
+			"otherwise correct the settings of the metadata server or of the datanodes",
 		s.node.Identity())
 }

@@ -59,5 +59,5 @@ func (r restoredStore) objection(datanodes []*dnpb.Heartbeat) string {
 	}
 	return fmt.Sprintf("this store was restored from a backup, and datanode %s belongs to its original. To use the "+
 		"restored store, stop that datanode and wait a minute. To keep its newer data, restore only the metadata "+
-		"instead (docs/metadata-recovery.md)", describeNode(datanodes[i].Node))
+		"instead (docs/guides/metadata-recovery.md)", describeNode(datanodes[i].Node))
 }

@@ -21,9 +21,9 @@ import (
 )
 
 // update writes the page: go test ./s3g -run TestCompatibilityPage -update
-var update = flag.Bool("update", false, "write docs/s3-compatibility.md")
+var update = flag.Bool("update", false, "write docs/reference/s3-compatibility.md")
 
-const compatibilityPage = "../docs/s3-compatibility.md"
+const compatibilityPage = "../docs/reference/s3-compatibility.md"
 
 //go:embed testdata/compatibility.md
 var compatibilityText string
@@ -41,7 +41,7 @@ type difference struct {
 	Cases  []string
 }
 
-// docs/s3-compatibility.md is generated from the route table and the cases.
+// docs/reference/s3-compatibility.md is generated from the route table and the cases.
 func TestCompatibilityPage(t *testing.T) {
 	var page bytes.Buffer
 	tmpl := template.Must(template.New("").Funcs(template.FuncMap{"lines": lines, "lower": strings.ToLower}).Parse(compatibilityText))
@@ -60,7 +60,7 @@ func TestCompatibilityPage(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(compatibilityPage); err != nil || !bytes.Equal(got, page.Bytes()) {
-		t.Errorf("docs/s3-compatibility.md is out of date (%v): run go test ./s3g -run TestCompatibilityPage -update", err)
+		t.Errorf("docs/reference/s3-compatibility.md is out of date (%v): run go test ./s3g -run TestCompatibilityPage -update", err)
 	}
 }
 

@@ -92,7 +92,7 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 		final := errors.Is(err, ErrMetadataRefused)
 		if final {
 			err = ozerr.New(ozerr.Unavailable, "the metadata is older than the data: %v. Mount the disks with the "+
-				`newer metadata. If they are lost for good, see "Too many disks are lost" in docs/one-server.md`, err)
+				`newer metadata. If they are lost for good, see "Too many disks are lost" in docs/guides/disks.md`, err)
 			p.c.fail(err)
 		}
 		switch {

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/monitoring.md says how to use them. The test
+# Alert rules for Prometheus. docs/guides/monitoring.md says how to use them. The test
 # integration/programs.TestMonitoring checks each expression against the metrics of a real cluster.
 groups:
   - name: ozone
@@ -9,14 +9,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Restart it. If its disk is lost, replace it: docs/operate.md."
+          description: "Restart it. If its disk is lost, replace it: docs/guides/operate.md."
       - alert: OzoneNoLeader
         expr: sum(ozone_om_leader) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No metadata server leads, so writes fail"
-          description: "A majority of the metadata servers must be up. If they are lost for good: docs/metadata-recovery.md."
+          description: "A majority of the metadata servers must be up. If they are lost for good: docs/guides/metadata-recovery.md."
       - alert: OzoneObjectsMissing
         expr: max(ozone_om_missing_objects) > 0
         for: 5m
@@ -30,13 +30,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The check of the store does not pass"
-          description: "`ozone admin check` names the affected objects: docs/check.md."
+          description: "`ozone admin check` names the affected objects: docs/guides/check.md."
       - alert: OzoneDeletionsStopped
         expr: max(ozone_om_deletions_stopped) > 0
         labels: {severity: critical}
         annotations:
           summary: "The metadata contradicts itself or the datanodes, so no bytes are deleted"
-          description: "`ozone admin check` names the affected objects: docs/check.md."
+          description: "`ozone admin check` names the affected objects: docs/guides/check.md."
       - alert: OzoneCheckOverdue
         expr: time() - max(ozone_om_check_passed_timestamp_seconds) > 9 * 86400
         for: 192h
@@ -63,14 +63,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk with {{ $labels.dir }} on {{ $labels.instance }} failed"
-          description: "Replace it: docs/operate.md."
+          description: "Replace it: docs/guides/operate.md."
       - alert: OzoneDiskSlow
         expr: max by (host, dir) (ozone_om_datanode_slow) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The disk with {{ $labels.dir }} on {{ $labels.host }} is far slower than the others"
-          description: "Check the disk, its cable and the network link of its machine: docs/overload.md."
+          description: "Check the disk, its cable and the network link of its machine: docs/internals/overload.md."
       - alert: OzoneRedundancyLow
         expr: max(ozone_om_redundancy_low) > 0 or max(ozone_om_may_fail_unknown) > 0
         for: 30m
@@ -91,14 +91,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Shards of {{ $value }} encoded containers cannot be rebuilt, because no disk is free for them"
-          description: "Replace the lost disk, or add a datanode: docs/erasure-coding.md."
+          description: "Replace the lost disk, or add a datanode: docs/guides/erasure-coding.md."
       - alert: OzoneShardsInOnePlace
         expr: max(ozone_om_exposed_containers) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} encoded containers cannot be read if one machine or rack fails"
-          description: "Add machines or racks, or choose the scheme auto: docs/erasure-coding.md."
+          description: "Add machines or racks, or choose the scheme auto: docs/guides/erasure-coding.md."
       - alert: OzoneDisksFillUp
         expr: >
           sum(ozone_datanode_disk_bytes{kind="remaining"}) / sum(ozone_datanode_disk_bytes{kind="capacity"}) < 0.15
@@ -107,7 +107,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The datanodes are almost full, or will be within a week"
-          description: "Add a disk or a datanode: docs/operate.md."
+          description: "Add a disk or a datanode: docs/guides/operate.md."
       - alert: OzoneMetadataDiskFull
         expr: ozone_om_disk_full == 1 or ozone_om_disk_free_bytes < 5e9
         for: 5m

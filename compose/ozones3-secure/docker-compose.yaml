@@ -66,7 +66,7 @@ services:
     command: [s3g]
     # The cluster keys of server-side encryption (SSE-S3). Without them it is 501.
     #   export OZONE_SSE_KEYS=k1:$(openssl rand -base64 32)
-    # Keep them: without them, encrypted objects are lost. See docs/encryption.md.
+    # Keep them: without them, encrypted objects are lost. See docs/guides/encryption.md.
     environment:
       OZONE_SSE_KEYS: ${OZONE_SSE_KEYS:-}
     ports: ["9878:9878", "19878:19878"]

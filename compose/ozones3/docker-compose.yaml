@@ -69,7 +69,7 @@ services:
     # The cluster key of server-side encryption (SSE-S3). The default key is public, so use
     # it only for tests. To create your own:
     #   export OZONE_SSE_KEYS=k1:$(openssl rand -base64 32)
-    # Keep it: without the key, encrypted objects are lost. See docs/encryption.md.
+    # Keep it: without the key, encrypted objects are lost. See docs/guides/encryption.md.
     environment:
       <<: *published
       OZONE_SSE_KEYS: ${OZONE_SSE_KEYS:-demo:YSBwdWJsaWMga2V5LCBmb3IgZGVtbyB1c2Ugb25seS4=}

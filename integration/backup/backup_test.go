@@ -94,8 +94,8 @@ func (p *photos) check(endpoint string) {
 	}
 }
 
-// TestFireOnOneMachine follows docs/restore.md in secure mode: six disks are backed up to a folder and lost, and are
-// restored onto four.
+// TestFireOnOneMachine follows docs/guides/restore.md in secure mode: six disks are backed up to a folder and lost, and
+// are restored onto four.
 func TestFireOnOneMachine(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -1,4 +1,5 @@
-// Command bench measures the real programs, see docs/performance.md. Each subcommand is a package below this one.
+// Command bench measures the real programs, see docs/reference/performance.md. Each subcommand is a package below this
+// one.
 package main
 
 import (

@@ -116,7 +116,7 @@ func TestDatanodeStalls(t *testing.T) {
 			if limit := bound(time.Second, 9*time.Second); l.read > limit {
 				t.Errorf("a read took %v, at most %v", l.read, limit)
 			}
-			var silence time.Duration // until a datanode counts as failed rather than slow, see docs/overload.md
+			var silence time.Duration // until a datanode counts as failed rather than slow, see docs/internals/overload.md
 			if what == "frozen" {
 				silence = 10 * time.Second
 			}

@@ -30,7 +30,7 @@ func TestGrowthPause(t *testing.T) {
 			pause := growthPause(t, disks)
 			t.Logf("with %d objects, S3 is back after %.1f s", *growthKeys, pause.Seconds())
 			if pause > time.Minute {
-				t.Error("docs/cluster.md promises a minute")
+				t.Error("docs/tutorials/cluster.md promises a minute")
 			}
 		})
 	}

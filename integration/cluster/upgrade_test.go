@@ -17,8 +17,8 @@ import (
 // "make upgrade" builds the previous release and sets this flag. TestGoldenData upgrades the data of one server.
 var upgradeFrom = flag.String("upgrade.from", "", "directory with the programs of the previous release")
 
-// TestUpgradeUnderLoad follows docs/upgrade.md with a secure cluster: up, back, up again, and finalize. No request
-// may fail.
+// TestUpgradeUnderLoad follows docs/guides/upgrade.md with a secure cluster: up, back, up again, and finalize. No
+// request may fail.
 func TestUpgradeUnderLoad(t *testing.T) {
 	if *upgradeFrom == "" {
 		t.Skip("no -upgrade.from")

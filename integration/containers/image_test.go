@@ -174,24 +174,24 @@ func testcontainersModule(t *testing.T, image string) {
 	}
 }
 
-// example returns the example in docs/minio.md that begins with a key, for the image under
+// example returns the example in docs/guides/minio.md that begins with a key, for the image under
 // test and with free ports.
 func example(t *testing.T, first, image string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/minio.md")
+	page, err := os.ReadFile("../../docs/guides/minio.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, text, ok := strings.Cut(string(page), "```yaml\n"+first+":\n")
 	text, _, closed := strings.Cut(text, "```")
 	if !ok || !closed {
-		t.Fatalf("docs/minio.md has no example of %s", first)
+		t.Fatalf("docs/guides/minio.md has no example of %s", first)
 	}
 	text = strings.ReplaceAll(text, "image: mini-ozone", "image: "+image)
 	return first + ":\n" + regexp.MustCompile(`"(900\d):900\d"`).ReplaceAllString(text, `"127.0.0.1::$1"`)
 }
 
-// composeExample runs the compose file of docs/minio.md.
+// composeExample runs the compose file of docs/guides/minio.md.
 func composeExample(t *testing.T, image string) {
 	file := filepath.Join(t.TempDir(), "docker-compose.yaml")
 	if err := os.WriteFile(file, []byte(example(t, "services", image)), 0o666); err != nil {
@@ -219,7 +219,7 @@ func composeExample(t *testing.T, image string) {
 	awaitHealthy(t, server)
 }
 
-// jobExample does what a CI runner does with the job in docs/minio.md: it starts the service
+// jobExample does what a CI runner does with the job in docs/guides/minio.md: it starts the service
 // without a command, waits until it is healthy and runs the steps.
 func jobExample(t *testing.T, image string) {
 	var workflow struct {

@@ -15,13 +15,13 @@ import (
 // application is a real program that keeps its data in the store. Its script is in testdata/applications.
 type application struct {
 	name    string   // of the script and the bucket
-	heading string   // in docs/applications.md
+	heading string   // in docs/guides/applications.md
 	needs   []string // see testenv.Need
 	inPath  []string // the test is skipped without these programs, also in CI
 }
 
-// TestApplications runs programs with the settings of docs/applications.md, kills the store, and lets each program
-// verify its data. The scripts of restic, pgBackRest and Litestream also empty their bucket, and undo that.
+// TestApplications runs programs with the settings of docs/guides/applications.md, kills the store, and lets each
+// program verify its data. The scripts of restic, pgBackRest and Litestream also empty their bucket, and undo that.
 func TestApplications(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
@@ -82,12 +82,12 @@ func install(t *testing.T, app application) *applicationSite {
 
 // example returns the first code block of the application's section.
 func (app application) example(t *testing.T) string {
-	page, err := os.ReadFile("../../docs/applications.md")
+	page, err := os.ReadFile("../../docs/guides/applications.md")
 	check(t, err)
 	_, section, _ := strings.Cut(string(page), "## "+app.heading+"\n")
 	pieces := strings.Split(section, "```")
 	if len(pieces) < 3 {
-		t.Fatalf("docs/applications.md has no example for %s", app.heading)
+		t.Fatalf("docs/guides/applications.md has no example for %s", app.heading)
 	}
 	_, code, _ := strings.Cut(pieces[1], "\n")
 	return code

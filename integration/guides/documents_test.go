@@ -27,12 +27,11 @@ func TestDocuments(t *testing.T) {
 	testenv.Need(t, "aws", "rclone")
 	bin := harness.Programs(t)
 	for page, before := range map[string]string{ // the page, and what its reader has done before
-		"docs/clients.md":    "",
-		"docs/ozone.md":      "",
-		"docs/iam.md":        administrator,
-		"docs/iceberg.md":    administrator,
-		"docs/access.md":     administrator + "aws s3 mb s3://photos\naws iam create-user --user-name bob\n",
-		"docs/encryption.md": administrator + "aws s3 mb s3://photos\n",
+		"docs/guides/clients.md":    "",
+		"docs/guides/ozone.md":      "",
+		"docs/guides/iceberg.md":    administrator,
+		"docs/guides/access.md":     administrator + "aws s3 mb s3://photos\naws iam create-user --user-name bob\n",
+		"docs/guides/encryption.md": administrator + "aws s3 mb s3://photos\n",
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			conf, data := t.TempDir(), t.TempDir()

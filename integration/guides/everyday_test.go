@@ -52,7 +52,7 @@ func TestEverydayTasks(t *testing.T) {
 		_ = os.WriteFile(event, body, 0o600) // the script waits for it
 	}))
 	defer webhook.Close()
-	page, err := os.ReadFile("../../docs/everyday.md")
+	page, err := os.ReadFile("../../docs/guides/everyday.md")
 	check(t, err)
 	sections := strings.Split(string(page), "\n## ")
 	r := newTutorialReader(t)

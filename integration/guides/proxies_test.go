@@ -19,7 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )
 
-// TestProxies runs the proxies with the configurations in docs/proxies.md. Signed requests with
+// TestProxies runs the proxies with the configurations in docs/guides/proxies.md. Signed requests with
 // unusual keys, and bodies in chunks, have to pass unchanged.
 func TestProxies(t *testing.T) {
 	t.Parallel()
@@ -43,7 +43,7 @@ func TestProxies(t *testing.T) {
 			text := strings.NewReplacer(
 				"127.0.0.1:9878", gateway, "127.0.0.1:9879", gateway,
 				"listen 80;", "listen "+address+";", "http://:80", "http://:"+port, "bind :80", "bind "+address,
-			).Replace(codeBlock(t, "../../docs/proxies.md", proxy.language))
+			).Replace(codeBlock(t, "../../docs/guides/proxies.md", proxy.language))
 			config := filepath.Join(dir, "config")
 			if err := os.WriteFile(config, fmt.Appendf(nil, proxy.wrap, text), 0o600); err != nil {
 				t.Fatal(err)

@@ -18,12 +18,12 @@ func TestEverySecretCanBeChanged(t *testing.T) {
 	repository := strings.Replace(ozonetest.Start(t).Endpoint(), "//", "//key:secret@", 1)
 	r := newTutorialReader(t)
 	r.do("MC_HOST_other=" + repository + " ozone mc mb other/backups")
-	r.follow("production.md")
+	r.follow("tutorials/production.md")
 	r.do(`ozone mc encrypt set sse-s3 store/photos
 		echo confidential | ozone mc pipe app/photos/encrypted.txt
 		mkdir ~/old && cp /mnt/disk1/{admin.key,sse.key,om/secret.key} ~/old
 		sed -i '1i # note: a comment is no key' /mnt/disk[1-4]/sse.key`)
-	r.follow("secrets.md")
+	r.follow("guides/secrets.md")
 	r.do(`refused() { if "$@"; then exit 1; fi; }
 		until ozone mc ls store; do sleep 0.2; done # only the new certificate is trusted
 		ozone mc cat app/photos/encrypted.txt | grep confidential
@@ -59,7 +59,7 @@ func TestVaultGuide(t *testing.T) {
 			echo second | ozone mc pipe s3/photos/a
 		}
 		await_status() { until ozone admin status | grep "$1"; do sleep 0.5; done; }`)
-	r.follow("vault.md")
+	r.follow("guides/vault.md")
 	r.do(`ozone mc cat s3/photos/a | grep second
 		ozone mc cat s3/photos/.snapshot/monday/a | grep first
 		bao token lookup $(cat /etc/ozone/vault-token) | grep last_renewal

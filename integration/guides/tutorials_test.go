@@ -21,7 +21,7 @@ import (
 func TestQuickStartTutorial(t *testing.T) {
 	t.Parallel()
 	r := newTutorialReader(t)
-	r.follow("quickstart.md")
+	r.follow("tutorials/quickstart.md")
 	r.run("ozone server", "in_background ozone ozone server", "ozone undo", "echo 1 | ozone undo")
 }
 
@@ -33,20 +33,20 @@ func TestProductionTutorial(t *testing.T) {
 	repository := strings.Replace(ozonetest.Start(t).Endpoint(), "//", "//key:secret@", 1)
 	r := newTutorialReader(t)
 	r.do("MC_HOST_other=" + repository + " ozone mc mb --with-lock other/backups")
-	r.follow("production.md")
+	r.follow("tutorials/production.md")
 
 	r.do("ozone sh snapshot create /s3v/photos before-the-attack")
 	r.do("theft=$(date +%FT%T.%NZ)")
 	r.do("echo encrypted | ozone mc pipe app/photos/hello.txt")
 	r.do("echo pay | ozone mc pipe app/photos/ransom.txt")
-	r.follow("ransomware.md")
+	r.follow("guides/ransomware.md")
 	r.do("ozone mc admin user enable store app")
 
-	r.follow("one-server.md")
+	r.follow("guides/disks.md")
 	r.do("ozone admin disk list | grep 'disk5 .* ok'")
 
 	r.do("systemctl stop ozone; on_machine 2; unset OZONE_BACKUP_TO OZONE_BACKUP_PASSWORD")
-	r.follow("restore.md")
+	r.follow("guides/restore.md")
 	r.run("https://KEY:SECRET@backup.example.com", repository, "127.0.0.1:9100", r.address(),
 		"--at 10:05", "--at before-the-attack", "--since 10:05", "--since $theft",
 		"ozone backup resume", "until ozone backup resume; do sleep 1; done") // as the page says
@@ -60,13 +60,13 @@ func TestBackupAndUndoGuides(t *testing.T) {
 		mkdir /mnt/usb
 		ozone mc mb s3/photos s3/cache s3/customers
 		echo 'Hello, world' | ozone mc pipe s3/photos/holiday/hello.txt`)
-	r.follow("backup.md")
+	r.follow("guides/backup.md")
 
 	r.do(`ozone mc admin user add s3 alice alice-password
 		ozone mc admin policy attach s3 readwrite --user alice
 		before=$(date +%FT%T.%NZ)
 		MC_HOST_s3=http://alice:alice-password@127.0.0.1:9000 ozone mc rm s3/photos/holiday/hello.txt`)
-	r.follow("undo.md")
+	r.follow("guides/undo.md")
 	r.do("ozone mc cat s3/photos/holiday/hello.txt | grep Hello")
 	r.run(`"15m ago"`, "$before", "10:05", "$before --yes", "purge-history", "purge-history --yes",
 		"ozone sh bucket list", "ozone mc stat s3/photos/holiday/hello.txt; ozone mc rb --force s3/photos; ozone sh bucket list")
@@ -85,7 +85,7 @@ func TestClusterTutorial(t *testing.T) {
 		line += fmt.Sprintf("http://127.0.57.%d$HOME/node%[1]d/mnt/disk{1...4} ", n)
 	}
 	r.do(`ozone() { HOME=/var/lib/ozone command ozone "$@"; }`)
-	r.follow("cluster.md")
+	r.follow("tutorials/cluster.md")
 	r.run("'MINIO_VOLUMES=http://node{1...3}/mnt/disk{1...4}'", `"MINIO_VOLUMES=`+line+`"`,
 		"node1:9000", fmt.Sprint("127.0.57.1:", port), "--wait node3", "--wait 127.0.57.3")
 }
@@ -109,7 +109,7 @@ func TestSeparateServersTutorial(t *testing.T) {
 	for _, server := range []string{"ozone.om", "hdds.datanode", "ozone.s3g.webadmin"} {
 		set(server+".http-address", "127.0.0.1:0")
 	}
-	r.follow("separate-servers.md")
+	r.follow("tutorials/separate-servers.md")
 	r.run("</configuration>", settings.String()+"</configuration>", "node$N", "127.0.0.1",
 		"node1:9878", "${gateway[1]}", "node1:9862", r.address(), "node2:9862", r.address(), "node3:9862", r.address())
 }

@@ -1,6 +1,6 @@
 // Command search looks for bugs until its time is up. In each round it draws a new seed, and runs all tests in a
 // random order of suites, followed by the long suites. It says how to repeat each failure, and adds the seed to the
-// gate. "make search" runs it in the root of the repository, see docs/testing.md.
+// gate. "make search" runs it in the root of the repository, see docs/internals/testing.md.
 package main
 
 import (

@@ -49,7 +49,7 @@ func TestAdviceForLostMetadata(t *testing.T) {
 		file := c.backUp()
 		c.wipe("om1")
 		c.start("om1")
-		c.follow(advice.Quotes{"only-foreign-datanodes": "restore it (docs/metadata-recovery.md)"}, func() {
+		c.follow(advice.Quotes{"only-foreign-datanodes": "restore it (docs/guides/metadata-recovery.md)"}, func() {
 			c.stop("om1")
 			c.dirs["om1"] = c.restore(file, "om1")
 			c.start("om1")

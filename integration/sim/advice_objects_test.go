@@ -17,7 +17,7 @@ func TestAdviceForLostObjects(t *testing.T) {
 		c.putFilled(photos, "a")
 		c.rot("a")
 		c.check()
-		c.cure(advice.Quotes{"check-failed": "docs/check.md says what to do"}, func() { // see "Give up lost objects"
+		c.cure(advice.Quotes{"check-failed": "docs/guides/check.md says what to do"}, func() { // see "Give up lost objects"
 			c.follow(advice.Quotes{"objects-unreadable": "Restore the objects from a copy"}, func() {
 				c.putFilled(photos, "a")
 			})

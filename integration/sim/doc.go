@@ -15,7 +15,7 @@
 // The tests in assembly_test.go run "ozone server" on simulated machines (machine_test.go).
 //
 // TestWhoMayWrite lets faults strike the disks of one machine. TestUnattended leaves a store alone for months, see
-// docs/testing.md. The other tests are scenarios about recoveries and restores.
+// docs/internals/testing.md. The other tests are scenarios about recoveries and restores.
 //
 // # What is not simulated
 //

@@ -46,7 +46,7 @@ func TestMirrorGetsTwoNewDisks(t *testing.T) {
 	})
 }
 
-// The steps are those of docs/cluster.md.
+// The steps are those of docs/tutorials/cluster.md.
 func TestMachineWithMetadataIsReplacedUnderAnotherName(t *testing.T) {
 	testenv.Slow(t)
 	withOperator(t, []int{1, 1, 1}, func(o *careless) {

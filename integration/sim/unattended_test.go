@@ -40,7 +40,8 @@ type season struct {
 }
 
 // TestUnattended leaves a store alone with its applications. Nobody runs a command, and the test only reads the status.
-// docs/testing.md says what is simulated. The test measures the memory of the process, so nothing runs in parallel.
+// docs/internals/testing.md says what is simulated. The test measures the memory of the process, so nothing runs in
+// parallel.
 func TestUnattended(t *testing.T) {
 	testenv.Slow(t)
 	testenv.WithoutRace(t) // see simnet.Skip; the other tests of this package make the same requests

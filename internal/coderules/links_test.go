@@ -51,13 +51,35 @@ func TestLinks(t *testing.T) {
 func TestEveryPageIsListed(t *testing.T) {
 	root := filepath.Join("..", "..")
 	list := prose(t, filepath.Join(root, "docs", "README.md"))
-	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	if err != nil || len(pages) < 20 {
-		t.Fatal(len(pages), err)
-	}
-	for _, page := range pages {
-		if name := filepath.Base(page); name != "README.md" && !strings.Contains(list, "]("+name+")") {
+	checked := 0
+	for _, page := range documents(t, root) {
+		name, inDocs := strings.CutPrefix(page, "docs/")
+		if !inDocs || name == "README.md" || strings.HasPrefix(name, "decisions/") {
+			continue
+		}
+		checked++
+		if !strings.Contains(list, "]("+name+")") {
 			t.Errorf("docs/README.md has no link to %s", name)
+		}
+	}
+	if checked < 20 {
+		t.Errorf("only %d pages were found", checked)
+	}
+}
+
+// TestNamedPages checks that the pages exist which messages, comments and scripts name.
+func TestNamedPages(t *testing.T) {
+	root := filepath.Join("..", "..")
+	documents(t, root) // skips the test outside a git clone
+	found, err := exec.CommandContext(t.Context(), "git", "-C", root, "grep", "-InoE", `docs/[A-Za-z0-9/_-]+\.md`).Output()
+	mentions := strings.Split(strings.TrimSpace(string(found)), "\n")
+	if err != nil || len(mentions) < 100 {
+		t.Fatal(len(mentions), err)
+	}
+	for _, mention := range mentions {
+		place, page, _ := strings.Cut(mention, ":docs/")
+		if _, err := os.Stat(filepath.Join(root, "docs", page)); err != nil {
+			t.Errorf("%s: there is no page docs/%s", place, page)
 		}
 	}
 }

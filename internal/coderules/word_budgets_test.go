@@ -25,7 +25,7 @@ func TestOneServerNeedsFewWords(t *testing.T) {
 }
 
 func TestPromisesAreShort(t *testing.T) {
-	page := prose(t, "../../docs/promises.md")
+	page := prose(t, "../../docs/reference/promises.md")
 	promises := regexp.MustCompile(`(?m)^(\d+)\. (.*(\n .*)*)`).FindAllStringSubmatch(page, -1)
 	if len(promises) == 0 {
 		t.Fatal("no promises were found")

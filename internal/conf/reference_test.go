@@ -13,9 +13,9 @@ import (
 )
 
 // update writes the page: go test ./internal/conf -run TestReference -update
-var update = flag.Bool("update", false, "write docs/configuration.md")
+var update = flag.Bool("update", false, "write docs/reference/configuration.md")
 
-const referencePage = "../../docs/configuration.md"
+const referencePage = "../../docs/reference/configuration.md"
 
 const referenceHead = `# Configuration
 
@@ -25,7 +25,7 @@ Keys have the same names as in Apache Ozone. Keys that Ozone does not have begin
 2. an argument of any program: ` + "`-D ozone.om.address=om.example.com`" + `
 3. an environment variable: ` + "`OZONE-SITE.XML_ozone.om.address=om.example.com`" + `
 4. ` + "`ozone-site.xml`" + ` in the directory ` + "`OZONE_CONF_DIR`" + `, or the file given with ` + "`--conf`" + `. ` + "`ozone genconf DIR`" + ` writes a template
-5. [MinIO's variables](minio.md#environment-variables), for ` + "`ozone server`" + `
+5. [MinIO's variables](../guides/minio.md#environment-variables), for ` + "`ozone server`" + `
 
 The ways to start differ only in their defaults. ` + "`ozone server`" + ` and ` + "`ozone local run`" + ` listen on 127.0.0.1 and log less, but ` + "`ozone server`" + ` has secure mode, and S3 at port 9000 of all interfaces.
 
@@ -33,7 +33,7 @@ The ways to start differ only in their defaults. ` + "`ozone server`" + ` and ` 
 
 Sizes are written as ` + "`4096`, `512KB`, `4MB`" + `, times as ` + "`500ms`, `30s`, `7d`" + `, lists with commas.
 
-The [unstable settings](#unstable-settings) at the end are for tuning and tests. All others keep their meaning [within a major version](releases.md#what-a-version-promises).
+The [unstable settings](#unstable-settings) at the end are for tuning and tests. All others keep their meaning [within a major version](../releases.md#what-a-version-promises).
 
 ## The most important settings
 | to | set |
@@ -42,12 +42,12 @@ The [unstable settings](#unstable-settings) at the end are for tuning and tests.
 | choose the administrator | ` + "`mini.s3g.root.access.key` and `mini.s3g.root.secret.key`" + ` |
 | choose where the metadata server stores the metadata | ` + "`ozone.metadata.dirs`" + ` |
 | choose the disks of a datanode | ` + "`hdds.datanode.dir`" + ` |
-| tell all servers where the metadata server is | ` + "`ozone.om.address`" + `, or [the settings of three metadata servers](separate-servers.md#2-configure-the-machines) |
+| tell all servers where the metadata server is | ` + "`ozone.om.address`" + `, or [the settings of three metadata servers](../tutorials/separate-servers.md#2-configure-the-machines) |
 | choose the number of copies | ` + "`ozone.server.default.replication`" + ` |
 | change the address of S3 | ` + "`ozone.s3g.http-address`" + ` |
-| use [HTTPS](https.md) | ` + "`mini.s3g.tls.cert.file` and `mini.s3g.tls.key.file`" + ` |
+| use [HTTPS](../guides/https.md) | ` + "`mini.s3g.tls.cert.file` and `mini.s3g.tls.key.file`" + ` |
 | accept host names such as bucket1.s3.example.com | ` + "`ozone.s3g.domain.name=s3.example.com`" + ` |
-| use a [reverse proxy](proxies.md) | ` + "`mini.s3g.proxies.trusted`" + ` |
+| use a [reverse proxy](../guides/proxies.md) | ` + "`mini.s3g.proxies.trusted`" + ` |
 `
 
 // sections are the sections of the page with the prefixes of their keys. A key is in the first section
@@ -62,7 +62,7 @@ var sections = []struct {
 	{"All servers", []string{""}},
 }
 
-// docs/configuration.md is generated from the table of keys.
+// docs/reference/configuration.md is generated from the table of keys.
 func TestReference(t *testing.T) {
 	page := referenceText()
 	if *update {
@@ -71,14 +71,15 @@ func TestReference(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(referencePage); err != nil || !bytes.Equal(got, page) {
-		t.Errorf("docs/configuration.md is out of date (%v): run go test ./internal/conf -run TestReference -update", err)
+		t.Errorf("docs/reference/configuration.md is out of date (%v): run go test ./internal/conf -run TestReference -update", err)
 	}
 }
 
 // TestSettingsInDocuments checks that the settings in documents exist.
 func TestSettingsInDocuments(t *testing.T) {
 	var pages []string
-	for _, pattern := range []string{"../../*.md", "../../docs/*.md", "../../compose/*.md", "../../release/*.md"} {
+	for _, pattern := range []string{"../../*.md", "../../docs/*.md", "../../docs/*/[a-z]*.md", // without the dated decisions
+		"../../compose/*.md", "../../release/*.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil || len(found) == 0 {
 			t.Fatal(pattern, err)

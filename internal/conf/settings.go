@@ -172,7 +172,7 @@ var keys = []Key{
 			"If there are more, the metadata server drops the oldest ones and logs an error."},
 	{Name: "mini.om.notification.targets", Kind: KindList, Default: "", Secret: true,
 		Doc: "Targets of bucket notifications: id=webhook:URL, id=file:/PATH, or id= and the URL of a NATS, " +
-			"Kafka, AMQP or MQTT server (docs/notifications.md). Their ARN is arn:ozone:s3:::id. " +
+			"Kafka, AMQP or MQTT server (docs/guides/notifications.md). Their ARN is arn:ozone:s3:::id. " +
 			"Must be the same on every metadata server."},
 	{Name: "mini.om.notification.timeout", Kind: KindDuration, Default: "10s", Min: "1ms", Max: "1h", Unstable: true,
 		Doc: "Timeout for sending an event to a webhook, or up to 100 events to another target."},
@@ -299,7 +299,7 @@ var keys = []Key{
 	{Name: "mini.web.hosts", Kind: KindList, Default: "",
 		Doc: "Host names and domains under which browsers may use the servers in open mode, separated by commas. " +
 			"IP addresses, localhost and names that no website can have are always allowed, " +
-			"and ozone.s3g.domain.name for S3 (docs/security.md)."},
+			"and ozone.s3g.domain.name for S3 (docs/reference/security.md)."},
 	{Name: "net.topology.table.file.name", Kind: KindString, Default: "",
 		Doc: "File of the metadata server with a host name or IP address and a rack on each line, such as 10.0.0.7 " +
 			"/rack1, for datanodes without mini.datanode.rack. Every metadata server needs it. Changes apply " +

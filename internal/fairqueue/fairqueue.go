@@ -1,5 +1,6 @@
 // Package fairqueue shares something scarce among users: bytes of memory, or the bytes that may be in flight to a disk
-// or a peer. Work that finds no room waits, and users take turns. docs/overload.md lists the queues of a store.
+// or a peer. Work that finds no room waits, and users take turns. docs/internals/overload.md lists the queues of a
+// store.
 package fairqueue
 
 import (

@@ -1,5 +1,5 @@
 // Package memory finds out how much memory a server may use, and divides that budget. Every buffer, cache and queue
-// that can grow with the load takes its size from here. docs/overload.md explains the design.
+// that can grow with the load takes its size from here. docs/internals/overload.md explains the design.
 package memory
 
 import (

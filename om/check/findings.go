@@ -8,7 +8,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The kinds of findings. docs/check.md explains them.
+// The kinds of findings. docs/guides/check.md explains them.
 const (
 	KindRowSum           = "row-sum"
 	KindInvalidRow       = "invalid-row"

@@ -100,7 +100,7 @@ func (m *Member) verdict(responses map[string]peerResponse) (leader, why string)
 		return "", "no answer from " + strings.Join(silent, ", ")
 	case m.cfg.JoinOnly:
 		return "", "no metadata server has the metadata of this cluster: mount their disks, " +
-			"and name any --metadata-dir as before; if those are lost, see docs/metadata-recovery.md"
+			"and name any --metadata-dir as before; if those are lost, see docs/guides/metadata-recovery.md"
 	case len(silent) > 0:
 		return "", "no answer from " + strings.Join(silent, ", ") +
 			"; a new group starts only when all its metadata servers answer, because a silent one may have data"

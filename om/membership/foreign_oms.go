@@ -133,7 +133,7 @@ func (m *Member) outnumbered(responses map[string]peerResponse) error {
 		slices.Sort(ids)
 		others, advice := english.WordSeries(ids, "and"), "if this metadata server has the settings of another "+
 			"store, correct them; if the others lost their metadata and began anew, stop them and see "+
-			"docs/metadata-recovery.md; only if nothing here is needed any more, "+
+			"docs/guides/metadata-recovery.md; only if nothing here is needed any more, "+
 			"start this metadata server with an empty directory to make it a member of theirs"
 		if identity.Recovery != 0 {
 			advice = "if this is a backup of another store, restore the right one; if they began anew because their " +

@@ -143,13 +143,13 @@ func (m *Member) Incomplete() error {
 	case m.progress.replaced.Load():
 		return fmt.Errorf("this metadata server has used a newer directory than %s; mount that disk and restart, "+
 			"or start all other metadata servers with their latest disks; "+
-			"if those are lost for good, see docs/metadata-recovery.md", m.cfg.Dir)
+			"if those are lost for good, see docs/guides/metadata-recovery.md", m.cfg.Dir)
 	case !known:
 		return errors.New("waiting for the other metadata servers or a datanode to report the last acknowledged change")
 	case last < index:
 		return fmt.Errorf("the log of this metadata server ends at entry %d, but the cluster has acknowledged "+
 			"changes up to entry %d; start the metadata servers that have them; "+
-			"if they are lost for good, see docs/metadata-recovery.md", last, index)
+			"if they are lost for good, see docs/guides/metadata-recovery.md", last, index)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (m *Member) adviseAfterFailure(err error) error {
 func (m *Member) howToRestore() string {
 	dir, backups := m.cfg.Dir, cmp.Or(m.cfg.Backups, "DIRECTORY_OF_A_DATANODE/om-backup")
 	return fmt.Sprintf("move %s aside, restore the newest backup with `ozone admin om restore %s --to %s --id %s`, "+
-		"and copy back any files *.key; docs/metadata-recovery.md has the details", dir, backups, dir, m.cfg.ID)
+		"and copy back any files *.key; docs/guides/metadata-recovery.md has the details", dir, backups, dir, m.cfg.ID)
 }
 
 // findLeader asks the other oms until one of them leads. After rejoinPatience it returns why there is none.

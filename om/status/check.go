@@ -28,14 +28,14 @@ func failedCheck(f *Facts) *ompb.Problem {
 	if len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR {
 		return problem("check-incomplete", ompb.Problem_WARNING, title,
 			"Some keys, or some copies of data or metadata, were missing or damaged, or could not be checked.",
-			f.bringBack()+"The store repairs copies by itself, but only you can replace a key: see docs/check.md. "+
-				`To check again now, run "ozone admin check".`, items)
+			f.bringBack()+"The store repairs copies by itself, but only you can replace a key: "+
+				`see docs/guides/check.md. To check again now, run "ozone admin check".`, items)
 	}
 	meaning := "The metadata contradicts itself or the " + f.holder() + "s."
 	if !last.DeletionsStopped && !slices.ContainsFunc(last.Findings, storecheck.DoubtsMetadata) {
 		meaning = "Some data had no good copy. Other objects are not affected."
 	}
-	action := `"ozone admin check" names the affected objects, and docs/check.md says what to do.`
+	action := `"ozone admin check" names the affected objects, and docs/guides/check.md says what to do.`
 	if last.DeletionsStopped {
 		meaning += " No bytes are deleted, so deleted objects free no space."
 		action += ` If you have understood the cause and need the space, run "ozone admin check --resume-deletions".`

@@ -97,7 +97,7 @@ func foreignDatanodes(f *Facts) *ompb.Problem {
 	}
 	return problem("only-foreign-datanodes", ompb.Problem_ERROR, title,
 		"This cluster is new and has no datanodes. Perhaps the metadata servers have lost their metadata.",
-		"If so, restore it (docs/metadata-recovery.md): the objects are still on the datanodes. "+
+		"If so, restore it (docs/guides/metadata-recovery.md): the objects are still on the datanodes. "+
 			"Otherwise correct the settings.",
 		f.Foreign)
 }

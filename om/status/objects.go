@@ -38,7 +38,7 @@ func missingObjects(f *Facts) *ompb.Problem {
 	}
 	if f.Backup.GetLacking() && f.Backup.Restore != nil {
 		advice += " If the restore has met damaged files, put good copies of them into the backup " +
-			"(docs/backup-repositories.md)."
+			"(docs/reference/backup.md)."
 	}
 	return problem("objects-unreadable", ompb.Problem_ERROR, title,
 		"No reachable "+f.holder()+" has all of their data.", advice, f.Missing)
@@ -54,7 +54,7 @@ func missingPastVersions(f *Facts) *ompb.Problem {
 			"Their other versions may be intact.",
 		"If a "+f.holder()+" is missing, bring it back. Otherwise this message ends when the lost versions leave "+
 			"the undo window and the snapshots, or their uploads are aborted. A purge ends it sooner, but also "+
-			"erases all intact history under the prefix: read docs/check.md first. "+
+			"erases all intact history under the prefix: read docs/guides/check.md first. "+
 			`"ozone admin container report" lists all affected keys.`, f.MissingPast)
 }
 

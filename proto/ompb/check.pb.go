@@ -297,7 +297,7 @@ func (x *CheckReport) GetDamagedContainers() []uint64 {
 type Finding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Severity      Finding_Severity       `protobuf:"varint,1,opt,name=severity,proto3,enum=ozone.om.Finding_Severity" json:"severity,omitempty"`
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // one of the names in docs/check.md
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // one of the names in docs/guides/check.md
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	Objects       []string               `protobuf:"bytes,4,rep,name=objects,proto3" json:"objects,omitempty"` // as /volume/bucket/key
 	MoreObjects   bool                   `protobuf:"varint,5,opt,name=more_objects,json=moreObjects,proto3" json:"more_objects,omitempty"`

@@ -1,14 +1,14 @@
-# docs/kubernetes.md says which parts of this chart have run in a real Kubernetes cluster.
+# docs/guides/kubernetes.md says which parts of this chart have run in a real Kubernetes cluster.
 
-# Any setting of docs/configuration.md, such as mini.s3g.region: eu-central-1. Put true, false and numbers in quotes.
+# Any setting of docs/reference/configuration.md, such as mini.s3g.region: eu-central-1. Put true, false and numbers in quotes.
 settings: {}
 
-# An existing secret with admin.key, secret.key, access-key, secret-key and sse-keys: docs/kubernetes.md. Without
+# An existing secret with admin.key, secret.key, access-key, secret-key and sse-keys: docs/guides/kubernetes.md. Without
 # a name, the chart creates one, and keeps it when you uninstall. Argo CD and `helm template` need an existing one.
 keys:
   secret: ""
 
-# Installs the store from the backup that the secret names: docs/kubernetes.md.
+# Installs the store from the backup that the secret names: docs/guides/kubernetes.md.
 restore:
   enabled: false
   options: [] # of "ozone backup restore", such as [--at, "2026-12-24 18:00"]; times are in UTC
@@ -59,7 +59,7 @@ om:
   storageClass: "" # that of the cluster; this cannot be changed later
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
   pod: {}
-  # Stops the metadata servers and starts a pod with the volume of the first, to restore a backup: docs/kubernetes.md.
+  # Stops the metadata servers and starts a pod with the volume of the first, to restore a backup: docs/guides/kubernetes.md.
   repair: false
 
 # Datanodes keep three copies of all data. Local disks are best for them.
@@ -85,7 +85,7 @@ server:
   pod: {}
 
 # Additional backups of only the metadata of a cluster. To back up the objects, add backup-to and backup-password
-# to the secret in `keys`: docs/kubernetes.md.
+# to the secret in `keys`: docs/guides/kubernetes.md.
 backup:
   schedule: "" # such as "0 3 * * *"; empty: no backups
   keep: 14

@@ -302,7 +302,7 @@ func (k *Service) canManage() error {
 func (k *Service) canKMS() error {
 	if k.cfg.KMS == nil && (k.cfg.ClusterKeys == nil || (!k.cfg.StaticKMS && !k.cfg.ClusterKeys.ServesKMS())) {
 		return s3err.NotImplemented.With("Server-side encryption with aws:kms is not implemented: " +
-			"no KMS is configured. Use AES256, or configure one: see docs/encryption.md.")
+			"no KMS is configured. Use AES256, or configure one: see docs/guides/encryption.md.")
 	}
 	return nil
 }

@@ -124,7 +124,8 @@ func unknownOperation(name, version string) error {
 		return fail(http.StatusBadRequest, "MissingAction", "The request is missing an action or a required parameter.")
 	case slices.Contains(notImplemented, name):
 		return fail(http.StatusNotImplemented, "NotImplemented",
-			"The operation %s is not implemented. docs/iam.md describes what users and programs sign in with.", name)
+			"The operation %s is not implemented. "+
+				"docs/reference/access.md describes what users and programs sign in with.", name)
 	}
 	return fail(http.StatusBadRequest, "InvalidAction", "Could not find operation %s for version %s", name, version)
 }

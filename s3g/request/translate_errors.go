@@ -195,8 +195,8 @@ func NotImplemented(op, sub string) error {
 		"torrent":             "Use GetObject.",
 		"intelligent-tiering": "All objects are on the same disks. Lifecycle rules can delete old ones.",
 		"inventory":           "Use ListObjectsV2 or ListObjectVersions.",
-		"metrics":             "The gateway has metrics for Prometheus: see docs/monitoring.md.",
-		"analytics":           "The gateway has metrics for Prometheus: see docs/monitoring.md.",
+		"metrics":             "The gateway has metrics for Prometheus: see docs/guides/monitoring.md.",
+		"analytics":           "The gateway has metrics for Prometheus: see docs/guides/monitoring.md.",
 		"accelerate":          "Requests need no acceleration: leave the setting out.",
 		"requestPayment":      "The owner of the bucket always pays: leave the setting out.",
 		"session":             "Use a general purpose bucket.",
@@ -204,7 +204,7 @@ func NotImplemented(op, sub string) error {
 		"annotation":          "Use tags, or an object of its own.",
 		"abac":                "Use a bucket policy.",
 	}[sub]
-	instead = cmp.Or(instead, "The available operations are in docs/s3-compatibility.md.")
+	instead = cmp.Or(instead, "The available operations are in docs/reference/s3-compatibility.md.")
 	return s3err.NotImplemented.Withf("The operation %s is not implemented. %s", op, instead)
 }
 

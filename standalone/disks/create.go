@@ -139,7 +139,7 @@ func findOM(disks []*Disk) (string, error) {
 		return dirs[0], checkOnlyOM(dirs[0])
 	case slices.ContainsFunc(disks, func(d *Disk) bool { return !d.blank() }):
 		return "", ozerr.New(ozerr.Unavailable, "the disks with the metadata of this store are missing. "+
-			"Mount them, then start again. If they are lost for good, see docs/one-server.md")
+			"Mount them, then start again. If they are lost for good, see docs/guides/disks.md")
 	}
 	return "", nil
 }

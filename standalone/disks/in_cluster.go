@@ -137,5 +137,5 @@ func CheckNotInCluster(dir string) error {
 
 func errInCluster(dir string) error {
 	return ozerr.New(ozerr.InvalidRequest, "%s belongs to a cluster: start the server with the line that names all "+
-		"machines (docs/cluster.md)", dir)
+		"machines (docs/tutorials/cluster.md)", dir)
 }

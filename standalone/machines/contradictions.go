@@ -81,14 +81,14 @@ func checkHTTPS(own Greeting, answers []answer) error {
 		return nil
 	}
 	return fmt.Errorf("%s has no certificate, but %s serves HTTPS: give %[1]s a certificate and restart it "+
-		"(docs/https.md), or remove the certificates of the other machines too", own.Host, secure[0])
+		"(docs/guides/https.md), or remove the certificates of the other machines too", own.Host, secure[0])
 }
 
 func shareMasterKeys(a, b Greeting) bool { return decrypts(a, b) && decrypts(b, a) }
 
 func differentMasterKeys(a, b Greeting) string {
 	return fmt.Sprintf("%s and %s have different master keys. Never overwrite a key: append to the sse.key or "+
-		"MINIO_KMS_SECRET_KEY of every machine the keys that it lacks, and restart it (docs/secrets.md)",
+		"MINIO_KMS_SECRET_KEY of every machine the keys that it lacks, and restart it (docs/guides/secrets.md)",
 		a.Host, b.Host)
 }
 

@@ -10,7 +10,7 @@
 // is 4 KiB objects by 32 callers, 64 MiB ones by one, or pages of 1,000 keys by four. With -cluster each argument is a
 // directory with the programs om, datanode and s3g, and may have settings behind it, as in
 // bin,mini.memory=256MB. An om, three datanodes and a gateway run as
-// processes, with three copies of all data, and do all the jobs of docs/performance.md.
+// processes, with three copies of all data, and do all the jobs of docs/reference/performance.md.
 package compare
 
 import (
@@ -52,7 +52,7 @@ func (j job) String() string {
 	return fmt.Sprintf("%s of %s, %d at a time", method, humanize.IBytes(uint64(j.size)), j.callers)
 }
 
-// clusterJobs are the rows of docs/performance.md.
+// clusterJobs are the rows of docs/reference/performance.md.
 var clusterJobs = []job{
 	{size: meter.Small, callers: 32}, {size: meter.Small, callers: 1},
 	{get: true, size: meter.Small, callers: 32}, {get: true, size: meter.Small, callers: 1},

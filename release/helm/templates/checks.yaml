@@ -6,7 +6,7 @@
 
 {{- if not $claims }}
   {{- if not .Values.keys.secret }}
-    {{- fail "set keys.secret to a secret of your own (docs/kubernetes.md): without access to the cluster, the chart would generate new keys each time" }}
+    {{- fail "set keys.secret to a secret of your own (docs/guides/kubernetes.md): without access to the cluster, the chart would generate new keys each time" }}
   {{- end }}
   {{- $public := or .Values.hosts (ne .Values.service.type "ClusterIP") }}
   {{- if and $public (ne $name .Release.Name) (not .Values.fullnameOverride) }}

@@ -71,7 +71,7 @@ func TestParseKeyring(t *testing.T) {
 
 // No flipped bit turns a line with a checksum into another key.
 func TestDamagedKey(t *testing.T) {
-	const byHand = "k1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:080b8b06\n" // see docs/encryption.md
+	const byHand = "k1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:080b8b06\n" // see docs/guides/encryption.md
 	for _, text := range [][]byte{NewKeyFile(), []byte(byHand)} {
 		good, err := ParseKeyring(text)
 		if err != nil {

@@ -81,7 +81,7 @@ func TestExportOfAWSLanguage(t *testing.T) {
 // Users among the resources limit the right to create access keys, in the documented policy and with MinIO's action.
 func TestKeysForOneself(t *testing.T) {
 	testenv.Slow(t)
-	page, err := os.ReadFile("../../../docs/minio-policies.md")
+	page, err := os.ReadFile("../../../docs/reference/minio.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -330,7 +330,7 @@ func TestUnavailableOperations(t *testing.T) {
 	s := conformance.Signer{AccessKey: "any", Secret: "any-secret", NoRegion: true}
 	for request, want := range map[string]string{
 		"POST heal/bucket": "ozone admin status", "POST service?action=restart": "restart the process",
-		"GET tier": "same disks", "GET list-jobs": "ozone s3 import", "GET idp-config/openid": "docs/single-sign-on.md",
+		"GET tier": "same disks", "GET list-jobs": "ozone s3 import", "GET idp-config/openid": "docs/guides/single-sign-on.md",
 		"GET get-config-kv?key=api": "ozone getconf", "GET log": "standard error", "GET other": "GET other of MinIO's admin API is not implemented",
 	} {
 		method, url, _ := strings.Cut(request, " ")

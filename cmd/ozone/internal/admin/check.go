@@ -49,7 +49,7 @@ store deletes no bytes until a check finds none.
 				err = printCheck(s.Out, j)
 			}
 			if err == nil && !report.Passed {
-				err = ozerr.New("CHECK_FAILED", "the check has failed; docs/check.md says what to do")
+				err = ozerr.New("CHECK_FAILED", "the check has failed; docs/guides/check.md says what to do")
 			}
 			return err
 		}),

@@ -23,7 +23,7 @@ func newRewrapCommand(s *cli.Session) *cobra.Command {
 		Short: "Move all objects and secrets to the newest keys, so that old keys can be removed",
 		Long: `Encrypt the data keys of all versions, history, snapshots, forks and uploads with the first key in
 sse.key, or with the newest version of their key in Vault. Also encrypt the users' secrets with the
-first key in secret.key. docs/secrets.md has the whole procedures.
+first key in secret.key. docs/guides/secrets.md has the whole procedures.
 
 The store keeps serving, no content is rewritten, and clients see no change. You can interrupt the
 command and run it again. At the end, it says what still needs each encryption key.

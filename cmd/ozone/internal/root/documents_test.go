@@ -26,12 +26,17 @@ func TestDocumentedCommands(t *testing.T) {
 
 func checkDocumentedCommands(t *testing.T) {
 	top := filepath.Join("..", "..", "..", "..")
-	pages, err := filepath.Glob(filepath.Join(top, "docs", "*.md"))
-	if err != nil {
-		t.Fatal(err)
+	var pages []string
+	// The names of decisions begin with a date. They are left out, because they also name former commands.
+	for _, pattern := range []string{"README.md", "compose/README.md", "docs/*.md", "docs/*/[a-z]*.md"} {
+		found, err := filepath.Glob(filepath.Join(top, pattern))
+		if err != nil || len(found) == 0 {
+			t.Fatal(pattern, err)
+		}
+		pages = append(pages, found...)
 	}
 	checked := 0
-	for _, page := range append(pages, filepath.Join(top, "README.md"), filepath.Join(top, "compose", "README.md")) {
+	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -40,7 +45,7 @@ func checkDocumentedCommands(t *testing.T) {
 			for _, command := range ozoneCommands(code) {
 				checked++
 				if err := exists(command); err != nil {
-					t.Errorf("%s: ozone %s: %v", filepath.Base(page), strings.Join(command, " "), err)
+					t.Errorf("%s: ozone %s: %v", page, strings.Join(command, " "), err)
 				}
 			}
 		}

@@ -23,8 +23,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
-// TestHostileKey lets a thief send random requests, and follows docs/ransomware.md with the printed commands. The oracle
-// is S3 itself: none of the thief's credentials works, nobody reads more than before, and no new right or setting is left.
+// TestHostileKey lets a thief send random requests, and follows docs/guides/ransomware.md with the printed commands.
+// The oracle is S3 itself: none of the thief's credentials works, nobody reads more than before, and no new right or
+// setting is left.
 func TestHostileKey(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -121,7 +122,7 @@ func (a *attack) changePassword(password string) {
 
 // followGuide runs the commands of the guide. For root, it changes the password instead of disabling a user.
 func (a *attack) followGuide(ofRoot bool, began time.Time) {
-	guide, err := os.ReadFile("../../../../docs/ransomware.md")
+	guide, err := os.ReadFile("../../../../docs/guides/ransomware.md")
 	a.need(fmt.Sprint(err), err == nil)
 	for _, block := range regexp.MustCompile("```sh\nozone (.*)\n```").FindAllStringSubmatch(string(guide), -1) {
 		line := strings.ReplaceAll(block[1], "10:05", began.Format(time.RFC3339))

@@ -114,7 +114,7 @@ func checkMove(t *testing.T, source string, unsupported bool) string {
 	if (first.code != 0) != unsupported || strings.Contains(first.out, "secret-key") || strings.Contains(first.out, moveSecret) {
 		t.Fatalf("import: %s", first)
 	}
-	if warned := strings.Count(first.err, "docs/migration.md"); warned != 1 {
+	if warned := strings.Count(first.err, "docs/guides/minio.md"); warned != 1 {
 		t.Errorf("%d warnings about hidden objects: %s", warned, first)
 	}
 	if err := os.WriteFile(accept, []byte(strings.Join(regexp.MustCompile("(?m)^unsupported .*").FindAllString(first.out, -1), "\n")), 0o600); err != nil {

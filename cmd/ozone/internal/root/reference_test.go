@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	referencePage   = "../../../../docs/commands.md"
+	referencePage   = "../../../../docs/reference/commands.md"
 	updateReference = "go test ./cmd/ozone/internal/root -run TestCommandReference -update"
 )
 
-// TestCommandReference checks that docs/commands.md has the current help of every command.
+// TestCommandReference checks that docs/reference/commands.md has the current help of every command.
 func TestCommandReference(t *testing.T) {
 	var page strings.Builder
 	fmt.Fprintf(&page, "# Commands\n\nDo not edit this page: `%s` generates it from the help texts. "+
-		"[Everyday tasks](everyday.md) has examples.\n", updateReference)
+		"[Everyday tasks](../guides/everyday.md) has examples.\n", updateReference)
 	root, client := newRootCommand(&cli.Session{}), mc.Commands()
 	entrance, _, err := root.Find([]string{"mc"}) // which passes its arguments to a separate tree of commands
 	if err != nil {
@@ -38,7 +38,7 @@ func TestCommandReference(t *testing.T) {
 		}
 	}
 	if stored, err := os.ReadFile(referencePage); err != nil || string(stored) != page.String() {
-		t.Errorf("docs/commands.md is out of date (%v): run %s", err, updateReference)
+		t.Errorf("docs/reference/commands.md is out of date (%v): run %s", err, updateReference)
 	}
 }
 

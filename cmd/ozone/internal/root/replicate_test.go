@@ -79,10 +79,10 @@ func (s *drillSite) versions() (all []string) {
 	return all
 }
 
-// TestFailOverAndBack runs the commands of the drill in docs/replication.md.
+// TestFailOverAndBack runs the commands of the drill in docs/guides/replication.md.
 func TestFailOverAndBack(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../../docs/replication.md")
+	page, err := os.ReadFile("../../../../docs/guides/replication.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func instead() map[string]string {
 		"ratis":       `"ozone admin om" manages the group of metadata servers`,
 		"dtutil":      `access keys take the place of delegation tokens: "ozone s3 getsecret"`,
 		"interactive": `run commands from your shell; "ozone completion" completes them there`,
-		"auditparser": `the lines of the audit log are JSON: docs/access.md`,
+		"auditparser": `the lines of the audit log are JSON: docs/reference/access.md`,
 		"dfs":         `use "ozone fs"`,
 		"status":      `use "ozone admin status"`,
 		"minio":       `use "ozone server"`,
@@ -70,7 +70,7 @@ func instead() map[string]string {
 	for _, what := range []string{"volume", "bucket", "key"} {
 		for _, verb := range []string{"addacl", "removeacl", "setacl"} {
 			advice["sh "+what+" "+verb] = `access is controlled by policies: ` +
-				`"ozone mc anonymous" for everybody, docs/access.md for users`
+				`"ozone mc anonymous" for everybody, docs/guides/access.md for users`
 		}
 	}
 	return advice

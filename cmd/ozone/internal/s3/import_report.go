@@ -96,7 +96,7 @@ func (r *importReport) close(err error, dryRun bool) {
 	}
 	if r.progress.MayHide.Load() {
 		fmt.Fprintln(r.warnings, "Warning: while an object x exists, MinIO does not list x/y, so it is not copied. "+
-			"Step 3 of docs/migration.md finds such objects.")
+			`See "MinIO hides some objects" in docs/guides/minio.md.`)
 	}
 }
 

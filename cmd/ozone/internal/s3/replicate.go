@@ -24,7 +24,7 @@ each change soon after it was made. A replica repeats mistakes too, so it does n
   ozone replicate ls photos
 
 If both buckets have versioning and the other store is a Mini Ozone or MinIO, it gets all versions
-with their ids. Otherwise it gets the current object of each key. docs/replication.md says more.`
+with their ids. Otherwise it gets the current object of each key. docs/guides/replication.md says more.`
 
 // NewReplicateCommand returns "ozone replicate".
 func NewReplicateCommand(s *cli.Session) *cobra.Command {

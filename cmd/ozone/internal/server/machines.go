@@ -29,7 +29,7 @@ func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []s
 		return nil, cli.Usagef("%v", err)
 	}
 	if strings.HasPrefix(urls[0], "https://") && !hasCertificate {
-		return nil, cli.Usagef("the line has https://, but this machine has no certificate (docs/https.md)")
+		return nil, cli.Usagef("the line has https://, but this machine has no certificate (docs/guides/https.md)")
 	}
 	m := &standalone.Machine{Line: line}
 	if m.AdminKey, err = sharedAdminKey(c, env); err != nil {

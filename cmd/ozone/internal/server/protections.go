@@ -17,11 +17,11 @@ var protections = []struct {
 }{
 	{"MINIO_API_ROOT_ACCESS", isOn, "give the administrator a long random password that nobody uses"},
 	{"MINIO_KMS_AUTO_ENCRYPTION", isOff, `encrypt each bucket with "mc encrypt set sse-s3"`},
-	{"MINIO_KMS_KES_ENDPOINT", isOff, "use MINIO_KMS_SECRET_KEY or Vault (docs/encryption.md)"},
-	{"MINIO_KMS_SERVER", isOff, "use MINIO_KMS_SECRET_KEY or Vault (docs/encryption.md)"},
-	{"MINIO_POLICY_PLUGIN_URL", isOff, "write the plugin's rules as policies (docs/minio-policies.md)"},
-	{"MINIO_POLICY_OPA_URL", isOff, "write the plugin's rules as policies (docs/minio-policies.md)"},
-	{"MINIO_AUDIT_KAFKA_ENABLE", isOff, "send the audit log to a webhook or a file (docs/access.md)"},
+	{"MINIO_KMS_KES_ENDPOINT", isOff, "use MINIO_KMS_SECRET_KEY or Vault (docs/guides/encryption.md)"},
+	{"MINIO_KMS_SERVER", isOff, "use MINIO_KMS_SECRET_KEY or Vault (docs/guides/encryption.md)"},
+	{"MINIO_POLICY_PLUGIN_URL", isOff, "write the plugin's rules as policies (docs/reference/minio.md)"},
+	{"MINIO_POLICY_OPA_URL", isOff, "write the plugin's rules as policies (docs/reference/minio.md)"},
+	{"MINIO_AUDIT_KAFKA_ENABLE", isOff, "send the audit log to a webhook or a file (docs/reference/access.md)"},
 	{"MINIO_AUDIT_WEBHOOK_CLIENT_CERT", isOff, "authenticate with MINIO_AUDIT_WEBHOOK_AUTH_TOKEN"},
 	{"MINIO_WORM", isOff, `create buckets with "mc mb --with-lock"`},
 }

@@ -30,8 +30,8 @@ func (e *environment) singleSignOn(set map[string]string) error {
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, openIDPrefix) && !e.read[name] && !isOff(e.get(name)) {
-			return cli.Usagef("%s is not supported, or its provider has no %sCONFIG_URL: see docs/single-sign-on.md",
-				name, openIDPrefix)
+			return cli.Usagef("%s is not supported, or its provider has no %sCONFIG_URL: "+
+				"see docs/guides/single-sign-on.md", name, openIDPrefix)
 		}
 	}
 	return nil
@@ -55,7 +55,7 @@ func (e *environment) identityProvider(id string, set map[string]string) error {
 		return cli.Usagef("%sENABLE%s must be on or off", openIDPrefix, id)
 	case set["mini.s3g.openid.config.url"] != "":
 		return cli.Usagef("%sCONFIG_URL%s names a second identity provider, but single sign-on supports one: "+
-			"see docs/single-sign-on.md", openIDPrefix, id)
+			"see docs/guides/single-sign-on.md", openIDPrefix, id)
 	}
 	maps.Copy(set, found)
 	return nil

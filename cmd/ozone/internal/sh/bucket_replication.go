@@ -23,7 +23,7 @@ are converted in the background, and "ozone admin status" shows how far that is.
   ozone sh bucket set-replication-config vol1/bucket1 -r default         as the cluster's default
 
 rs-4-2-1024k has 4 data and 2 parity shards: it needs 6 datanodes or disks, takes 1.5 times
-the size of the data, and survives the loss of any 2. See docs/erasure-coding.md.`,
+the size of the data, and survives the loss of any 2. See docs/guides/erasure-coding.md.`,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("replication") && !cmd.Flags().Changed("type") {
 				return cli.Usagef("missing flag --replication, such as -r auto")

@@ -1,5 +1,5 @@
 # The script of each application has two functions. work stores data, and verify lets the application read the data.
-# Both run in the same folder, where the file "settings" is the example from docs/applications.md.
+# Both run in the same folder, where the file "settings" is the example from docs/guides/applications.md.
 set -euxo pipefail
 
 # eventually repeats a command until it succeeds, for two minutes.

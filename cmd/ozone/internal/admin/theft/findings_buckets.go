@@ -47,7 +47,7 @@ func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, 
 	found := s.result()
 	if deletedID != 0 && len(found) > 0 {
 		return []Finding{toCheck("deleted bucket %s: an undelete brings back the key's settings, ACLs or tags, "+
-			"which may make objects public; see docs/ransomware.md", b.Name)}, err
+			"which may make objects public; see docs/guides/ransomware.md", b.Name)}, err
 	}
 	return about("bucket "+b.Name, found), err
 }

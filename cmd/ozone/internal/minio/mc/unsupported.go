@@ -25,9 +25,9 @@ func insteadOfFlags() map[string]string {
 		"noncurrent-transition-tier": tiers,
 
 		"rewind":         `ls, cp, cat, head and stat have this flag; "ozone undo" brings back what was deleted`,
-		"enc-c":          `"ozone mc encrypt set" encrypts all new objects; docs/encryption.md has the other ways`,
-		"enc-s3":         `"ozone mc encrypt set" encrypts all new objects; docs/encryption.md has the other ways`,
-		"enc-kms":        `"ozone mc encrypt set" encrypts all new objects; docs/encryption.md has the other ways`,
+		"enc-c":          `"ozone mc encrypt set" encrypts all new objects; docs/guides/encryption.md has other ways`,
+		"enc-s3":         `"ozone mc encrypt set" encrypts all new objects; docs/guides/encryption.md has other ways`,
+		"enc-kms":        `"ozone mc encrypt set" encrypts all new objects; docs/guides/encryption.md has other ways`,
 		"exclude-bucket": `name the buckets to copy: "ozone mc mirror"`,
 	}
 }
