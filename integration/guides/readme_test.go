@@ -15,9 +15,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
-// TestReadme runs the commands of the README in a fresh copy of the source code, in which nothing has been built, and
-// compares the output that it shows. Only the ports and the image with Go are not those of a reader. The mount is left
-// out if goofys is not in PATH.
+// TestReadme pastes the commands of the README into one shell, in a fresh copy of the source code in which nothing has
+// been built, and compares the output that the README shows. Only the ports and the image with Go are not those of a
+// reader. The mount is left out if goofys is not in PATH.
 func TestReadme(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -25,9 +25,15 @@ func TestReadme(t *testing.T) {
 	harness.ChangesInterfaces(t)
 	clone, home, name := t.TempDir(), t.TempDir(), "readme-"+strings.ToLower(rand.Text()[:8])
 	env := append(os.Environ(), "HOME="+home, "COMPOSE_PROJECT_NAME="+name, "MINI_OZONE_TAG="+name, "GO_IMAGE="+goImage(t))
+	for _, variable := range []string{"GOCACHE", "GOMODCACHE"} { // their defaults depend on HOME
+		value, err := harness.GoCommand(t.Context(), "env", variable)
+		check(t, err)
+		env = append(env, variable+"="+strings.TrimSpace(value))
+	}
 	shell := func(dir, script string) string {
 		t.Helper()
-		cmd := exec.Command("bash", "-euxo", "pipefail", "-c", script)
+		cmd := exec.Command("bash", "-euxo", "pipefail")
+		cmd.Stdin = strings.NewReader(script) // as in a terminal, a command can swallow the following lines
 		cmd.Dir, cmd.Env = dir, env
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -49,26 +55,33 @@ func TestReadme(t *testing.T) {
 	})
 
 	start, rest, _ := strings.Cut(shellCode(t, "../../README.md"), "\n")
-	shell(clone, start)
-	address := strings.TrimSpace(shell(project, "{ set +x; } 2>/dev/null; docker-compose port s3g 9878"))
-	if !strings.HasPrefix(address, "127.0.0.1:") {
-		t.Fatalf("the open store is published on %s", address)
-	}
 	_, err = exec.LookPath("goofys")
 	mounts := err == nil
 	if !mounts {
 		t.Log("goofys is not in PATH, so the bucket is not mounted")
-		rest, _, _ = strings.Cut(rest, "mkdir -p ~/bucket1")
+		rest = regexp.MustCompile(`.*~/bucket1.*\n`).ReplaceAllString(rest, "")
 	}
-	out := shell(project, strings.ReplaceAll(rest, "localhost:9878", address))
+	out := shell(clone, strings.Join([]string{
+		"trap 'kill $(jobs -p) 2>/dev/null || true' EXIT",
+		start,
+		"address=$(docker-compose port s3g 9878)",
+		"[[ $address = 127.0.0.1:* ]] # the open store must be published only on loopback",
+		strings.NewReplacer("localhost:9878", "$address", ":9000", fmt.Sprint(":", harness.Ports(t, 1)[0])).Replace(rest),
+	}, "\n"))
 
 	page, err := os.ReadFile("../../README.md")
 	check(t, err)
-	shown := regexp.MustCompile("(?s)```text\n(.+?)```").FindSubmatch(page)
-	if shown == nil || !strings.Contains(out, string(shown[1])) {
-		t.Errorf("the README does not show this output:\n%s", out)
+	shown := regexp.MustCompile("(?s)```text\n(.+?)```").FindAllStringSubmatch(string(page), -1)
+	if len(shown) < 2 {
+		t.Error("the README must show output of the cluster and of one server")
 	}
-	onHost := shell(project, harness.Programs(t)+"/ozone sh bucket path bucket1 --om $(docker-compose port om 9862)")
+	for _, block := range shown {
+		if !strings.Contains(out, block[1]) {
+			t.Errorf("the README shows %q, but the output is:\n%s", block[1], out)
+		}
+	}
+	shell(clone, start) // the stopped cluster must have kept its data
+	onHost := shell(project, clone+"/bin/ozone sh bucket path bucket1 --om $(docker-compose port om 9862)")
 	if !strings.Contains(onHost, "--om 127.0.0.1:") || !strings.Contains(onHost, "o3fs://bucket1.s3thisisakey") {
 		t.Errorf("the command line of the host must reach om on loopback:\n%s", onHost)
 	}
