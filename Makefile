@@ -5,9 +5,9 @@
 # make help       the rest
 
 MODULE  := github.com/mini-ozone/mini-ozone
-# make dist builds this version, unless the commit has a tag. make upgrade begins with the release before it.
+# make dist builds this version, unless the commit has a tag. make upgrade begins with each earlier release.
 NEXT_RELEASE := v1.0.0-rc.2
-PREVIOUS_RELEASE := c0273161
+EARLIER_RELEASES := c0273161 5227628b
 ifeq ($(MAKECMDGOALS),dist)
 VERSION ?= $(shell git describe --tags --exact-match 2>/dev/null || echo $(NEXT_RELEASE))
 endif
@@ -116,8 +116,8 @@ chaos: ## load under faults for DURATION (10m), replayable by SEED; CHAOS has mo
 fuzz-short beside-minio arm64: ## the fuzzers, the tests with the real MinIO, and those on arm64
 	.ci/$@
 
-upgrade: ## upgrade a cluster under load from the previous release
-	.ci/upgrade $(PREVIOUS_RELEASE)
+upgrade: ## upgrade every layout under load from the earlier releases
+	.ci/upgrade $(EARLIER_RELEASES)
 
 # The patched copy of badger has no version under which it could be looked up, so the original is checked.
 vulncheck: ## known vulnerabilities in the programs, also those of the Go that builds them; asks vuln.go.dev

@@ -62,6 +62,9 @@ func (c *lineCluster) addMachine(disks int) *lineMachine {
 }
 
 func (c *lineCluster) line() (line string) {
+	if len(c.all) == 1 {
+		return c.all[0].Folders()
+	}
 	for _, m := range c.all {
 		line += " http://" + m.Host + m.Folders()
 	}
@@ -168,13 +171,20 @@ func (m *lineMachine) s3() *minio.Client {
 // write adds encrypted versions to a small and a large object.
 func (m *lineMachine) write() {
 	m.t.Helper()
+	check(m.t, m.tryWrite())
+}
+
+func (m *lineMachine) tryWrite() error {
 	for key, size := range map[string]int{"small": 100, "large": 3 << 20} {
 		body := bytes.Repeat([]byte(fmt.Sprintf("%08x", rand.Uint32())), size/8)
 		info, err := m.s3().PutObject(m.t.Context(), "bucket", key, bytes.NewReader(body), int64(len(body)),
 			minio.PutObjectOptions{ServerSideEncryption: encrypt.NewSSE()})
-		check(m.t, err)
+		if err != nil {
+			return err
+		}
 		m.objects[[2]string{key, info.VersionID}] = body
 	}
+	return nil
 }
 
 // readAll reads every version that was written through any machine.

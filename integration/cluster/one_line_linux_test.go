@@ -273,7 +273,8 @@ func (c *lineCluster) restoreFrom(repository string) {
 		return points, last.await("backup list "+repository) != points
 	})
 	last.write()
-	c.stopTogether(first, last) // the final restore point needs both
+	running := slices.DeleteFunc(slices.Clone(c.all), (*lineMachine).hasExited)
+	c.stopTogether(running...) // the final restore point needs a majority
 	for _, m := range c.all {
 		m.Destroy()
 	}

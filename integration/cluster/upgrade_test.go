@@ -14,7 +14,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 )
 
-// "make upgrade" builds the previous release and sets this flag. TestGoldenData upgrades the data of one server.
+// "make upgrade" builds each earlier release and sets this flag.
 var upgradeFrom = flag.String("upgrade.from", "", "directory with the programs of the previous release")
 
 // TestUpgradeUnderLoad follows docs/guides/upgrade.md with a secure cluster: up, back, up again, and finalize. No
@@ -26,12 +26,16 @@ func TestUpgradeUnderLoad(t *testing.T) {
 	bin, adminKey := filepath.Join(t.TempDir(), "bin"), filepath.Join(t.TempDir(), "admin.key")
 	check(t, os.Symlink(*upgradeFrom, bin))
 	check(t, os.WriteFile(adminKey, []byte(strings.Repeat("a", 64)), 0o600))
+	const password = "a-long-backup-password"
+	repository := t.TempDir() + "/repository"
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Bin: bin, OMs: 3, Gateways: 2, Datanodes: 4,
 		Conf: map[string]string{
 			"ozone.security.enabled": "true", "ozone.admin.key.file": adminKey, "ozone.om.s3.secret.key": strings.Repeat("b", 64),
 			"mini.s3g.root.access.key": "admin", "mini.s3g.root.secret.key": "admin-password",
+			"mini.backup.to": repository, "mini.backup.password": password, "mini.backup.address": "127.0.0.1:0",
 		}})
 	admin := c.Admin(t)
+	admin.Env = []string{"OZONE_BACKUP_PASSWORD=" + password}
 	user := s3raw.SignAs("alice", harness.SecretOf(t, admin.Run("s3 getsecret -u alice")))
 	l := &rollingLoad{t: t, endpoints: c.Endpoints, http: &http.Client{Timeout: s3raw.Timeout}, sign: user}
 	l.via(0).MustPut(t, "/rolling", nil)
@@ -63,4 +67,11 @@ func TestUpgradeUnderLoad(t *testing.T) {
 	admin.AwaitPassedCheck()
 	requests, longest, _ := l.figures()
 	t.Logf("%d requests, the longest took %v", requests, longest)
+
+	check(t, c.Stop())
+	folder := t.TempDir()
+	harness.Operator{T: t, Env: admin.Env}.Run("backup restore " + repository + " " + folder)
+	restored := harness.StartServer(t, folder, "-D", "mini.backup.to="+repository, "-D", "mini.backup.password="+password)
+	l.endpoints = restored.Endpoints
+	s3raw.Objects(l.stored).Verify(t, l.via(0))
 }

@@ -4,7 +4,7 @@
 //
 //	bench compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone minio weed
 //	bench compare -cluster old/bin bin
-//	bench compare -four-servers [-delay 1ms] path/to/minio bin
+//	bench compare -four-servers [-delay 1ms] [-scheme http] path/to/minio bin/ozone [bin]
 //
 // In the first form each server is one process with one copy (see meter.StartStore), and the job
 // is 4 KiB objects by 32 callers, 64 MiB ones by one, or pages of 1,000 keys by four. With -cluster each argument is a
@@ -74,6 +74,7 @@ func Run(ctx context.Context, args []string) error {
 	cluster := flags.Bool("cluster", false, "compare clusters of processes; the arguments are directories with programs")
 	fourServers := flags.Bool("four-servers", false, "compare clusters on four network namespaces; needs root")
 	delay := flags.Duration("delay", 0, "with -four-servers: delay between the servers, in each direction")
+	scheme := flags.String("scheme", "https", "with -four-servers from one line: http runs without certificates")
 	only := flags.Int("job", 0, "with -cluster or -four-servers: only this job, from 1 on")
 	_ = flags.Parse(args) // exits after an error
 	jobs := []job{{get: *get, parts: *parts, delete: *remove, size: meter.Small, callers: 32}}
@@ -97,7 +98,7 @@ func Run(ctx context.Context, args []string) error {
 	}
 	var err error
 	if *fourServers {
-		err = runOnMachines(ctx, flags.Args(), *delay, *rounds, *length, jobs)
+		err = runOnMachines(ctx, flags.Args(), *scheme, *delay, *rounds, *length, jobs)
 	} else {
 		err = run(ctx, flags.Args(), start, *rounds, *length, jobs)
 	}

@@ -20,6 +20,8 @@ import (
 // machines are four network namespaces, on which a cluster of each store runs on equal terms: erasure coding 2+2,
 // signed requests, and TLS on every connection. The client uses the first machine.
 type machines struct {
+	// scheme is "https", or "http" for a store without certificates. Mini Ozone encrypts between its servers even then.
+	scheme    string
 	network   *harness.Network
 	addresses []string
 	dir       string // has the certificate, and the data of all stores
@@ -38,9 +40,9 @@ func machineJobs() (jobs []job) {
 }
 
 // runOnMachines compares stores whose machines are connected by links with a delay in each direction.
-func runOnMachines(ctx context.Context, paths []string, delay time.Duration, rounds int, length time.Duration,
-	jobs []job) (err error) {
-	var m machines
+func runOnMachines(ctx context.Context, paths []string, scheme string, delay time.Duration, rounds int,
+	length time.Duration, jobs []job) (err error) {
+	m := machines{scheme: scheme}
 	if m.network, err = harness.NewNetwork(); err != nil {
 		return err
 	}
@@ -87,16 +89,16 @@ func (m *machines) createKeys() error {
 
 func (m *machines) key(name string) string { return filepath.Join(m.dir, "keys", name) }
 
-// start runs a cluster. path is MinIO's program, or a directory with Mini Ozone's programs.
+// start runs a cluster. path is the program minio or ozone, or a directory with the programs of separate servers.
 func (m *machines) start(ctx context.Context, path string) (*store, error) {
 	dir, err := os.MkdirTemp(m.dir, "store-*")
 	if err != nil {
 		return nil, err
 	}
 	m.stores++
-	port := 9000 + m.stores
-	if filepath.Base(path) == "minio" {
-		return m.startMinIO(ctx, path, dir, port)
+	port := 9000 + 1000*m.stores // "ozone server" also uses ports above that of S3
+	if name := filepath.Base(path); name == "minio" || name == "ozone" {
+		return m.startFromOneLine(ctx, path, dir, port)
 	}
 	c, err := harness.Launch(ctx, m.ozoneOptions(path, dir, port))
 	if err != nil {
@@ -106,7 +108,7 @@ func (m *machines) start(ctx context.Context, path string) (*store, error) {
 }
 
 func (m *machines) endpoint(port int) string {
-	return fmt.Sprintf("https://%s:%d", m.addresses[0], port)
+	return fmt.Sprintf("%s://%s:%d", m.scheme, m.addresses[0], port)
 }
 
 // ozoneOptions puts a datanode on each machine, and the gateway on the first. The three oms are on the other machines,
@@ -131,10 +133,16 @@ func (m *machines) ozoneOptions(programs, dir string, port int) harness.Options 
 	}
 }
 
-func (m *machines) startMinIO(ctx context.Context, program, dir string, port int) (*store, error) {
-	args := []string{"server", "--quiet", "--certs-dir", m.key(""), "--address", fmt.Sprint(":", port)}
+// startFromOneLine gives each machine the same command line, which both MinIO and Mini Ozone understand.
+func (m *machines) startFromOneLine(ctx context.Context, program, dir string, port int) (*store, error) {
+	certificates := m.key("")
+	if m.scheme == "http" {
+		certificates = filepath.Join(dir, "no-certificates")
+	}
+	args := []string{"server", "--quiet", "--certs-dir", certificates, "--address", fmt.Sprint(":", port)}
 	for i, address := range m.addresses {
-		args = append(args, fmt.Sprintf("https://%s:%d%s/disk%d", address, port, dir, i))
+		disk := fmt.Sprintf("%s/machine%d/mnt/disks/disk1", dir, i)
+		args = append(args, fmt.Sprintf("%s://%s:%d%s", m.scheme, address, port, disk))
 	}
 	var servers []*harness.Process
 	stop := func() (err error) {
@@ -144,9 +152,10 @@ func (m *machines) startMinIO(ctx context.Context, program, dir string, port int
 		return err
 	}
 	for i := range machineCount {
-		p := harness.NewProcess(fmt.Sprint("minio", i), dir, program, args...)
+		p := harness.NewProcess(fmt.Sprint("server", i), dir, program, args...)
 		p.Wrapper = m.network.Command(strconv.Itoa(i))
-		p.Env = append(meter.ServerEnv(), "HOME="+dir, "MINIO_STORAGE_CLASS_STANDARD=EC:2")
+		p.Env = append(meter.ServerEnv(), "HOME="+dir, "MINIO_STORAGE_CLASS_STANDARD=EC:2",
+			"OZONE_ADMIN_KEY="+strings.Repeat("a", 64))
 		servers = append(servers, p)
 		if err := p.Start(); err != nil {
 			return nil, errors.Join(err, stop())

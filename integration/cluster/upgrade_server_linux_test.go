@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"context"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/integration/harness"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// TestServerUpgradesWithItsBackup upgrades each layout of "ozone server" under load. The store is then destroyed, and
+// restored from the backup that the earlier release has begun.
+func TestServerUpgradesWithItsBackup(t *testing.T) {
+	if *upgradeFrom == "" {
+		t.Skip("no -upgrade.from")
+	}
+	if harness.InOwnMounts(t) {
+		return
+	}
+	help, err := exec.Command(*upgradeFrom+"/ozone", "server", "--help").Output()
+	check(t, err)
+	for name, disks := range map[string][]int{"one disk": {1}, "four disks": {4}, "cluster": {2, 2, 2}} {
+		t.Run(name, func(t *testing.T) {
+			if len(disks) > 1 && !strings.Contains(string(help), "http://node") {
+				t.Skip("that release has only clusters of separate servers")
+			}
+			newLineCluster(t, disks...).upgradeWithBackup(t.TempDir() + "/repository")
+		})
+	}
+}
+
+func (c *lineCluster) upgradeWithBackup(repository string) {
+	first, backup := c.all[0], "OZONE_BACKUP_TO="+repository
+	for _, m := range c.all {
+		m.Program = *upgradeFrom + "/ozone"
+		m.start(c.line(), backup)
+	}
+	c.wantServing(c.all...)
+	first.createUserAndBucket()
+	first.write()
+	first.await("backup verify " + repository)
+
+	for i, m := range c.all {
+		if len(c.all) > 1 {
+			m.await("admin ok-to-stop " + m.Host)
+		}
+		neighbor := c.all[(i+1)%len(c.all)]
+		neighbor.writeDuring(func() {
+			m.stop()
+			m.Program = harness.Programs(c.t) + "/ozone"
+			m.start(c.line(), backup)
+			c.wantServing(m)
+		})
+		m.readAll()
+	}
+	first.await("admin om finalize")
+	first.await("admin check")
+	c.restoreFrom(repository)
+}
+
+// writeDuring writes through this machine while restart runs. Requests may fail only if there is no other machine.
+func (m *lineMachine) writeDuring(restart func()) {
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	ctx, cancel := context.WithCancel(m.t.Context())
+	defer cancel()
+	writer.Go(func() {
+		for running := true; running; running = ticks.Sleep(ctx, 100*time.Millisecond) {
+			if err := m.tryWrite(); err != nil && len(m.all) > 1 {
+				m.t.Error("during a rolling upgrade:", err)
+			}
+		}
+	})
+	restart()
+}
