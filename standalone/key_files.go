@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"cmp"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -66,8 +67,8 @@ func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
 		return nil
 	}
 	path := filepath.Join(c.DataDir(), disks.SSEKey)
-	// A file that is missing or damaged hides no usable key.
-	if own, err := sse.ReadKeyring(path); err == nil && !configured.Includes(own) {
+	text, _ := os.ReadFile(path) // a file that is missing or damaged hides no usable key
+	if own, err := sse.ParseKeyring(text); err == nil && !configured.Includes(own) {
 		return ozerr.New(ozerr.InvalidRequest, "%s has a key that the configured keys lack, and encrypted objects may "+
 			"need it. Append its lines to the configured keys (in MINIO_KMS_SECRET_KEY, after a comma). "+
 			"If no object needs it, move %s out of every folder of the store", path, disks.SSEKey)

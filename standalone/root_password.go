@@ -4,13 +4,10 @@
 package standalone
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
@@ -34,23 +31,13 @@ func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
 		"credentials would open it to everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, to old or new values")
 }
 
-// checkPasswordNotReplaced returns an InvalidRequest while all running gateways have newer root passwords than this
-// machine. As long as one gateway has the password, the change is incomplete or a typing error, and the status says so.
+// checkPasswordNotReplaced returns an InvalidRequest while only this machine would return to an earlier root password.
+// As long as another machine has the password, the change is incomplete or a typing error, and the status says so.
 func (m *member) checkPasswordNotReplaced(ctx context.Context) error {
-	gateways, err := m.c.client.RunningGateways(ctx)
-	if err != nil || len(gateways) == 0 {
-		return err
-	}
-	oldest := slices.MinFunc(gateways,
-		func(a, b *ompb.AnnounceGateway) int { return cmp.Compare(a.RootPasswordNs, b.RootPasswordNs) })
-	if oldest.RootPasswordNs == 0 {
-		return nil
-	}
 	past, err := m.c.lookUpRootPassword(ctx)
-	if !past.IsKnown || !past.FirstUse.Before(time.Unix(0, oldest.RootPasswordNs)) {
+	if !past.HasSuccessor || !past.IsChange || !m.greeter.IsAloneWithCredentials(ctx) {
 		return err
 	}
 	return ozerr.New(ozerr.InvalidRequest, "the other machines have replaced the root password of %s: set the same "+
-		"MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every machine. To return to an earlier password, stop all machines",
-		m.Self.Host)
+		"MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every machine", m.Self.Host)
 }

@@ -69,7 +69,7 @@ func TestConfiguredEncryptionKeysMustIncludeThatOfTheStore(t *testing.T) {
 	dir := t.TempDir()
 	closed := start(t, Options{DataDir: dir}).Close()
 	own, err := os.ReadFile(filepath.Join(dir, disks.SSEKey))
-	if err := errors.Join(closed, err); err != nil {
+	if err := errors.Join(closed, err, os.Chmod(filepath.Join(dir, disks.SSEKey), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	with := func(keys string) Options {

@@ -28,21 +28,26 @@ func TestServerUpgradesWithItsBackup(t *testing.T) {
 			if len(disks) > 1 && !strings.Contains(string(help), "http://node") {
 				t.Skip("that release has only clusters of separate servers")
 			}
-			newLineCluster(t, disks...).upgradeWithBackup(t.TempDir() + "/repository")
+			newLineCluster(t, disks...).upgradeWithBackup(t.TempDir())
 		})
 	}
 }
 
 func (c *lineCluster) upgradeWithBackup(repository string) {
 	first, backup := c.all[0], "OZONE_BACKUP_TO="+repository
-	for _, m := range c.all {
-		m.Program = *upgradeFrom + "/ozone"
-		m.start(c.line(), backup)
+	startAll := func(variables ...string) {
+		for _, m := range c.all {
+			m.Program = *upgradeFrom + "/ozone"
+			m.start(c.line(), variables...)
+		}
+		c.wantServing(c.all...)
 	}
-	c.wantServing(c.all...)
+	startAll()
 	first.createUserAndBucket()
 	first.write()
-	first.await("backup verify " + repository)
+	first.await("backup run --new " + repository)
+	c.stopTogether(c.all...)
+	startAll(backup)
 
 	for i, m := range c.all {
 		if len(c.all) > 1 {

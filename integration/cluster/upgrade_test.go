@@ -27,7 +27,9 @@ func TestUpgradeUnderLoad(t *testing.T) {
 	check(t, os.Symlink(*upgradeFrom, bin))
 	check(t, os.WriteFile(adminKey, []byte(strings.Repeat("a", 64)), 0o600))
 	const password = "a-long-backup-password"
-	repository := t.TempDir() + "/repository"
+	vault := harness.StartServer(t, t.TempDir())
+	(&s3raw.Client{Endpoint: vault.Endpoint, HTTP: &http.Client{Timeout: s3raw.Timeout}}).MustPut(t, "/backups", nil)
+	repository := strings.Replace(vault.Endpoint, "//", "//key:secret@", 1) + "/backups/cluster"
 	c := harness.Start(t, harness.Options{Kind: harness.Separate, Bin: bin, OMs: 3, Gateways: 2, Datanodes: 4,
 		Conf: map[string]string{
 			"ozone.security.enabled": "true", "ozone.admin.key.file": adminKey, "ozone.om.s3.secret.key": strings.Repeat("b", 64),

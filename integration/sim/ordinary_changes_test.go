@@ -164,6 +164,14 @@ func TestMachineThatWasOffDoesNotReviveThePassword(t *testing.T) {
 		if o.serves("node3") {
 			o.violation("a machine has started with the replaced password")
 		}
+		o.cutPower(o.machineNames()...)
+		for _, name := range []string{"node3", "node1", "node2"} {
+			o.start(name)
+		}
+		o.lookAway(2 * time.Minute)
+		if o.serves("node3") || !o.serves("node1") || !o.serves("node2") {
+			o.violation("after a power cut, other machines serve than those with the new password")
+		}
 		o.putRight()
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"maps"
+	"slices"
 	"time"
 )
 
@@ -134,9 +135,8 @@ func (s *Service) RootPasswordChange() (name string, changed time.Time) {
 
 // RootPasswordPast is what a store remembers of a root password.
 type RootPasswordPast struct {
-	IsKnown  bool      // a gateway has had this password
-	FirstUse time.Time // of a known password; zero for the first password of the store
-	IsChange bool      // the latest gateway to start had another password
+	HasSuccessor bool // a gateway has had this password, and another password was new to the store later
+	IsChange     bool // the latest gateway to start had another password
 }
 
 // LookUpRootPassword returns what the store remembers of a password, before a gateway starts with that password.
@@ -147,7 +147,9 @@ func (d *Directory) LookUpRootPassword(ctx context.Context, password string) (pa
 		return past, err
 	}
 	proof := (&rootCredentials{password: password}).proofIn(mark)
-	past.FirstUse, past.IsKnown = mark.FirstUses[proof]
+	if firstUse, isKnown := mark.FirstUses[proof]; isKnown {
+		past.HasSuccessor = slices.ContainsFunc(slices.Collect(maps.Values(mark.FirstUses)), firstUse.Before)
+	}
 	past.IsChange = string(mark.Proof) != proof
 	return past, nil
 }

@@ -21,9 +21,9 @@ const SavedRemovedKeys = "saved the keys that were removed from " + SSEKey +
 // copyMasterKeys is an operation that brings the copy on a disk up to date. A damaged copy is replaced.
 func (s *Set) copyMasterKeys(d *Disk) error {
 	old, _ := d.root.ReadFile(KeyCopy(SSEKey))
-	inUse, isOnDisks := s.keys[SSEKey]
-	if !isOnDisks || bytes.Equal(old, inUse) {
-		return nil
+	inUse := s.keys[SSEKey]
+	if _, err := sse.ParseKeyring(inUse); err != nil || bytes.Equal(old, inUse) {
+		return nil // the keys are configured, or the gateway will refuse the file
 	}
 	_, damage := sse.ParseKeyring(old)
 	if dropped := keyfile.Dropped(inUse, old); damage == nil && len(dropped) > 0 {

@@ -87,9 +87,9 @@ func checkHTTPS(own Greeting, answers []answer) error {
 func shareMasterKeys(a, b Greeting) bool { return decrypts(a, b) && decrypts(b, a) }
 
 func differentMasterKeys(a, b Greeting) string {
-	return fmt.Sprintf("%s and %s have different master keys. Never overwrite a key: append to the sse.key or "+
-		"MINIO_KMS_SECRET_KEY of every machine the keys that it lacks, and restart it (docs/guides/secrets.md)",
-		a.Host, b.Host)
+	return fmt.Sprintf("%s and %s have different master keys. On each machine that has missed a change, put the "+
+		"new keys above the old ones in sse.key or MINIO_KMS_SECRET_KEY, and restart. Delete no key. "+
+		"To begin a change, add the new key in second place (docs/guides/secrets.md)", a.Host, b.Host)
 }
 
 // decrypts reports whether one machine can read the objects that another machine encrypts.
