@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
 func TestDefaultPasswordDoesNotReplaceAChosenOne(t *testing.T) {
@@ -21,8 +23,9 @@ func TestDefaultPasswordDoesNotReplaceAChosenOne(t *testing.T) {
 	for _, chosen := range []string{"a chosen password", "minioadmin"} {
 		c := start(t, with("test", chosen))
 		testenv.Eventually(t, "the password is recorded", func() bool {
-			past, _ := c.lookUpRootPassword(t.Context())
-			return past.IsKnown
+			own, err := c.lookUpRootPassword(t.Context())
+			other, _ := iam.NewDirectory(c.client, time.Now).LookUpRootPassword(t.Context(), "never used")
+			return err == nil && !own.IsChange && other.IsChange
 		})
 		if err := c.Close(); err != nil {
 			t.Fatal(err)
