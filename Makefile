@@ -6,7 +6,7 @@
 
 MODULE  := github.com/mini-ozone/mini-ozone
 # make dist builds this version, unless the commit has a tag. make upgrade begins with each earlier release.
-NEXT_RELEASE := v1.0.0-rc.2
+NEXT_RELEASE := v1.0.0
 EARLIER_RELEASES := c0273161 5227628b
 ifeq ($(MAKECMDGOALS),dist)
 VERSION ?= $(shell git describe --tags --exact-match 2>/dev/null || echo $(NEXT_RELEASE))

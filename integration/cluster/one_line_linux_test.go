@@ -267,11 +267,7 @@ func growInPlace(t *testing.T, disks, step int) {
 // restoreFrom stops and destroys the cluster after its next restore point, and restores it onto the first machine.
 func (c *lineCluster) restoreFrom(repository string) {
 	first, last := c.all[0], c.all[len(c.all)-1]
-	points := last.await("backup list " + repository)
-	last.write()
-	testenv.EventuallyWithin(c.t, 3*time.Minute, "the backup continues", func() (any, bool) {
-		return points, last.await("backup list "+repository) != points
-	})
+	last.awaitNextRestorePoint(repository)
 	last.write()
 	running := slices.DeleteFunc(slices.Clone(c.all), (*lineMachine).hasExited)
 	c.stopTogether(running...) // the final restore point needs a majority
@@ -284,6 +280,14 @@ func (c *lineCluster) restoreFrom(repository string) {
 	}
 	c.wantServing(c.all...)
 	last.readAll()
+}
+
+func (m *lineMachine) awaitNextRestorePoint(repository string) {
+	points := m.await("backup list " + repository)
+	m.write()
+	testenv.EventuallyWithin(m.t, 3*time.Minute, "the backup continues", func() (any, bool) {
+		return points, m.await("backup list "+repository) != points
+	})
 }
 
 // cutPowerAt starts the server, and cuts the power before its nth sync, rename or removal of a file outside the

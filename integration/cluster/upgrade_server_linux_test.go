@@ -35,10 +35,11 @@ func TestServerUpgradesWithItsBackup(t *testing.T) {
 
 func (c *lineCluster) upgradeWithBackup(repository string) {
 	first, backup := c.all[0], "OZONE_BACKUP_TO="+repository
+	line := "-D mini.backup.interval=5s " + c.line()
 	startAll := func(variables ...string) {
 		for _, m := range c.all {
 			m.Program = *upgradeFrom + "/ozone"
-			m.start(c.line(), variables...)
+			m.start(line, variables...)
 		}
 		c.wantServing(c.all...)
 	}
@@ -50,6 +51,7 @@ func (c *lineCluster) upgradeWithBackup(repository string) {
 	startAll(backup)
 
 	for i, m := range c.all {
+		m.awaitNextRestorePoint(repository) // a new leader pauses the backup, and a stop fails meanwhile
 		if len(c.all) > 1 {
 			m.await("admin ok-to-stop " + m.Host)
 		}
@@ -57,7 +59,7 @@ func (c *lineCluster) upgradeWithBackup(repository string) {
 		neighbor.writeDuring(func() {
 			m.stop()
 			m.Program = harness.Programs(c.t) + "/ozone"
-			m.start(c.line(), backup)
+			m.start(line, backup)
 			c.wantServing(m)
 		})
 		m.readAll()
