@@ -296,3 +296,34 @@ func TestSecretKeyChangesWithRollingRestarts(t *testing.T) {
 		}
 	})
 }
+
+// After a successful reseal, the operator removes all keys but the first.
+func TestResealNeedsTheSameFirstKeyOnAllOMs(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		g, admin := newGroup(t), filepath.Join(t.TempDir(), "admin.key")
+		oldKey, newKey := string(keyfile.New()), string(keyfile.New())
+		for id := range g.configs {
+			g.configure(id, func(c *Config) { c.Secure, c.AdminKeyFile, c.SecretKey = true, admin, oldKey+newKey })
+		}
+		g.form()
+		wantRefusal := func(want string) {
+			t.Helper()
+			g.until(want, func() bool { // the leader needs a moment to connect to a restarted om
+				_, err := g.ask(ompb.New(&ompb.ResealSecrets{}))
+				if err == nil {
+					t.Fatalf("the reseal succeeds, want %q", want)
+				}
+				return strings.Contains(err.Error(), want)
+			})
+		}
+		g.stop("om1")
+		wantRefusal("om1 does not answer")
+		g.configure("om1", func(c *Config) { c.SecretKey = newKey + oldKey })
+		g.start("om1")
+		g.until("om1 is open", g.servers["om1"].isOpen)
+		for _, id := range []string{"om1", "om2"} {
+			g.lead(id)
+			wantRefusal("different first keys")
+		}
+	})
+}

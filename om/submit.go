@@ -194,7 +194,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	case *ompb.Request_CountKeyUses:
 		return s.pollKeyUses(t, op.CountKeyUses), nil
 	case *ompb.Request_ResealSecrets:
-		return s.secrets.Reseal(ctx)
+		return s.resealSecrets(ctx)
 	case *ompb.Request_CheckStore:
 		report, err := t.checks.Poll(ctx, op.CheckStore)
 		return &ompb.Response{Result: &ompb.Response_Check{Check: report}}, err
@@ -303,4 +303,11 @@ func (s *Server) listenEvents(ctx context.Context, req *ompb.ListenEvents) (*omp
 	}
 	events := s.events.Listen(ctx, bucket.GetBucket().GetId(), req)
 	return &ompb.Response{Result: &ompb.Response_Events{Events: events}}, nil
+}
+
+func (s *Server) resealSecrets(ctx context.Context) (*ompb.Response, error) {
+	if err := s.member.CheckSameFirstKey(ctx); err != nil {
+		return nil, err
+	}
+	return s.secrets.Reseal(ctx)
 }

@@ -2,10 +2,12 @@ package membership
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -58,4 +60,26 @@ func (m *Member) compareKeys() (done bool, err error) {
 		return false, errors.New(keyMismatch(g.Leader))
 	}
 	return err == nil, nil
+}
+
+// CheckSameFirstKey returns an error unless every member answers, and encrypts with the same key as this om. Only then
+// may the operator remove the other keys after a reseal.
+func (m *Member) CheckSameFirstKey(ctx context.Context) error {
+	if m.cfg.SecretKey == nil {
+		return nil
+	}
+	responses := m.askPeers(ctx)
+	for _, r := range m.node.Roles() {
+		a, asked := responses[r.ID]
+		switch {
+		case r.ID == m.cfg.ID:
+		case !asked || a.err != nil:
+			return ozerr.New(ozerr.InvalidRequest, "%s does not answer, so its secret.key is unknown: "+
+				"keep the old keys, and repeat this command when all metadata servers run", r.ID)
+		case !bytes.Equal(a.info.SecretKey, m.cfg.SecretKey):
+			return ozerr.New(ozerr.InvalidRequest, "%s and %s have different first keys in secret.key: "+
+				"keep the old keys, and restart all metadata servers with the same file", m.cfg.ID, r.ID)
+		}
+	}
+	return nil
 }
