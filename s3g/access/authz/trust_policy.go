@@ -1,5 +1,7 @@
 package authz
 
+import "slices"
+
 // DecideTrust decides whether the caller may assume the role with that trust policy, which must
 // allow it. If the policy only names the account, an identity policy of the caller must allow it
 // too.
@@ -25,4 +27,29 @@ func (q *Question) decideTrust(trust *Policy) Decision {
 		return deny("the trust policy leaves it to the identity policies, and none allows it")
 	}
 	return q.Principal.limit(q, notNamed, d)
+}
+
+// MayAdmitProviders reports whether a trust policy can let the users of an identity provider assume its role.
+func (p *Policy) MayAdmitProviders() bool {
+	return p.mayAllow("sts:AssumeRoleWithWebIdentity", func(who *principals) bool { return who.has(Provider) })
+}
+
+// MayAdmitRoles reports whether a trust policy can let the sessions of roles assume its role.
+func (p *Policy) MayAdmitRoles() bool {
+	return p.mayAllow("sts:AssumeRole", func(who *principals) bool {
+		return who.account || who.has(Role) || who.has(RoleSession)
+	})
+}
+
+// mayAllow reports whether a statement allows an action to everybody, or to the principals that match. It ignores
+// conditions and denials.
+func (p *Policy) mayAllow(action string, match func(*principals) bool) bool {
+	return slices.ContainsFunc(p.statements, func(s statement) bool {
+		return s.allow && s.hasAction(&Question{Action: action}) != s.notAction &&
+			(s.principals.everybody || match(s.principals))
+	})
+}
+
+func (p *principals) has(kind Kind) bool {
+	return slices.ContainsFunc(p.entities, func(e Entity) bool { return e.Kind == kind })
 }

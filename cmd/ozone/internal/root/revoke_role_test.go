@@ -91,3 +91,35 @@ func (a *attack) createRoleForAll(name, path string) string {
 		"PolicyDocument", allow(`"Action":"s3:*","Resource":"*"`)))
 	return accountARN + "role" + path + name
 }
+
+// The history has the changes of a web identity under its own name, whichever role it has assumed.
+func TestRevokeOfARoleSuspectsWebIdentitiesOnlyIfTheyCanAssumeIt(t *testing.T) {
+	t.Parallel()
+	for name, trust := range map[string]string{
+		"directly":             `"Action":"sts:AssumeRoleWithWebIdentity","Principal":{"AWS":"*"}`,
+		"through another role": `"Action":"sts:*","Principal":{"AWS":"` + accountARN + `role/web"}`,
+		"never":                `"Action":"sts:*","Principal":{"AWS":"` + accountARN + `user/Federated"}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := newAttack(t, 1, "consoleAdmin")
+			a.createRoleForAll("web", "/")
+			a.need(a.query(a.root, "iam", "CreateUser", "UserName", "Federated"))
+			a.need(a.query(a.root, "iam", "CreateRole", "RoleName", "ci", "AssumeRolePolicyDocument", allow(trust)))
+			a.need(a.query(a.root, "iam", "PutRolePolicy", "RoleName", "ci", "PolicyName", "p",
+				"PolicyDocument", allow(`"Action":"s3:*","Resource":"*"`)))
+			session, code, want := credentialsIn(a.need(a.assumeFromTheWeb("web"))), 255, "public grants READ"
+			switch name {
+			case "directly":
+				session = credentialsIn(a.need(a.assumeFromTheWeb("ci")))
+			case "through another role":
+				session = a.assume(session, accountARN+"role/ci")
+			default:
+				code, want = 0, "end the sessions"
+			}
+			since := sinceNow()
+			a.need(a.send(session, "PUT /photos/public", "x", "X-Amz-Acl", "public-read"))
+			a.operator().ozone("admin revoke role/ci -y --locked-out"+since, "", code, want)
+		})
+	}
+}

@@ -1,26 +1,47 @@
 package theft
 
 import (
-	"bytes"
 	"path"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
-// addRole suspects the sessions of a role if the stolen name is that of the role's document. The history records the
-// sessions of web identities under their own names, so all of those count if the role admits any.
+// webAccess is what the trust policies have allowed at any time since the theft.
+type webAccess struct {
+	toStolenRole bool // web identities could assume the stolen role
+	toAnyRole    bool // web identities could assume some role
+	fromRoles    bool // sessions of roles could assume the stolen role
+}
+
+// addRole suspects the sessions of a role if the stolen name is that of the role's document. It also notes whom the
+// role admits.
 func (t *trace) addRole(d client.IAMDocument) {
-	if !strings.HasPrefix(t.name, ompb.RolePrefix) || d.Name != ompb.RolePrefix+path.Base(t.name) {
+	if !strings.HasPrefix(t.name, ompb.RolePrefix) || !strings.HasPrefix(d.Name, ompb.RolePrefix) {
 		return
 	}
-	if !t.isRole {
+	isStolen := d.Name == ompb.RolePrefix+path.Base(t.name)
+	if isStolen && !t.isRole {
 		t.isRole = true
 		t.suspects = append(t.suspects, &ompb.Suspect{User: d.Name, FromNs: t.since.UnixNano()})
 	}
-	if !t.admitsWebIdentities && bytes.Contains(d.Content, []byte("Federated")) {
-		t.admitsWebIdentities = true
+	trust, err := authz.ParseTrust([]byte(parse(d).Trust))
+	if err != nil { // such a role admits nobody
+		return
+	}
+	t.web.toAnyRole = t.web.toAnyRole || trust.MayAdmitProviders()
+	if isStolen {
+		t.web.toStolenRole = t.web.toStolenRole || trust.MayAdmitProviders()
+		t.web.fromRoles = t.web.fromRoles || trust.MayAdmitRoles()
+	}
+}
+
+// addWebIdentities suspects all web identities if any could reach the stolen role, because the history records their
+// sessions under their own names, even after they have gone from one role to another.
+func (t *trace) addWebIdentities() {
+	if t.web.toStolenRole || (t.web.toAnyRole && t.web.fromRoles) {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: t.since.UnixNano()})
 	}
 }

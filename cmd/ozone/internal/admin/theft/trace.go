@@ -36,8 +36,9 @@ type trace struct {
 	// trustChanged is the time of the thief's last change of a role or an identity provider.
 	trustChanged time.Time
 
-	isRole, admitsWebIdentities bool // see addRole
-	isRoot                      bool // see addRoot
+	isRole bool      // see addRole
+	web    webAccess // see addWebIdentities
+	isRoot bool      // see addRoot
 
 	oldGateways []string // which still have the stolen root password
 	rootEndedNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
@@ -69,6 +70,7 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 		e := parse(d)
 		t.originals[e.reference()] = e
 	}
+	t.addWebIdentities()
 	return c.VisitIAMHistory(ctx, t.since, t.visit)
 }
 
