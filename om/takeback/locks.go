@@ -140,7 +140,17 @@ func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
 		Key: v.Key, VersionId: cmp.Or(v.VersionId, "null"), PastRow: pastRow, Found: v.LockChanges, Left: left,
 	}
 	r.replace.Versions, r.bytes = append(r.replace.Versions, version), r.bytes+proto.Size(version)
-	r.result.Add(countOf(v, pastRow))
+	if !slices.EqualFunc(r.effective(left), r.effective(v.LockChanges), (*ompb.LockChange).Equal) {
+		r.result.Add(countOf(v, pastRow))
+	}
+}
+
+// effective leaves out the changes which only record that a new version got no default retention, unless somebody had
+// removed the default. So a release counts every version for which authorsOf names the key.
+func (r *release) effective(changes []*ompb.LockChange) []*ompb.LockChange {
+	return slices.DeleteFunc(slices.Clone(changes), func(change *ompb.LockChange) bool {
+		return len(change.DefaultAt) > 0 && change.Retention == nil && !r.defaultOf(change).hadDefault
+	})
 }
 
 func countOf(v *ompb.KeyInfo, pastRow []byte) *ompb.ReleasedLocks_Count {

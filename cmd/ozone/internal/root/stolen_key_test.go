@@ -197,7 +197,7 @@ func TestExactUndoTakesBackObjectLock(t *testing.T) {
 	w.wantLocks("a", 0, false)
 	w.ozone("undo photos --at before --settings -y", "", 0, "only --exact turns it off")
 	w.ozone("undo photos --at before --settings --exact -y", "", 255, "it stays on", "ozone admin locks release ACCESS-KEY")
-	w.ozone("admin locks release thief-key -y", "", 0, "3 versions") // with the copy that the undo has made
+	w.ozone("admin locks release thief-key -y", "", 0, "2 versions") // the copy that the undo has made has no lock
 	w.ozone("undo photos --at before --settings --exact -y", "", 0)
 	if b, err := w.c.GetBucket(t.Context(), w.ref, ""); err != nil || b.ObjectLock != nil || b.Versioning != "Suspended" {
 		t.Errorf("%+v, %v", b, err)
@@ -450,4 +450,23 @@ func TestMergeAsksBeforeItUsesOtherSettings(t *testing.T) {
 	w.ozone("sh bucket undelete s3v/photos --merge", "", 255,
 		"other settings", "nothing was changed", "--as photos-old")
 	w.ozone("sh bucket undelete s3v/photos --merge", "yes\n", 0, "Restored 1 key")
+}
+
+func TestReleaseCountsNoVersionThatNeverHadALock(t *testing.T) {
+	w := newTheft(t)
+	w.enableLocks("alice")
+	w.putAll("thief", "free", "held")
+	w.ozone("admin locks release thief-key --dry-run", "", 0, "Nothing to release")
+	w.lock("thief", "held", client.LockChange{LegalHold: true})
+	w.ozone("admin locks release thief-key -y", "", 0, "photos: 1 version (")
+	w.wantLocks("held", 0, false)
+}
+
+// A revocation lists such a version until it is released.
+func TestReleaseCountsAVersionThatMissedARemovedDefault(t *testing.T) {
+	w := newTheft(t)
+	w.lockByDefault("alice", 30)
+	w.enableLocks("thief")
+	w.put("thief", "junk")
+	w.ozone("admin locks release thief-key", "yes\n", 0, "are released")
 }
