@@ -16,7 +16,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
@@ -200,14 +199,15 @@ func verifyKeys(ctx context.Context, s *cli.Session, at *place.Place, v backup.V
 	if err != nil {
 		return err
 	}
+	configured, _ := backup.EncryptionKeys(settings) // see keyrings
 	for _, chain := range v.Chains() {
 		last, _, err := backup.Choose(ctx, at, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
 		if err != nil {
 			return err
 		}
-		err = restore.TryKeys(ctx, at, last, keyrings(last, conf.Default()))
-		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks && noteFurtherKeys(s, last, settings) {
-			err = restore.TryKeys(ctx, at, last, keyrings(last, settings))
+		err = restore.TryKeys(ctx, at, last, keyrings(last, nil))
+		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks && noteFurtherKeys(s, last, configured) {
+			err = restore.TryKeys(ctx, at, last, keyrings(last, configured))
 		}
 		if missing, ok := errors.AsType[*restore.MissingKeysError](err); ok {
 			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but at least the restore point of %s lacks "+

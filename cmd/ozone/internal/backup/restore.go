@@ -20,7 +20,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
-	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
@@ -59,6 +58,9 @@ type restoring struct {
 	folders []string // none for a cluster
 
 	bucket, endpoint string // to copy only that bucket into the running store at that URL
+
+	configuredKeys []byte // the encryption keys of the settings, which are read once because their file may be a pipe
+	keysErr        error  // why they could not be read
 }
 
 func newRestoreCommand(s *cli.Session) *cobra.Command {
@@ -223,15 +225,15 @@ func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.
 	}
 	bar := cli.NewProgress(r.Err, -1, "metadata")
 	defer bar.Close()
-	r.Progress, r.Keyrings = bar.Add, keyrings(point, settings)
-	noteFurtherKeys(r.Session, point, settings)
+	r.configuredKeys, r.keysErr = backup.EncryptionKeys(settings)
+	r.Progress, r.Keyrings = bar.Add, keyrings(point, r.configuredKeys)
+	noteFurtherKeys(r.Session, point, r.configuredKeys)
 	return restore.Restore(ctx, at, point, r.Options)
 }
 
 // keyrings returns the encryption keys in a restore point and in the settings. Keys that cannot be read are left out,
 // because the restore names those that it misses. The configured file often does not exist before the restore.
-func keyrings(point *backup.Loaded, settings *conf.Config) (rings []backup.Keyring) {
-	configured, _ := backup.EncryptionKeys(settings)
+func keyrings(point *backup.Loaded, configured []byte) (rings []backup.Keyring) {
 	for _, text := range [][]byte{point.Files[0].EncryptionKeys, configured} {
 		if ring, err := sse.ParseKeyring(text); err == nil {
 			rings = append(rings, ring)
@@ -241,9 +243,8 @@ func keyrings(point *backup.Loaded, settings *conf.Config) (rings []backup.Keyri
 }
 
 // noteFurtherKeys prints a note if the settings have keys that a restore point lacks, because objects may need them.
-func noteFurtherKeys(s *cli.Session, point *backup.Loaded, settings *conf.Config) (noted bool) {
-	text, _ := backup.EncryptionKeys(settings) // as in keyrings
-	configured, err := sse.ParseKeyring(text)
+func noteFurtherKeys(s *cli.Session, point *backup.Loaded, configuredKeys []byte) (noted bool) {
+	configured, err := sse.ParseKeyring(configuredKeys)
 	if err != nil {
 		return false
 	}

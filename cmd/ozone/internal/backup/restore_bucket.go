@@ -111,15 +111,10 @@ func leftBehind(b client.Bucket) (left []string) {
 
 // addConfiguredKeys gives the trial the encryption keys of the restore point, and the configured keys.
 func (r *restoring) addConfiguredKeys(keys []byte) error {
-	settings, err := r.Config()
-	if err != nil {
-		return err
+	if r.keysErr != nil { // the restore point usually has all keys
+		fmt.Fprintf(r.Err, "Warning: %v.\n", r.keysErr)
 	}
-	configured, err := backup.EncryptionKeys(settings)
-	if err != nil { // the restore point usually has all keys
-		fmt.Fprintf(r.Err, "Warning: %v.\n", err)
-	}
-	for line := range bytes.Lines(configured) {
+	for line := range bytes.Lines(r.configuredKeys) {
 		extended := slices.Concat(keys, []byte("\n"), line)
 		if _, err := sse.ParseKeyring(extended); err == nil {
 			keys = extended
