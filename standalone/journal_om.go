@@ -103,9 +103,13 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 			return
 		case final:
 			return
+		case errors.Is(err, errDiskLeaves): // the operator has asked for that
+			p.log.Info().Str("folder", place.dir).Msg(err.Error())
+			pause = 0
+		default:
+			p.restarts.add(err)
+			pause = pauseAfterFailure(p.log, err, place.dir, failures)
 		}
-		p.restarts.add(err)
-		pause = pauseAfterFailure(p.log, err, place.dir, failures)
 	}
 }
 

@@ -487,3 +487,17 @@ func TestJournalIsDeletedOnAllDisks(t *testing.T) {
 	m.await("disk1:ok disk2:ok")
 	m.restart(func() {})
 }
+
+func TestPlannedMoveOfOMIsNoFailure(t *testing.T) {
+	testenv.Slow(t)
+	m := newMachine(t, 4, nil)
+	removed := filepath.Dir(m.tables())
+	m.must(m.client.ChangeDisks(t.Context(), "", removed, false))
+	testenv.Eventually(t, "om has moved", func() bool {
+		return filepath.Dir(m.tables()) != removed && m.disks().om.trouble() == nil
+	})
+	m.put()
+	if notes := m.disks().om.restarts.notes(); notes != nil {
+		t.Errorf("the notes of the status are %v", notes)
+	}
+}
