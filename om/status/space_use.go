@@ -96,13 +96,17 @@ func (s Space) remedies(deletionsStopped, named bool) []remedy {
 	return slices.DeleteFunc(all, func(r remedy) bool { return r.bytes <= least })
 }
 
+// adviceForOtherFiles ends the advice for a lack of space. om cannot tell such files from those of another datanode
+// on the same disk.
+const adviceForOtherFiles = " Also check whether other programs fill the disks."
+
 // AdviceForWriters says what will make room in a full store. Any writer gets the text, so it has no names or sizes.
 func (s Space) AdviceForWriters(deletionsStopped bool) string {
 	if remedies := s.remedies(deletionsStopped, false); len(remedies) > 0 {
-		return remedies[0].part + " take space" + remedies[0].action
+		return remedies[0].part + " take space" + remedies[0].action + adviceForOtherFiles
 	}
-	return `Objects take the space: add disks as "ozone admin status" says, or delete objects and run ` +
-		`"ozone sh bucket purge-history /s3v/BUCKET".` + s.adviceForVersions()
+	return `Add disks as "ozone admin status" says, or delete objects and run ` +
+		`"ozone sh bucket purge-history /s3v/BUCKET".` + s.adviceForVersions() + adviceForOtherFiles
 }
 
 // adviceForVersions continues the advice to delete objects, if that alone may free nothing.
@@ -127,7 +131,7 @@ func (f *Facts) makeRoom() (advice string) {
 	if f.Objects == 0 {
 		return advice + ", or remove the files of other programs."
 	}
-	return advice + ", or delete objects." + f.Space.adviceForVersions()
+	return advice + ", or delete objects." + f.Space.adviceForVersions() + adviceForOtherFiles
 }
 
 // moreDisks names what must be added to give a full store room. Each of the first three disks of a server gets a copy

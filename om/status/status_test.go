@@ -205,7 +205,7 @@ func TestFullStoreSaysThatItIsFull(t *testing.T) {
 		f.Datanodes[i].Remaining = 1 << 20
 	}
 	p := Assess(f).Problems[0]
-	if p.Kind != "store-full" || p.Action != "Add disks, or delete objects." {
+	if p.Kind != "store-full" || p.Action != "Add disks, or delete objects."+adviceForOtherFiles {
 		t.Error(p)
 	}
 	f.Balancing = true // the owner has added disks
@@ -367,6 +367,20 @@ func TestOwnerOfABackupIsToldToWaitForTheHealing(t *testing.T) {
 		f.Missing, f.Jobs = []string{"/s3v/photos/a"}, []*ompb.JobStatus{{Job: job}}
 		if action := missingObjects(f).Action; strings.HasPrefix(action, "Delete none") != heals {
 			t.Errorf("with the job %q: %s", job, action)
+		}
+	}
+}
+
+// Deleting the few objects of a store does not help if other files fill its disk.
+func TestAdviceNamesTheFilesOfOtherPrograms(t *testing.T) {
+	f := healthy()
+	f.Objects = 1
+	for _, dead := range []uint64{0, 100} {
+		f.Space.Datanodes.Dead = dead
+		for _, advice := range []string{f.makeRoom(), f.Space.AdviceForWriters(false)} {
+			if !strings.Contains(advice, "other programs") {
+				t.Error(advice)
+			}
 		}
 	}
 }
