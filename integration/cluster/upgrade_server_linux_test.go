@@ -24,12 +24,11 @@ func TestServerUpgradesWithItsBackup(t *testing.T) {
 	help, err := exec.Command(*upgradeFrom+"/ozone", "server", "--help").Output()
 	check(t, err)
 	for name, disks := range map[string][]int{"one disk": {1}, "four disks": {4}, "cluster": {2, 2, 2}} {
-		t.Run(name, func(t *testing.T) {
-			if len(disks) > 1 && !strings.Contains(string(help), "http://node") {
-				t.Skip("that release has only clusters of separate servers")
-			}
-			newLineCluster(t, disks...).upgradeWithBackup(t.TempDir())
-		})
+		if len(disks) > 1 && !strings.Contains(string(help), "http://node") {
+			t.Log("that release has only clusters of separate servers")
+			continue
+		}
+		t.Run(name, func(t *testing.T) { newLineCluster(t, disks...).upgradeWithBackup(t.TempDir()) })
 	}
 }
 
