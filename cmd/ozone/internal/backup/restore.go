@@ -155,7 +155,18 @@ func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *
 	for _, warning := range warnings {
 		fmt.Fprintf(r.Err, "Warning: %v.\n", warning)
 	}
+	if err == nil && r.wish.Name == "" {
+		r.warnOfRollback(ctx, at, point.Point)
+	}
 	return at, point, r.withAdvice(err)
+}
+
+func (r *restoring) warnOfRollback(ctx context.Context, at *place.Place, chosen backup.Point) {
+	if before, found := backup.BeforeRollback(ctx, at, r.Points, chosen); found {
+		fmt.Fprintf(r.Err, "Warning: after %s, the store went back to an older state, so this restore lacks some "+
+			"changes. If an old disk or a clone was started by mistake, restore again with --point %s.\n",
+			timeOf(before), before.ShortName())
+	}
 }
 
 // withAdvice adds to an error of backup.Choose how to choose a point.
