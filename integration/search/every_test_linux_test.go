@@ -40,10 +40,11 @@ func readText(t *testing.T, file string) string {
 // TestSearchRunsEveryTest is the rule that no test is dropped: the gate runs a selection, and the search runs all.
 func TestSearchRunsEveryTest(t *testing.T) {
 	elsewhere := map[string]string{
-		"TestUpgradeUnderLoad": "needs the previous release; the nightly workflow runs make upgrade",
-		"TestPodsInDocker":     "needs an image; the nightly workflow runs .ci/kubernetes",
-		"TestWriteGoldenData":  "is a tool that writes the test data of a release",
-		"TestCheckAgain":       "is a tool that examines the history of a failed run",
+		"TestUpgradeUnderLoad":            "needs the previous release; the nightly workflow runs make upgrade",
+		"TestServerUpgradesWithItsBackup": "likewise",
+		"TestPodsInDocker":                "needs an image; the nightly workflow runs .ci/kubernetes",
+		"TestWriteGoldenData":             "is a tool that writes the test data of a release",
+		"TestCheckAgain":                  "is a tool that examines the history of a failed run",
 	}
 	needsFlag := regexp.MustCompile(`\n\tif (\*\w+ == \S+|!\*\w+) \{\n\t\t(t\.Skip|t\.Log.*\n\t\treturn)`)
 	tests := sourceTests(t)
