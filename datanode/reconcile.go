@@ -95,7 +95,7 @@ type reconcile struct {
 	throttle func(context.Context, int) error // called before bytes are copied
 	fetched  func(bytes int)                  // for the metrics
 
-	indexFailed bool // see storedBlocks
+	indexFailed bool // the old log may have more blocks than storedBlocks returns
 	converts    bool // the log is of another scheme than the container
 	fenced      bool // no writer could commit a further block when om listed the current page
 
@@ -110,7 +110,7 @@ func (o *orders) newReconcile(what *dnpb.ReconcileContainer, repair *store.Repai
 	return &reconcile{
 		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
 		doubts: map[uint64]doubt{}, shard: logOf(what).Shard, reader: o.s.reader,
-		throttle: o.throttle, fetched: o.s.metrics.fetched,
+		throttle: o.throttle, fetched: o.s.metrics.fetched, indexFailed: repair.MayLackRows(),
 	}
 }
 

@@ -47,11 +47,11 @@ func (c *Cluster) checkSSEKey(has func(name string) bool) error {
 		return nil
 	}
 	var from string
-	if spare := disks.KeyCopy(disks.SSEKey); has(spare) {
-		from = " from " + spare
-	}
 	var notes []string
 	for _, dir := range c.Folders() {
+		if _, err := os.Stat(filepath.Join(dir, disks.KeyCopy(disks.SSEKey))); err == nil {
+			from = " from " + disks.KeyCopy(disks.SSEKey)
+		}
 		notes = append(notes, filepath.Join(dir, disks.SSEKeyNeeded))
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s is missing, and encrypted objects cannot be read without it. "+

@@ -31,11 +31,12 @@ func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
 		"credentials would open it to everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, to old or new values")
 }
 
-// checkPasswordNotReplaced returns an InvalidRequest while only this machine would return to an earlier root password.
-// As long as another machine has the password, the change is incomplete or a typing error, and the status says so.
+// checkPasswordNotReplaced returns an InvalidRequest while a minority of machines would return to an earlier root
+// password. If a machine still serves with that password, the change is incomplete or a typing error, and the status
+// says so.
 func (m *member) checkPasswordNotReplaced(ctx context.Context) error {
 	past, err := m.c.lookUpRootPassword(ctx)
-	if !past.HasSuccessor || !past.IsChange || !m.greeter.IsAloneWithCredentials(ctx) {
+	if !past.HasSuccessor || !past.IsChange || !m.greeter.HasOutvotedCredentials(ctx) {
 		return err
 	}
 	return ozerr.New(ozerr.InvalidRequest, "the other machines have replaced the root password of %s: set the same "+

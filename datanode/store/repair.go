@@ -20,6 +20,8 @@ type Repair struct {
 	to       *container // where blocks go: old, or the new log
 	throttle func(context.Context, int) error
 
+	mayLackRows bool // see MayLackRows
+
 	mu         sync.Mutex
 	quarantine map[uint64]int64
 }
@@ -58,11 +60,9 @@ func (s *Set) repairInPlace(ctx context.Context, old *container,
 	if err := old.startRepair(); err != nil {
 		return nil, err
 	}
-	if err := old.recoverRows(ctx); err != nil {
-		old.endRepair()
-		return nil, err
-	}
-	return &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantine()}, nil
+	r := &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantine()}
+	r.mayLackRows = old.recoverRows(ctx) != nil
+	return r, nil
 }
 
 // startReplacement creates the new log for an unhealthy one. On the same disk, the new log may borrow from the reserve
@@ -140,6 +140,9 @@ func (r *Repair) WritesNewLog() bool { return r.old != r.to }
 func (r *Repair) MayDoWithoutIndex() bool {
 	return r.old != nil && r.WritesNewLog() && r.old.mayLeaveWithoutIndex(r.to.disk)
 }
+
+// MayLackRows reports whether the old log may have blocks that Blocks omits, because the log could not be read again.
+func (r *Repair) MayLackRows() bool { return r.mayLackRows }
 
 // LeavesFailedDisk reports whether the new log replaces one on another disk, which is isolated.
 func (r *Repair) LeavesFailedDisk() bool {

@@ -41,6 +41,7 @@ type Counter struct {
 	last      Count
 	next      time.Time // of the next regular count
 	questions map[string]question
+	keyrings  []string // those of the gateways when the last count began
 
 	begun, finished, wanted int // numbers of counts
 }
@@ -118,7 +119,7 @@ func canRecord(tx *table.Txn) bool { return state.FeatureLevel(tx) >= 2 }
 // CountIfDue makes a count if one is due, and records which keys are in use. Calls must not overlap.
 func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways []*ompb.AnnounceGateway) error {
 	changing, err := raftnode.Read(node, func(tx *table.Txn) bool { return isChanging(tx, gateways) })
-	if err != nil || !c.begin(changing) {
+	if err != nil || !c.begin(changing, keyringsOf(gateways)) {
 		return err
 	}
 	if err := node.ReadIndex(ctx); err != nil {
@@ -156,13 +157,23 @@ func basisOf(tx *table.Txn, gateways []*ompb.AnnounceGateway) string {
 	return fmt.Sprint(basis)
 }
 
+// keyringsOf returns the different lists of keys that gateways have, sorted.
+func keyringsOf(gateways []*ompb.AnnounceGateway) (keyrings []string) {
+	for _, gateway := range gateways {
+		keyrings = append(keyrings, fmt.Sprint(gateway.EncryptionKeys))
+	}
+	slices.Sort(keyrings)
+	return slices.Compact(keyrings)
+}
+
 // begin reports whether a count is due, and then gives it a number.
-func (c *Counter) begin(changing bool) bool {
+func (c *Counter) begin(changing bool, keyrings []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	due := c.wanted > c.finished || (changing && !time.Now().Before(c.next))
+	isOutdated := c.begun > 0 && len(keyrings) > 0 && !slices.Equal(keyrings, c.keyrings)
+	due := c.wanted > c.finished || isOutdated || (changing && !time.Now().Before(c.next))
 	if due {
-		c.begun++
+		c.begun, c.keyrings = c.begun+1, keyrings
 	}
 	return due
 }

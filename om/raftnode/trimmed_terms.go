@@ -52,6 +52,11 @@ func (n *Node) trimmedTerms() (spans termSpans) {
 
 // recordTerms adds the terms of the committed entries from first to last, which are still in the log.
 func (n *Node) recordTerms(first, last uint64) error {
+	var entry raft.Log
+	applied, term := n.fsm.position()
+	if applied < last || n.logs.GetLog(applied, &entry) != nil || entry.Term != term {
+		return nil // a snapshot is replacing this log, whose end may not be committed
+	}
 	spans := n.trimmedTerms()
 	for first <= last {
 		next, err := n.spanFrom(first, last)

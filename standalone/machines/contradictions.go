@@ -63,6 +63,22 @@ func checkMasterKeys(own Greeting, answers []answer) error {
 	return nil
 }
 
+func hasOutvotedCredentials(own Greeting, answers []answer) bool {
+	agreeing, differing := 1, 0
+	for _, a := range answers {
+		switch {
+		case a.err != nil || a.Role == nil || a.Cluster != own.Cluster:
+		case a.Credentials != own.Credentials:
+			differing++
+		case a.Serving:
+			return false
+		default:
+			agreeing++
+		}
+	}
+	return differing >= agreeing
+}
+
 // checkHTTPS returns an error if this machine has no certificate, although at least half of the running members have
 // one. So a rolling restart can turn HTTPS on, but a reinstalled machine does not fall back to plain HTTP.
 func checkHTTPS(own Greeting, answers []answer) error {

@@ -147,6 +147,16 @@ func TestEmptyMachineTakesTheKeysThatServe(t *testing.T) {
 	}
 }
 
+func TestTwoMachinesDoNotReviveAPassword(t *testing.T) {
+	own, companion := answerOf("a abcd member=1 password=old").Greeting, answerOf("b abcd member=1 password=old")
+	for _, companion.Serving = range []bool{false, true} {
+		others := []answer{companion, answerOf("c abcd member=1"), answerOf("d abcd member=1")}
+		if hasOutvotedCredentials(own, others) == companion.Serving {
+			t.Errorf("a wrong verdict beside a machine with Serving=%t", companion.Serving)
+		}
+	}
+}
+
 func TestTwoStoresAreToldApart(t *testing.T) {
 	got := contradiction(answerOf("a abc data=1").Greeting, answerOf("b abc member=2"))
 	if !strings.Contains(got, "the first belongs to a single server, and the second to a cluster that began on a") {

@@ -123,12 +123,11 @@ func (g *Greeter) CheckMayServe(ctx context.Context) error {
 	return err
 }
 
-// IsAloneWithCredentials reports whether other members answer, and none has the root credentials of this machine.
-func (g *Greeter) IsAloneWithCredentials(ctx context.Context) bool {
+// HasOutvotedCredentials reports whether at least half of the running members have other root credentials than this
+// machine, and no member serves S3 with those of this machine.
+func (g *Greeter) HasOutvotedCredentials(ctx context.Context) bool {
 	own := *g.own.Load()
-	members := slices.DeleteFunc(g.askAll(ctx, own), func(a answer) bool { return a.err != nil || a.Role == nil })
-	agrees := func(a answer) bool { return a.Credentials == own.Credentials }
-	return len(members) > 0 && !slices.ContainsFunc(members, agrees)
+	return hasOutvotedCredentials(own, g.askAll(ctx, own))
 }
 
 // SetFinishing changes that field of this machine's greeting.
