@@ -53,15 +53,14 @@ func (f *oneFolder) updateKeyCopies(inUse *sse.Keyring) {
 	}
 }
 
-// updateKeyCopy leaves no copy of a key that the operator has moved elsewhere, with or without a symbolic link.
+// updateKeyCopy leaves no copy of a key that the operator has moved elsewhere.
 //
-// A store also starts with a wrong master key, so master keys that the file has lost are set aside. om refuses a wrong
-// secret key, and no data depends on the admin key.
+// Only master keys need more care: om refuses a wrong secret key, and no data depends on the admin key.
 func (f *oneFolder) updateKeyCopy(path, spare string, inUse *sse.Keyring) error {
-	if info, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || (err == nil && !info.Mode().IsRegular()) {
-		if filepath.Base(path) == disks.SSEKey && !includesKeysOf(inUse, spare) {
-			return nil
-		}
+	if filepath.Base(path) == disks.SSEKey {
+		return f.updateMasterKeyCopy(path, inUse)
+	}
+	if isMovedAway(path) {
 		return os.RemoveAll(spare)
 	}
 	content, err := keyfile.Read(path)
@@ -69,26 +68,27 @@ func (f *oneFolder) updateKeyCopy(path, spare string, inUse *sse.Keyring) error 
 	if err != nil || bytes.Equal(old, content) {
 		return err
 	}
-	if filepath.Base(path) == disks.SSEKey && !keyfile.Keeps(content, old) {
-		if err := f.setAside(path, keyfile.Dropped(content, old)); err != nil {
-			return err
-		}
-	}
 	return atomicfile.ReplaceFile(spare, content, atomicfile.Sync)
 }
 
-// includesKeysOf reports whether the master keys in use make a file with master keys dispensable.
-func includesKeysOf(inUse *sse.Keyring, path string) bool {
-	keys, err := sse.ReadKeyring(path)
-	return err != nil || inUse.Includes(keys)
-}
-
-// setAside saves the lines that a key file has lost, under a name that other lines do not get.
-func (f *oneFolder) setAside(path string, lines []byte) error {
-	saved := keyfile.RemovedName(path, lines)
-	if _, err := atomicfile.CreateFile(saved, lines); err != nil {
+func (f *oneFolder) updateMasterKeyCopy(path string, inUse *sse.Keyring) error {
+	folder, err := os.OpenRoot(f.c.DataDir())
+	if err != nil {
 		return err
 	}
-	f.c.opts.Log.Warn().Str("file", saved).Msg(disks.SavedRemovedKeys)
-	return nil
+	defer folder.Close()
+	if isMovedAway(path) {
+		return disks.DropMasterKeyCopy(folder, inUse)
+	}
+	content, err := keyfile.Read(path)
+	if err != nil {
+		return err
+	}
+	return disks.CopyMasterKeys(folder, content, f.c.opts.Log)
+}
+
+// isMovedAway reports whether a key file is gone, or has been replaced by a symbolic link or a pipe.
+func isMovedAway(path string) bool {
+	info, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist) || (err == nil && !info.Mode().IsRegular())
 }

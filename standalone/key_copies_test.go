@@ -68,6 +68,29 @@ func TestOverwrittenMasterKeyIsNotLost(t *testing.T) {
 	}
 }
 
+func TestUnreadableCopyOfAMasterKeyIsKept(t *testing.T) {
+	for name, spoil := range map[string]func(path string) error{
+		"wrong mode": func(path string) error { return os.Chmod(path, 0o644) },
+		"read error": func(path string) error { // the server follows no link that leaves its folder
+			outside := filepath.Join(t.TempDir(), "key")
+			return errors.Join(os.Rename(path, outside), os.Symlink(outside, path))
+		},
+	} {
+		dir := t.TempDir()
+		file, old := filepath.Join(dir, "sse.key"), sse.NewKeyFile()
+		startWith := func(keys []byte) error {
+			return errors.Join(os.WriteFile(file, keys, 0o600), start(t, Options{DataDir: dir}).Close())
+		}
+		if err := errors.Join(startWith(old), spoil(file+".copy"), startWith(sse.NewKeyFile())); err != nil {
+			t.Fatal(err)
+		}
+		files, _ := filepath.Glob(file + ".removed-*")
+		if saved, err := os.ReadFile(strings.Join(files, " ")); !bytes.Equal(saved, old) {
+			t.Errorf("%s: the old key is not in %v: %v", name, files, err)
+		}
+	}
+}
+
 func TestLastCopyOfAMasterKeyStays(t *testing.T) {
 	dir := t.TempDir()
 	other := set(t, map[string]string{"ozone.s3g.sse.keys": "k1:" + base64.StdEncoding.EncodeToString(make([]byte, 32))})

@@ -46,18 +46,15 @@ func (c *Cluster) checkSSEKey(has func(name string) bool) error {
 	if !has(disks.SSEKeyNeeded) || c.sseKeyConfigured() || has(disks.SSEKey) {
 		return nil
 	}
-	var from string
 	var notes []string
 	for _, dir := range c.Folders() {
-		if _, err := os.Stat(filepath.Join(dir, disks.KeyCopy(disks.SSEKey))); err == nil {
-			from = " from " + disks.KeyCopy(disks.SSEKey)
-		}
 		notes = append(notes, filepath.Join(dir, disks.SSEKeyNeeded))
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s is missing, and encrypted objects cannot be read without it. "+
-		"Put it back%s, or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
+		"Put it back (from %s, if the folder has that file), "+
+		"or give the key as before (ozone.s3g.sse.key.file, MINIO_KMS_SECRET_KEY). "+
 		"If it is lost for good or nothing is encrypted, delete %s to get a new key",
-		filepath.Join(c.Folders()[0], disks.SSEKey), from, strings.Join(notes, " "))
+		filepath.Join(c.Folders()[0], disks.SSEKey), disks.KeyCopy(disks.SSEKey), strings.Join(notes, " "))
 }
 
 // checkConfiguredSSEKeys returns an error if the configured keys would hide a key that the store has in its folders.

@@ -8,11 +8,12 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g/backup"
 )
 
 const (
 	// finishWait is how long a stopping machine goes on serving other stopping machines.
-	finishWait = 15 * time.Second
+	finishWait = backup.ShutdownTimeout
 	// stopCheckInterval is how long an answer of mayStop is reused. Anybody may ask, and om tests all disks to answer.
 	stopCheckInterval = time.Second
 	stopCheckTimeout  = 15 * time.Second

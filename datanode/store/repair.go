@@ -61,7 +61,10 @@ func (s *Set) repairInPlace(ctx context.Context, old *container,
 		return nil, err
 	}
 	r := &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantine()}
-	r.mayLackRows = old.recoverRows(ctx) != nil
+	if err := old.recoverRows(ctx); err != nil {
+		s.opt.Log.Warn().Err(err).Uint64("container", old.id).Msg("repairing a log that could not be read again")
+		r.mayLackRows = true
+	}
 	return r, nil
 }
 

@@ -150,6 +150,25 @@ func TestFinalRestorePointHasTheLastUpload(t *testing.T) {
 	})
 }
 
+// A new leader gives nobody the lease on the backup for one period.
+func TestStopRightAfterAStartMakesARestorePoint(t *testing.T) {
+	testenv.Slow(t)
+	withEachLayout(t, func(a *assembly) {
+		v := newVault(a.t, false)
+		a.backup = v.config()
+		a.switchAllOn()
+		a.ok(a.root, "PUT /bucket", "")
+		a.awaitBackup(3 * time.Minute)
+		a.stopAll()
+		a.switchAllOn()
+		a.ok(a.root, "PUT /bucket/last", "x")
+		a.stopAll()
+		if _, isThere := v.tryPoint(v.points())["last"]; !isThere {
+			a.violation("the final restore point lacks the last upload")
+		}
+	})
+}
+
 // The second failure within a minute makes the server build the tables anew, on another disk.
 func TestKilledOMIsReplaced(t *testing.T) {
 	withMachines(t, []int{4}, func(a *assembly) {

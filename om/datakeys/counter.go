@@ -34,8 +34,8 @@ type Count struct {
 	basis string // see basisOf
 }
 
-// Counter keeps a leader's Count. A count reads the rows of all objects, so it runs only on request, and while
-// isChanging is true. The zero value is ready.
+// Counter keeps a leader's Count. A count reads the rows of all objects, so it runs only on request, when the
+// keys of the gateways have changed, and while isChanging is true. The zero value is ready.
 type Counter struct {
 	mu        sync.Mutex
 	last      Count

@@ -105,10 +105,10 @@ func (s *Set) furnish(d *Disk) error {
 			}
 		}
 	}
-	if err := s.copyMasterKeys(d); !isFull(err) { // the old copy stays until a start finds room
+	if err := CopyMasterKeys(d.root, s.keys[SSEKey], s.o.Log); !isFull(err) {
 		return err
 	}
-	return nil
+	return nil // the old copy stays until a start finds room
 }
 
 // dropKeyCopies is an operation that deletes the copies that a store with one folder had of its key files. A copy stays

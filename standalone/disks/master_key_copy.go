@@ -8,32 +8,61 @@ package disks
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
+	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
-// SavedRemovedKeys is the message for the log after master keys were set aside.
-const SavedRemovedKeys = "saved the keys that were removed from " + SSEKey +
-	`; delete the file if "ozone admin check" passes, and otherwise append its lines to ` + SSEKey
-
-// copyMasterKeys is an operation that brings the copy on a disk up to date. A damaged copy is replaced.
-func (s *Set) copyMasterKeys(d *Disk) error {
-	old, _ := d.root.ReadFile(KeyCopy(SSEKey))
-	inUse := s.keys[SSEKey]
-	if _, err := sse.ParseKeyring(inUse); err != nil || bytes.Equal(old, inUse) {
+// CopyMasterKeys makes the copy in a folder equal to inUse, the content of the key file. Keys that only the old copy
+// has are saved first. An unreadable copy may have such keys too, and is renamed.
+func CopyMasterKeys(folder *os.Root, inUse []byte, log zerolog.Logger) error {
+	if _, err := sse.ParseKeyring(inUse); err != nil {
 		return nil // the keys are configured, or the gateway will refuse the file
 	}
-	_, damage := sse.ParseKeyring(old)
-	if dropped := keyfile.Dropped(inUse, old); damage == nil && len(dropped) > 0 {
-		saved := keyfile.RemovedName(SSEKey, dropped)
-		if err := replaceFile(d.root, saved, dropped); err != nil {
+	old, err := folder.ReadFile(KeyCopy(SSEKey))
+	dropped := keyfile.Dropped(inUse, old)
+	switch {
+	case bytes.Equal(old, inUse) && !isPublic(folder, KeyCopy(SSEKey)):
+		return nil
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		saved := fmt.Sprintf("%s.removed-unreadable-%d", SSEKey, time.Now().UnixNano())
+		if err := folder.Rename(KeyCopy(SSEKey), saved); err != nil {
 			return err
 		}
-		s.o.Log.Warn().Str("file", filepath.Join(d.Path, saved)).Msg(SavedRemovedKeys)
+		log.Warn().Err(err).Str("file", filepath.Join(folder.Name(), saved)).
+			Msg(`renamed an unreadable copy of the master keys; delete the file if "ozone admin check" passes`)
+	case len(bytes.Trim(dropped, "\x00")) > 0: // a zeroed sector has no key
+		saved := keyfile.RemovedName(SSEKey, dropped)
+		if err := replaceFile(folder, saved, dropped); err != nil {
+			return err
+		}
+		log.Warn().Str("file", filepath.Join(folder.Name(), saved)).Msg("saved the keys that were removed from " +
+			SSEKey + `; delete the file if "ozone admin check" passes, and otherwise append its lines to ` + SSEKey)
 	}
-	return replaceFile(d.root, KeyCopy(SSEKey), inUse)
+	return replaceFile(folder, KeyCopy(SSEKey), inUse)
+}
+
+// isPublic reports whether every user of the machine has access to a file.
+func isPublic(folder *os.Root, name string) bool {
+	info, err := folder.Stat(name)
+	return err == nil && info.Mode()&0o007 != 0
+}
+
+// DropMasterKeyCopy deletes the copy in a folder if all its keys are known to be among the configured keys.
+func DropMasterKeyCopy(folder *os.Root, configured *sse.Keyring) error {
+	text, _ := folder.ReadFile(KeyCopy(SSEKey))
+	if copied, err := sse.ParseKeyring(text); err != nil || !configured.Includes(copied) {
+		return nil
+	}
+	return folder.Remove(KeyCopy(SSEKey))
 }
 
 // DropMasterKeyCopies deletes the copies of master keys that an operator has moved from the disks to the settings.
@@ -41,11 +70,5 @@ func (s *Set) DropMasterKeyCopies(ctx context.Context, configured *sse.Keyring) 
 	if _, isOnDisks := s.keys[SSEKey]; isOnDisks || configured == nil {
 		return nil
 	}
-	return onAll(ctx, s.o.patience, s.InUse(), func(d *Disk) error {
-		text, _ := d.root.ReadFile(KeyCopy(SSEKey))
-		if copied, err := sse.ParseKeyring(text); err != nil || !configured.Includes(copied) {
-			return nil
-		}
-		return d.root.Remove(KeyCopy(SSEKey))
-	})
+	return onAll(ctx, s.o.patience, s.InUse(), func(d *Disk) error { return DropMasterKeyCopy(d.root, configured) })
 }
