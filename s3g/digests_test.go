@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -51,7 +52,10 @@ func TestEveryDigestOfEveryWriteIsCompared(t *testing.T) {
 	for algorithm, size := range map[string]int{"CRC32": 4, "CRC64NVME": 8, "SHA256": 32, "SHA512": 64, "MD5": 16} {
 		upload, doc := uploadParts(t, bucket+"/"+algorithm, algorithm, map[int]string{1: "abc"})
 		wrong := base64.StdEncoding.EncodeToString(make([]byte, size))
-		expect(t, "POST", upload, doc, 400, "BadDigest", "X-Amz-Checksum-"+algorithm, wrong)
+		_, answer := expect(t, "POST", upload, doc, 400, "BadDigest", "X-Amz-Checksum-"+algorithm, wrong)
+		if !strings.Contains(answer, "The "+algorithm+" you specified") {
+			t.Errorf("the error does not name %s: %s", algorithm, answer)
+		}
 		expect(t, "POST", upload, doc, 200, "")
 	}
 }

@@ -123,6 +123,9 @@ func TestLockedSnapshot(t *testing.T) {
 	if all, err := c.MeasureSnapshots(ctx, ref); err != nil || all[0].ExclusiveBytes != 0 || all[1].ExclusiveBytes != 2 {
 		t.Errorf("what each snapshot alone keeps: %+v, %v", all, err)
 	}
+	if c.LockSnapshot(ctx, ref, "locked", client.LatestTime().Add(time.Second)) == nil {
+		t.Fatal("a lock was accepted whose end cannot be stored")
+	}
 	if err := c.LockSnapshot(ctx, ref, "locked", time.Now().Add(2*time.Hour)); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package s3g_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -192,5 +193,43 @@ func TestLockHeaders(t *testing.T) {
 	script(t, url, []step{
 		{do: "POST /bucket/mp?uploadId=" + id, body: completeDoc(etag), status: 200},
 		{do: "HEAD /bucket/mp", status: 200, wantHeader: protected},
+	})
+}
+
+// A retention that cannot be stored is refused, unless it comes from another store.
+func TestLatestRetention(t *testing.T) {
+	_, url := serve(t, nil)
+	const latest, later, far = "2262-04-11T23:47:16", "2262-04-11T23:47:17Z", "9999-12-31T00:00:00Z"
+	lock := func(do, until string, status int, header ...string) step {
+		s := step{do: do, status: status}
+		if strings.HasSuffix(do, "?retention") {
+			s.body = "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>" + until + "</RetainUntilDate></Retention>"
+		} else {
+			header = append(header, "X-Amz-Object-Lock-Mode", "COMPLIANCE",
+				"X-Amz-Object-Lock-Retain-Until-Date", until)
+		}
+		if status == 400 {
+			s.has = append(code("InvalidArgument"), "must not be after "+latest)
+		}
+		s.header = append(header, "Content-MD5", digestOf(s.body))
+		return s
+	}
+	kept := step{do: "GET /bucket/k?retention", status: 200, has: []string{latest}}
+	fresh := step{do: "PUT /bucket/k", status: 200}
+	source := []string{"X-Amz-Copy-Source", "bucket/k"}
+	script(t, url, []step{
+		{do: "PUT /bucket", header: locked, status: 200},
+		fresh,
+		lock("PUT /bucket/k", later, 400),
+		lock("PUT /bucket/copy", far, 400, source...),
+		lock("POST /bucket/k?uploads", far, 400),
+		lock("PUT /bucket/k?retention", far, 400),
+		{do: "GET /bucket/k?retention", status: 404},
+		lock("PUT /bucket/k?retention", latest+"Z", 200), kept,
+
+		lock("POST /bucket/k?uploads", far, 200, replicaOf("")...),
+		fresh, lock("PUT /bucket/k?retention", far, 200, replicaOf("")...), kept,
+		fresh, lock("PUT /bucket/k", far, 200, replicaOf("", source...)...), kept,
+		fresh, lock("PUT /bucket/k", far, 200, replicaOf("")...), kept,
 	})
 }

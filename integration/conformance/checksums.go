@@ -125,6 +125,8 @@ func laterChecksums(b *book, alg algorithm) {
 		path := c.object("hello")
 		a := c.ok("PUT", path+"2", "", "X-Amz-Copy-Source", path, "X-Amz-Checksum-Algorithm", alg.name)
 		c.has(a, "<Checksum"+alg.name+">"+alg.hello+"<")
+		u := c.start(path+"3", "X-Amz-Checksum-Algorithm", alg.name)
+		c.has(c.ok("PUT", u.query("partNumber=1&"), "", copySource, path), "<Checksum"+alg.name+">"+alg.hello+"<")
 	})
 	b.add("attributes", func(c *Client) {
 		path := c.object("hello", alg.header, alg.hello)
@@ -186,7 +188,7 @@ func defaultChecksums(b *book) {
 		u := c.start(path + "2")
 		long := filled(minPart, 'a')
 		u.part(1, long)
-		c.ok("PUT", u.query("partNumber=2&"), "", "X-Amz-Copy-Source", path)
+		c.hasNot(c.ok("PUT", u.query("partNumber=2&"), "", "X-Amz-Copy-Source", path), "<Checksum")
 		c.ok("POST", u.query(""), completeDoc(1, quotedMD5(long), 2, quotedMD5("hello")))
 		whole := c.ok("PUT", path+"3", long+"hello").Header.Get("X-Amz-Checksum-Crc64nvme")
 		c.header(c.ok("HEAD", u.path, "", "X-Amz-Checksum-Mode", "ENABLED"), "X-Amz-Checksum-Crc64nvme", whole)

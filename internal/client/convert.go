@@ -28,12 +28,15 @@ func fromNS(ns int64) time.Time {
 	return time.Unix(0, ns).UTC()
 }
 
+// LatestTime returns the latest time that the metadata can hold, which is on 11 April 2262.
+func LatestTime() time.Time { return fromNS(math.MaxInt64) }
+
 // toNS returns t in nanoseconds, as in requests. 0 means no time there, so the start of 1970 becomes 1.
 func toNS(t time.Time) int64 {
 	switch {
 	case t.IsZero():
 		return 0
-	case t.After(time.Unix(0, math.MaxInt64)): // a retention until 2300
+	case t.After(LatestTime()):
 		return math.MaxInt64
 	case t.Before(time.Unix(0, math.MinInt64)):
 		return math.MinInt64

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -58,6 +59,9 @@ func (c *Client) ExpireSnapshot(ctx context.Context, ref BucketRef, name string)
 // LockSnapshot keeps everybody from deleting, renaming and purging a snapshot until a time. A lock can only be
 // extended. The snapshot no longer expires, and the schedule no longer deletes it.
 func (c *Client) LockSnapshot(ctx context.Context, ref BucketRef, name string, until time.Time) error {
+	if until.After(LatestTime()) {
+		return ozerr.New(ozerr.InvalidArgument, "a lock must end by %s", LatestTime().Format(time.RFC3339))
+	}
 	op := &ompb.LockSnapshot{Ref: bucketRefTo(ref), Name: name, UntilNs: toNS(until)}
 	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err

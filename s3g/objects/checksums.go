@@ -106,10 +106,13 @@ func addComposite(o *client.CompleteOptions, up *client.Upload, parts []client.P
 	o.Computed = &client.Checksum{Algorithm: up.ChecksumAlgorithm, Type: request.Composite,
 		Value: payload.Composite(up.ChecksumAlgorithm, sums)}
 	if o.Checksums == nil && len(expected) > 0 && withoutCount(expected[0].Value) != withoutCount(o.Computed.Value) {
-		return s3err.BadDigest.Withf("The %s you specified did not match the calculated checksum.",
-			up.ChecksumAlgorithm)
+		return wrongChecksum(up.ChecksumAlgorithm)
 	}
 	return nil
+}
+
+func wrongChecksum(algorithm string) error {
+	return s3err.BadDigest.Withf("The %s you specified did not match the calculated checksum.", algorithm)
 }
 
 // withoutCount removes the number of parts from a composite checksum. base64 has no dash.

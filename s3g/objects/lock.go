@@ -48,6 +48,9 @@ func (s *Service) GetObjectRetention(w http.ResponseWriter, r *request.Request, 
 // PutObjectRetention handles PUT ?retention. An empty document removes the retention. om decides
 // whether the existing one may be shortened.
 func (s *Service) PutObjectRetention(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+	if err := request.FitRetention(r, "RetainUntilDate", on.Gives.Lock.Retention); err != nil {
+		return err
+	}
 	on.Gives.Lock.BypassGovernance = s.Access.MayBypass(r, on, r.KeyRef())
 	return s.SetLock(w, r, on)
 }

@@ -87,7 +87,9 @@ func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Requ
 		}
 	}
 	obj, err := s.Store.CompleteUpload(r.Context(), r.UploadRef(on), parts, o)
-	if err != nil {
+	if errors.Is(err, ozerr.BadDigest) && len(o.Checksums) > 0 {
+		return wrongChecksum(o.Checksums[0].Algorithm)
+	} else if err != nil {
 		return err
 	}
 	doc := &s3xml.CompleteMultipartUploadResult{

@@ -91,6 +91,7 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	if err != nil {
 		return err
 	}
+	namesChecksum := up.ChecksumAlgorithm != ""
 	up = withDefaultChecksum(up)
 	encrypter, err := s.Encryption.PartEncrypter(r, &up)
 	if err != nil {
@@ -127,8 +128,10 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	request.SetEncryptionHeaders(w.Header(), up.Encryption)
 	setSourceVersionHeader(w.Header(), &src)
 	doc := &s3xml.CopyPartResult{LastModified: copied.Modified, ETag: request.Quote(copied.ETag)}
-	setXMLChecksums(&doc.Checksums, copied.Checksums)
-	doc.ChecksumType = ""
+	if namesChecksum { // AWS does not show the default checksum here
+		setXMLChecksums(&doc.Checksums, copied.Checksums)
+		doc.ChecksumType = ""
+	}
 	return request.WriteXML(w, doc)
 }
 

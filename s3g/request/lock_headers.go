@@ -43,6 +43,9 @@ func HeaderLock(r *Request, p *client.Protection) error {
 		if p.Retention, err = headerRetention(mode, until, r.Start); err != nil {
 			return err
 		}
+		if err := FitRetention(r, strings.ToLower(LockUntilHeader), p.Retention); err != nil {
+			return err
+		}
 	}
 	switch v := r.Header.Get(LegalHoldHeader); v {
 	case "", HoldOff:
@@ -72,6 +75,21 @@ func headerRetention(mode, until string, now time.Time) (*client.Retention, erro
 			"The retain until date must be in the future!")
 	}
 	return &client.Retention{Mode: mode, Until: t}, nil
+}
+
+// FitRetention refuses a retention that ends later than the metadata can hold, and names the argument. That of a
+// version from another store is shortened instead, because a refusal would leave the version without a copy or a lock.
+func FitRetention(r *Request, argument string, retention *client.Retention) error {
+	latest := client.LatestTime()
+	if !retention.Until.After(latest) {
+		return nil
+	}
+	if !r.Imports {
+		return s3err.Argument(argument, retention.Until.UTC().Format(LockTime),
+			"The retain until date must not be after "+latest.Format(time.RFC3339)+".")
+	}
+	retention.Until = latest
+	return nil
 }
 
 // LegalHold returns the state of the legal hold of o, "" if it has never had one.

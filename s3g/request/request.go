@@ -54,6 +54,9 @@ type Request struct {
 	Op     string // the name of the operation; "" if there is none
 	Action string // the permission that it needs
 
+	// Imports means that it copies a version, or a change of it, from another store.
+	Imports bool
+
 	// Who sends it.
 	Auth   sigv4.Auth
 	Caller *iam.Caller // whose signature was verified; nil for anonymous callers and in open mode

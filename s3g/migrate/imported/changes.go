@@ -21,6 +21,7 @@ func (s Handlers) ChangesInPlace(h request.Handler) request.Handler {
 		if err != nil || !IsImport(r.Header) || !same {
 			return h(w, r, on)
 		}
+		r.Imports = true
 		return s.changeImported(w, r, on, src)
 	}
 }

@@ -52,6 +52,7 @@ func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handle
 			if from, err = readOriginal(r); err != nil {
 				return err
 			}
+			r.Imports = true
 			r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 		}
 		if from.keeps, err = s.mustKeep(r, on, from.version); err != nil {

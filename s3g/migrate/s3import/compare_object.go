@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	s3request "github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
@@ -201,6 +202,9 @@ func (o *objectImport) changeable(ctx context.Context, want, have version) (name
 	add := func(name string, fix func() error) { names, fixes = append(names, name), append(fixes, fix) }
 	if want.Held() != have.Held() {
 		add("legal hold", func() error { return o.to.SetLegalHold(ctx, have, cmp.Or(want.LegalHold, "OFF")) })
+	}
+	if latest := client.LatestTime(); want.Retention.Until.After(latest) {
+		want.Retention.Until = latest // as the gateway has stored it
 	}
 	now := time.Now()
 	if a, b := want.Retention.At(now), have.Retention.At(now); a.Mode != b.Mode ||

@@ -712,6 +712,27 @@ func TestNoDefaultRetention(t *testing.T) {
 	}
 }
 
+// A retention that ends later than the store can hold does not stop an import, and is no difference for the next one.
+func TestDistantRetention(t *testing.T) {
+	s, ctx := newStores(t), t.Context()
+	if err := s.from.MakeBucket(ctx, "bkt", minio.MakeBucketOptions{ObjectLocking: true}); err != nil {
+		t.Fatal(err)
+	}
+	put(t, s.from, "bkt", "k", "x", minio.PutObjectOptions{})
+	s.options.From.URL = proxy(t, s.options.From.URL, func(w http.ResponseWriter, _ *http.Request) bool {
+		w.Header().Set("X-Amz-Object-Lock-Mode", "COMPLIANCE")
+		w.Header().Set("X-Amz-Object-Lock-Retain-Until-Date", "9999-12-31T00:00:00Z")
+		return false
+	})
+	s.must()
+	if _, until, err := s.to.GetObjectRetention(ctx, "bkt", "k", ""); err != nil || until.Year() != 2262 {
+		t.Errorf("the copy is locked until %v: %v", until, err)
+	}
+	if p := s.must(); p.Updated.Load() != 0 {
+		t.Error("the second import has changed the copy")
+	}
+}
+
 // An encrypted object is never copied as plain text.
 func TestEncryptionIsKept(t *testing.T) {
 	s := newStores(t)
