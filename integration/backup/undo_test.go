@@ -44,6 +44,7 @@ func TestUndoWithAWSCLI(t *testing.T) {
 	past := "s3://photos/.snapshot/" + before + "/holiday/"
 	m.Says(aws+"ls "+past, "beach.jpg", "film.mp4")
 	m.Says(aws + "sync " + past + " s3://photos/copied")
+	m.Says("s3 getsecret -u mallory")
 	m.Says("sh bucket undo /s3v/photos --by mallory --at "+before, "Nothing to undo")
 	m.Says("sh bucket undo /s3v/photos --dry-run --at "+before, "carol  holiday/beach.jpg", "Would restore 2 keys")
 	m.Says("sh bucket undo /s3v/photos --by carol --at "+before, "Restored 2 keys (9.0 MiB): 2 deleted")

@@ -44,7 +44,8 @@ type ReleaseOptions struct {
 	AccessKey string
 	User      string // in place of AccessKey; without either, the versions are only counted, by access key
 	Since     time.Time
-	DeletedID uint64 // the id of the bucket, if it is deleted
+	Until     time.Time // changes from then on stay; zero: no end
+	DeletedID uint64    // the id of the bucket, if it is deleted
 	DryRun    bool
 }
 
@@ -56,7 +57,7 @@ func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptio
 	for more := true; more; more = len(sum.Next) > 0 {
 		resp, err := c.submit(ctx, ompb.New(&ompb.ReleaseLocks{
 			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, AccessKey: o.AccessKey, User: o.User,
-			SinceNs: toNS(o.Since), DryRun: o.DryRun, From: sum.Next,
+			SinceNs: toNS(o.Since), UntilNs: toNS(o.Until), DryRun: o.DryRun, From: sum.Next,
 		}))
 		if err != nil {
 			return sum, err

@@ -91,6 +91,19 @@ func (c *Client) FindPlace(ctx context.Context, ref BucketRef, o UndoOptions) (P
 	return Place{Exists: place.GetExists(), BeforeLastLoss: Moment{Index: place.GetBeforeLastLoss()}}, err
 }
 
+// HasChangesBy reports whether a bucket or its history has an object that a named user has written or removed.
+// deletedID is the id of the bucket if it is deleted. A negative answer reads all versions.
+func (c *Client) HasChangesBy(ctx context.Context, ref BucketRef, deletedID uint64, user string) (bool, error) {
+	for from := []byte(nil); ; {
+		resp, err := c.submit(ctx, ompb.New(&ompb.FindUndoPlace{
+			Ref: bucketRefTo(ref), DeletedId: deletedID, By: user, FindUser: true, From: from,
+		}))
+		if from = resp.GetUndoPlace().GetNext(); err != nil || len(from) == 0 {
+			return resp.GetUndoPlace().GetExists(), err
+		}
+	}
+}
+
 // UndoOptions select what an undo brings back: the objects that were deleted or overwritten after At.
 type UndoOptions struct {
 	At            Moment

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/undoplan"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -10,6 +12,9 @@ func (c *call) findUndoPlace(r *ompb.FindUndoPlace) (*ompb.Response, error) {
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "")
 	if err != nil {
 		return nil, err
+	}
+	if r.FindUser {
+		return &ompb.Response{Result: &ompb.Response_UndoPlace{UndoPlace: c.findChangeBy(b.Id, r.By, r.From)}}, nil
 	}
 	versions := c.walkVersions(b, r.Prefix)
 	defer versions.close()
@@ -39,4 +44,39 @@ func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
 		key.Removed = append(key.Removed, undoplan.Position{Index: end.index, Ordinal: end.ordinal})
 	}
 	return key
+}
+
+// findChangeBy searches a page of a bucket's removals and versions for a change by a user. A page stays within one
+// table. from is the number of that table, and the row with which the page begins.
+func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoPlace {
+	prefix, tables := table.U64(bucket), []table.KeyTable{table.Past, table.Keys, table.Versions}
+	if len(from) == 0 {
+		from = append([]byte{0}, prefix...)
+	}
+	open := table.Removals.Iter
+	matches := func(row []byte) bool { return table.Removals.Get(c.tx, row).GetUser() == user }
+	if from[0] > 0 {
+		versions := tables[min(int(from[0]), len(tables))-1]
+		open, matches = versions.Iter, func(row []byte) bool { return hasWritten(user, versions.Get(c.tx, row)) }
+	}
+	it := open(c.tx, prefix)
+	defer it.Close()
+	examined := 0
+	for ok := it.Seek(from[1:]); ok; ok = it.Next() {
+		if examined++; examined > maxExamined {
+			return &ompb.UndoPlace{Next: slices.Concat(from[:1], it.Key())}
+		} else if matches(it.Key()) {
+			return &ompb.UndoPlace{Exists: true}
+		}
+	}
+	if int(from[0]) < len(tables) {
+		return &ompb.UndoPlace{Next: append([]byte{from[0] + 1}, prefix...)}
+	}
+	return &ompb.UndoPlace{}
+}
+
+// hasWritten reports whether a user has added v, made it current or appended to it. v may be nil.
+func hasWritten(user string, v *ompb.KeyInfo) bool {
+	appended := func(p *ompb.Part) bool { return p.Before.GetUser() == user }
+	return v != nil && (v.Author() == user || v.MadeCurrentBy() == user || slices.ContainsFunc(v.Parts, appended))
 }

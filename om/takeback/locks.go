@@ -82,7 +82,7 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 // age of that change is unknown.
 func (r *release) isRecent(by *ompb.Author) bool {
 	ofTheLastDay := r.now.Add(-state.Guarded).UnixNano() <= by.TimeNs && by.TimeNs <= r.now.UnixNano()
-	return ofTheLastDay && by.DateNs >= r.request.SinceNs
+	return ofTheLastDay && by.DateNs >= r.request.SinceNs && (r.request.UntilNs == 0 || by.DateNs < r.request.UntilNs)
 }
 
 func (r *release) onlyCounts() bool { return r.request.AccessKey == "" && r.request.User == "" }

@@ -15,7 +15,7 @@ func (p *planner) warn(kind undowarning.Kind) { p.warnings = append(p.warnings, 
 func (p *planner) addWarnings(current *ompb.UndoStep) {
 	switch {
 	case p.By == "":
-	case p.DeletedID == 0 && p.wasChangedSince():
+	case p.DeletedID == 0 && p.wasChangedSince(p.At):
 		p.warn(undowarning.ChangedSince)
 	case p.isShared():
 		p.warn(undowarning.Shared)
@@ -78,25 +78,35 @@ func (p *planner) wasLastChangedByOther() bool {
 	return false
 }
 
-// wasChangedSince reports whether the first object that Undo.By has removed stays away, because another user has
-// changed the key later in the period. If the key's latest undo has brought the object
-// back, or the one from Undo.At, then later changes are ordinary work.
-func (p *planner) wasChangedSince() bool {
+// wasChangedSince reports whether the first object that Undo.By has removed after a raft index stays away, because
+// another user has changed the key later in the period. If the key's latest undo has brought the object back, or the
+// one from Undo.At, then later changes are ordinary work. If an earlier undo has done so, the next removal decides.
+func (p *planner) wasChangedSince(after uint64) bool {
 	var first event
-	var restored *ompb.KeyInfo // by the latest undo
-	var restoredAt uint64
+	var undos []event // the latest first
 	for e := range p.events {
-		if p.isSelectedRemoval(e) {
+		if p.isSelectedRemoval(e) && e.index > after {
 			first = e
-		} else if e.kind == written && e.byUndo && restored == nil {
-			restored, restoredAt = e.period.Version, e.index
+		} else if e.kind == written && e.byUndo {
+			undos = append(undos, e)
 		}
 	}
 	if first.index == 0 || (p.hasChanged() && p.firstChange <= first.index) {
 		return false
 	}
-	isWanted := restored.SameObject(first.period.Version) || restored.SameObject(p.periodAt(p.At).Version)
-	return !isWanted || restoredAt < first.index
+	oldest := uint64(present) // when the oldest object that later undos have restored was written
+	for i, e := range undos {
+		if e.index < first.index {
+			break
+		}
+		v := e.period.Version
+		if v.SameObject(first.period.Version) || v.SameObject(p.periodAt(p.At).Version) {
+			wasTakenBack := oldest < e.index
+			return wasTakenBack || (i > 0 && p.wasChangedSince(e.index))
+		}
+		oldest = min(oldest, v.WrittenIndex)
+	}
+	return true
 }
 
 // isSelectedRemoval reports whether an event is a deletion or overwrite that the undo for Undo.By is meant to revert.

@@ -10,14 +10,12 @@
 package dnpb
 
 import (
+	commonpb "github.com/mini-ozone/mini-ozone/proto/commonpb"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-
-	commonpb "github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
 const (

@@ -10,16 +10,14 @@
 package ompb
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
+	commonpb "github.com/mini-ozone/mini-ozone/proto/commonpb"
+	dnpb "github.com/mini-ozone/mini-ozone/proto/dnpb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
-
-	commonpb "github.com/mini-ozone/mini-ozone/proto/commonpb"
-	dnpb "github.com/mini-ozone/mini-ozone/proto/dnpb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -17727,7 +17725,9 @@ type FindUndoPlace struct {
 	DeletedId     uint64                 `protobuf:"varint,2,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // in place of ref: the id of a deleted bucket
 	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	SingleKey     bool                   `protobuf:"varint,4,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"`
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"` // only for UndoPlace.before_last_loss
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                              // only for UndoPlace.before_last_loss and find_user
+	FindUser      bool                   `protobuf:"varint,6,opt,name=find_user,json=findUser,proto3" json:"find_user,omitempty"` // in place of keys, look for any change by that user in the bucket and its history
+	From          []byte                 `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`                          // UndoPlace.next of the previous page
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17797,10 +17797,25 @@ func (x *FindUndoPlace) GetBy() string {
 	return ""
 }
 
+func (x *FindUndoPlace) GetFindUser() bool {
+	if x != nil {
+		return x.FindUser
+	}
+	return false
+}
+
+func (x *FindUndoPlace) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
 type UndoPlace struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Exists         bool                   `protobuf:"varint,1,opt,name=exists,proto3" json:"exists,omitempty"`
 	BeforeLastLoss uint64                 `protobuf:"varint,2,opt,name=before_last_loss,json=beforeLastLoss,proto3" json:"before_last_loss,omitempty"` // the raft index before the single key was last deleted or overwritten; 0: it was not
+	Next           []byte                 `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`                                              // with find_user: where the search goes on; empty on the last page
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -17847,6 +17862,13 @@ func (x *UndoPlace) GetBeforeLastLoss() uint64 {
 		return x.BeforeLastLoss
 	}
 	return 0
+}
+
+func (x *UndoPlace) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
 }
 
 // PlanUndo returns a page of what an undo would bring back, in order of keys. It changes nothing, so
@@ -20592,6 +20614,7 @@ type ReleaseLocks struct {
 	AccessKey     string                 `protobuf:"bytes,2,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
 	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	SinceNs       int64                  `protobuf:"varint,4,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"` // only later changes
+	UntilNs       int64                  `protobuf:"varint,8,opt,name=until_ns,json=untilNs,proto3" json:"until_ns,omitempty"` // only earlier changes; 0: no end
 	DryRun        bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	From          []byte                 `protobuf:"bytes,6,opt,name=from,proto3" json:"from,omitempty"` // ReleasedLocks.next of the previous page
 	unknownFields protoimpl.UnknownFields
@@ -20659,6 +20682,13 @@ func (x *ReleaseLocks) GetUser() string {
 func (x *ReleaseLocks) GetSinceNs() int64 {
 	if x != nil {
 		return x.SinceNs
+	}
+	return 0
+}
+
+func (x *ReleaseLocks) GetUntilNs() int64 {
+	if x != nil {
+		return x.UntilNs
 	}
 	return 0
 }
@@ -24323,7 +24353,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06prefix\x18\t \x01(\tR\x06prefix\x12\x19\n" +
 	"\bis_burst\x18\x0e \x01(\bR\aisBurst\x12\x17\n" +
 	"\ais_part\x18\x0f \x01(\bR\x06isPartJ\x04\b\n" +
-	"\x10\x0e\"\x9c\x01\n" +
+	"\x10\x0e\"\xcd\x01\n" +
 	"\rFindUndoPlace\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1d\n" +
 	"\n" +
@@ -24331,10 +24361,13 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x1d\n" +
 	"\n" +
 	"single_key\x18\x04 \x01(\bR\tsingleKey\x12\x0e\n" +
-	"\x02by\x18\x05 \x01(\tR\x02by\"M\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\x12\x1b\n" +
+	"\tfind_user\x18\x06 \x01(\bR\bfindUser\x12\x12\n" +
+	"\x04from\x18\a \x01(\fR\x04from\"a\n" +
 	"\tUndoPlace\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12(\n" +
-	"\x10before_last_loss\x18\x02 \x01(\x04R\x0ebeforeLastLoss\"\xde\x03\n" +
+	"\x10before_last_loss\x18\x02 \x01(\x04R\x0ebeforeLastLoss\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\fR\x04next\"\xde\x03\n" +
 	"\bPlanUndo\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x1c\n" +
@@ -24589,7 +24622,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tretention\x18\x03 \x01(\v2\x13.ozone.om.RetentionR\tretention\x12\x1d\n" +
 	"\n" +
 	"default_at\x18\x04 \x01(\fR\tdefaultAtB\r\n" +
-	"\v_legal_hold\"\xcf\x01\n" +
+	"\v_legal_hold\"\xea\x01\n" +
 	"\fReleaseLocks\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1d\n" +
 	"\n" +
@@ -24597,7 +24630,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"access_key\x18\x02 \x01(\tR\taccessKey\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12\x19\n" +
-	"\bsince_ns\x18\x04 \x01(\x03R\asinceNs\x12\x17\n" +
+	"\bsince_ns\x18\x04 \x01(\x03R\asinceNs\x12\x19\n" +
+	"\buntil_ns\x18\b \x01(\x03R\auntilNs\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x12\n" +
 	"\x04from\x18\x06 \x01(\fR\x04from\"\x97\x02\n" +
 	"\rReleasedLocks\x125\n" +

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
@@ -46,7 +48,7 @@ const nothingToRelease = "Nothing to release. \"ozone admin locks list\" shows w
 
 func newLocksReleaseCommand(s *cli.Session) *cobra.Command {
 	var yes, dryRun, user bool
-	var since string
+	var since, until string
 	cmd := &cobra.Command{
 		Use:   "release <access-key>",
 		Short: "Take back what an access key has locked during the last day",
@@ -63,11 +65,8 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 			} else if user {
 				o.AccessKey, o.User = "", args[0]
 			}
-			if since != "" {
-				var err error
-				if o.Since, err = parseSince(since); err != nil {
-					return err
-				}
+			if err := setPeriod(&o, since, until); err != nil {
+				return err
 			}
 			versions, err := releaseEverywhere(ctx, s.Out, c, o)
 			switch {
@@ -91,9 +90,26 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 	f := cmd.Flags()
 	f.BoolVar(&user, "user", false, "the name is that of a user, and stands for all its access keys")
 	f.StringVar(&since, "since", "", "only the changes since this `time` (default: a day ago)")
+	f.StringVar(&until, "until", "", "only the changes before this `time` (default: now)")
 	f.BoolVar(&dryRun, "dry-run", false, "count the versions, and change nothing")
 	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
+}
+
+// setPeriod limits a release to the values of --since and --until, which may be "".
+func setPeriod(o *client.ReleaseOptions, since, until string) (err error) {
+	if since != "" {
+		o.Since, err = parseSince(since)
+	}
+	if err != nil || until == "" {
+		return err
+	}
+	end, ok := sh.ParseTime(until, time.Now())
+	if !ok || !end.After(o.Since) || end.Unix() <= 0 || end.After(time.Now().AddDate(0, 0, 1)) {
+		return cli.Usagef(`--until needs a time between --since and now, such as 10:05 or "3h ago"`)
+	}
+	o.Until = end
+	return nil
 }
 
 // releaseEverywhere releases locks in all buckets, prints the counts, and returns their sum.

@@ -46,11 +46,26 @@ func (r *revocation) search(ctx context.Context, plan *theft.Plan, withLocks boo
 }
 
 // locksIn returns the changes of locks that the thief has made with any of the credentials.
-func (r *revocation) locksIn(ctx context.Context, b client.Bucket) (found []theft.Finding, _ error) {
-	o := client.ReleaseOptions{Since: r.since, DeletedID: deletedID(b)}
+func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]theft.Finding, error) {
+	found, err := r.locksUntil(ctx, b, time.Time{})
+	ended, ok := r.plan.RootLockedOut()
+	if err != nil || !ok {
+		return found, err
+	}
+	ofRoot, err := r.locksUntil(ctx, b, ended)
+	return append(found, ofRoot...), err
+}
+
+// locksUntil is locksIn for the credentials that the thief has lost at a time. The zero time stands for all others.
+func (r *revocation) locksUntil(ctx context.Context, b client.Bucket, end time.Time) (found []theft.Finding, _ error) {
+	period := " --since " + r.since.Format(time.RFC3339Nano)
+	if !end.IsZero() {
+		period += " --until " + end.Format(time.RFC3339Nano)
+	}
+	o := client.ReleaseOptions{Since: r.since, Until: end, DeletedID: deletedID(b)}
 	locks, err := r.c.ReleaseLocks(ctx, client.S3Bucket(b.Name), o) // without a name, this only counts
 	for _, n := range locks.Counts {
-		if !r.plan.HasUsed(n.User, n.AccessKey) {
+		if !r.plan.HasUsed(n.User, n.AccessKey) || !r.plan.UsedUntil(n.User, n.AccessKey).Equal(end) {
 			continue
 		}
 		who := cli.ShellQuote(n.AccessKey)
@@ -59,7 +74,7 @@ func (r *revocation) locksIn(ctx context.Context, b client.Bucket) (found []thef
 		}
 		found = append(found, theft.Finding{
 			Class: theft.Harm, Text: "bucket " + b.Name + ": changed locks, which are final after a day",
-			Commands: []string{"ozone admin locks release " + who + " --since " + r.since.Format(time.RFC3339Nano)},
+			Commands: []string{"ozone admin locks release " + who + period},
 		})
 	}
 	return found, err

@@ -63,3 +63,28 @@ func TestRevokeOfRootSuspectsItUntilTheLastGatewayHasTheNewPassword(t *testing.T
 	list := a.operator().ozone(revoke, "", 0, "user mole: disable")
 	a.need(list, !strings.Contains(list, "honest"))
 }
+
+func TestRevokeOfRootSparesTheLocksOfTheNewPassword(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "root")
+	hold := func(key string) {
+		a.need(a.send(a.root, "PUT /"+key+"?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>"))
+	}
+	a.need(a.send(a.root, "PUT /vault", "", "X-Amz-Bucket-Object-Lock-Enabled", "true"))
+	a.need(a.send(a.root, "PUT /vault/junk", "x"))
+	a.need(a.send(a.root, "PUT /vault/honest", "x"))
+	since := sinceNow()
+	revoke := "admin revoke admin -y" + since
+	hold("vault/junk")
+	a.changePassword("second-password")
+	a.awaitOutput(revoke+" --dry-run", "is trusted")
+	hold("vault/honest")
+
+	w := a.operator()
+	w.ref.Bucket = "vault"
+	w.ozone("admin locks release admin -y --until 2020-01-01T00:00:00Z"+since, "", 2, "--until needs")
+	a.runPrinted(w.ozone(revoke, "", 255, "locks release"))
+	w.wantLocks("junk", 0, false)
+	w.wantLocks("honest", 0, true)
+	w.ozone(revoke, "", 0)
+}

@@ -159,3 +159,24 @@ func TestPreviewNamesObjectsThatComeBackPublic(t *testing.T) {
 	w.deleteAll("thief", "private", "secret")
 	w.ozone("undo photos --at before --dry-run", "", 0, "with a public ACL", "point in time: secret.", "IgnorePublicAcls")
 }
+
+func TestUndoFailsForAMistypedUser(t *testing.T) {
+	w := newTheft(t)
+	w.putAll("app", "manifest", "segment")
+	w.must(w.c.SetUser(t.Context(), client.UserChange{Name: "idle"}))
+	w.ozone("sh snapshot create /s3v/photos before", "", 0)
+	w.deleteAll("thief", "manifest")
+	w.put("mole", "note")
+	w.set("editor", client.BucketChange{Versioning: "Enabled"})
+	for _, flags := range []string{"", "--at before", "--at before -y --exact --settings", "--at before --dry-run"} {
+		out := w.ozone("undo photos --by theif "+flags, "", 255, `no user "theif"`)
+		if strings.Contains(out, "Nothing to undo") {
+			t.Errorf("with %q, the error follows %q", flags, out)
+		}
+	}
+	for _, user := range []string{"thief", "mole", "editor", "app", "idle", "anonymous"} {
+		for range 2 {
+			w.ozone("undo photos --at before -y --exact --settings --by "+user, "", 0)
+		}
+	}
+}

@@ -211,6 +211,9 @@ func TestUndoByUserNamesExpiredObjects(t *testing.T) {
 	ozone("sh bucket create vol1/photos", "")
 	ozone("sh key put vol1/photos/beach -", "")
 	ozone("sh snapshot create vol1/photos before", "")
+	if _, err := c.SetUser(t.Context(), client.UserChange{Name: "app"}); err != nil {
+		t.Fatal(err)
+	}
 	lifecycle := client.WithOrigin(t.Context(), client.Origin{Actor: ompb.LifecycleActor})
 	ref := client.BucketRef{Volume: "vol1", Bucket: "photos"}
 	if _, err := c.DeleteObjects(lifecycle, ref, []client.DeleteKey{{Key: "beach"}}, ""); err != nil {

@@ -57,6 +57,9 @@ func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.Und
 // the bucket does not exist now, or nil.
 func (u *undo) choose(ctx context.Context, missing error) error {
 	all, err := u.incidents(ctx, u.place.BucketRef(), u.options)
+	if err == nil && len(all) == 0 && missing == nil && !u.options.SingleKey {
+		err = u.checkUser(ctx)
+	}
 	name := cli.OneLine(strings.TrimSuffix(u.place.Bucket+"/"+u.options.Prefix, "/"))
 	switch {
 	case err != nil:

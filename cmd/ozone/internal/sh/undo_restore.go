@@ -138,6 +138,11 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 		return o.err
 	}
 	found := o.changes()+o.raced+o.failed > 0
+	if !found && u.verdict(o) == nil && !o.warnings.Has(undowarning.Uploads) { // those are uploads of the user
+		if err := u.checkUser(ctx); err != nil {
+			return err
+		}
+	}
 	if found {
 		u.summarize(o)
 	} else if len(o.warnings) == 0 && !o.namedSettings {

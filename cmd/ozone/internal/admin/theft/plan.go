@@ -70,12 +70,25 @@ func (p *Plan) RootLockedOut() (time.Time, bool) {
 }
 
 // HasUsed reports whether the thief may have acted as a user with an access key, which may be "", at any time.
-func (p *Plan) HasUsed(user, accessKey string) bool {
+func (p *Plan) HasUsed(user, accessKey string) bool { return len(p.suspectsFor(user, accessKey)) > 0 }
+
+// UsedUntil returns the time of RootLockedOut if only the root password let the thief act as a user with an access key.
+// Otherwise it returns the zero time.
+func (p *Plan) UsedUntil(user, accessKey string) time.Time {
+	ended, ok := p.RootLockedOut()
+	hasOtherEnd := func(s *ompb.Suspect) bool { return s.UntilNs != p.trace.rootEndedNs }
+	if !ok || slices.ContainsFunc(p.suspectsFor(user, accessKey), hasOtherEnd) {
+		return time.Time{}
+	}
+	return ended
+}
+
+func (p *Plan) suspectsFor(user, accessKey string) ompb.Suspects {
 	if user == identity.Anonymous {
 		user = ""
 	}
-	return slices.ContainsFunc(p.suspects, func(s *ompb.Suspect) bool {
-		return ompb.Suspects{s}.Include(&ompb.Author{User: user, AccessKey: accessKey, DateNs: s.FromNs})
+	return slices.DeleteFunc(slices.Clone(p.suspects), func(s *ompb.Suspect) bool {
+		return !ompb.Suspects{s}.Include(&ompb.Author{User: user, AccessKey: accessKey, DateNs: s.FromNs})
 	})
 }
 
