@@ -8,12 +8,12 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/mini-ozone/mini-ozone/s3g/backup"
 )
 
 const (
-	// finishWait is how long a stopping machine goes on serving other stopping machines.
-	finishWait = backup.ShutdownTimeout
+	// finishWait is how long a stopping machine goes on serving other stopping machines. Their gateways wait equally
+	// long for the final restore point.
+	finishWait = 25 * time.Second
 	// stopCheckInterval is how long an answer of mayStop is reused. Anybody may ask, and om tests all disks to answer.
 	stopCheckInterval = time.Second
 	stopCheckTimeout  = 15 * time.Second

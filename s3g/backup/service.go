@@ -23,9 +23,9 @@ import (
 // lostAfter is for how long rounds must have failed before a block counts as lost.
 const lostAfter = 10 * time.Minute
 
-// ShutdownTimeout is how long Shutdown waits for the final restore point. After a start or an election, om can
+// lastRoundTimeout is how long Shutdown waits for the final restore point. After a start or an election, om can
 // withhold the lease for 15 of these seconds.
-const ShutdownTimeout = 25 * time.Second
+const lastRoundTimeout = 25 * time.Second
 
 // slowDrain is how long a stopping gateway waits for its clients before it makes an additional restore point.
 const slowDrain = 2 * time.Second
@@ -117,7 +117,7 @@ func (s *Service) WhileDraining(drain func() error) error {
 // Shutdown makes a final restore point, and closes the service. If no gateway has the lease, Shutdown waits for the
 // lease. It fails if the final point fails or times out. The caller must have stopped serving clients.
 func (s *Service) Shutdown() error {
-	ctx, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), lastRoundTimeout)
 	defer cancel()
 	context.AfterFunc(ctx, s.stop)
 	s.finish()
