@@ -5,6 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -55,18 +58,35 @@ type ReleaseOptions struct {
 func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptions) (*ompb.ReleasedLocks, error) {
 	sum := &ompb.ReleasedLocks{}
 	for more := true; more; more = len(sum.Next) > 0 {
-		resp, err := c.submit(ctx, ompb.New(&ompb.ReleaseLocks{
+		page, err := c.releasePage(ctx, &ompb.ReleaseLocks{
 			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, AccessKey: o.AccessKey, User: o.User,
 			SinceNs: toNS(o.Since), UntilNs: toNS(o.Until), DryRun: o.DryRun, From: sum.Next,
-		}))
+		})
 		if err != nil {
 			return sum, err
 		}
-		page := resp.GetReleasedLocks()
 		for _, count := range page.GetCounts() {
 			sum.Add(count)
 		}
 		sum.Next, sum.DefaultRemains = page.GetNext(), page.GetDefaultRemains()
 	}
 	return sum, nil
+}
+
+// releasePage sends one request. An older om would ignore the end of the period and release too much, so a request with
+// an end is first sent as a dry run.
+func (c *Client) releasePage(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.ReleasedLocks, error) {
+	if op.UntilNs != 0 && !op.DryRun {
+		trial := proto.CloneOf(op)
+		trial.DryRun = true
+		if _, err := c.releasePage(ctx, trial); err != nil {
+			return nil, err
+		}
+	}
+	resp, err := c.submit(ctx, ompb.New(op))
+	if err == nil && resp.GetReleasedLocks().GetUntilNs() != op.UntilNs {
+		return nil, ozerr.New(ozerr.NotSupported,
+			"the metadata server cannot limit a release of locks to a period: upgrade all metadata servers first")
+	}
+	return resp.GetReleasedLocks(), err
 }

@@ -51,7 +51,10 @@ func (s *Service) checkMayRelease() error {
 // ReleaseLocks answers that request.
 func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.ReleasedLocks, error) {
 	op := req.GetReleaseLocks()
-	r := &release{request: op, now: s.Now().Latest, result: &ompb.ReleasedLocks{}, replace: &ompb.ReplaceLocks{}}
+	r := &release{
+		request: op, now: s.Now().Latest,
+		result: &ompb.ReleasedLocks{UntilNs: op.UntilNs}, replace: &ompb.ReplaceLocks{},
+	}
 	audit := func(decision string, names []string) {
 		auditRecord(s.Log, req, "ReleaseLocks", op.Ref).
 			Str("locked_by_key", op.AccessKey).Str("locked_by_user", op.User).

@@ -20712,6 +20712,7 @@ type ReleasedLocks struct {
 	Counts         []*ReleasedLocks_Count `protobuf:"bytes,1,rep,name=counts,proto3" json:"counts,omitempty"`
 	Next           []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                            // empty on the last page
 	DefaultRemains bool                   `protobuf:"varint,3,opt,name=default_remains,json=defaultRemains,proto3" json:"default_remains,omitempty"` // the default retention of the bucket is the work of that access key or user
+	UntilNs        int64                  `protobuf:"varint,4,opt,name=until_ns,json=untilNs,proto3" json:"until_ns,omitempty"`                      // as in the request; 0 from 1.0.0-rc.2, which ignores the end
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -20765,6 +20766,13 @@ func (x *ReleasedLocks) GetDefaultRemains() bool {
 		return x.DefaultRemains
 	}
 	return false
+}
+
+func (x *ReleasedLocks) GetUntilNs() int64 {
+	if x != nil {
+		return x.UntilNs
+	}
+	return 0
 }
 
 // ReplaceLocks gives versions the locks that follow from other changes than they have. It fails with
@@ -24633,11 +24641,12 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bsince_ns\x18\x04 \x01(\x03R\asinceNs\x12\x19\n" +
 	"\buntil_ns\x18\b \x01(\x03R\auntilNs\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x12\n" +
-	"\x04from\x18\x06 \x01(\fR\x04from\"\x97\x02\n" +
+	"\x04from\x18\x06 \x01(\fR\x04from\"\xb2\x02\n" +
 	"\rReleasedLocks\x125\n" +
 	"\x06counts\x18\x01 \x03(\v2\x1d.ozone.om.ReleasedLocks.CountR\x06counts\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12'\n" +
-	"\x0fdefault_remains\x18\x03 \x01(\bR\x0edefaultRemains\x1a\x91\x01\n" +
+	"\x0fdefault_remains\x18\x03 \x01(\bR\x0edefaultRemains\x12\x19\n" +
+	"\buntil_ns\x18\x04 \x01(\x03R\auntilNs\x1a\x91\x01\n" +
 	"\x05Count\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1d\n" +
 	"\n" +

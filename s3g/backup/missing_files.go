@@ -33,7 +33,7 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 	listing := ctx
 	if w.stopped && max(w.listed, len(w.catalog.packs)) > listedPerRound { // the size must not make every stop fail
 		var cancel context.CancelFunc
-		listing, cancel = context.WithTimeout(ctx, lastRoundTimeout/5)
+		listing, cancel = context.WithTimeout(ctx, lastRoundTimeout/3)
 		defer cancel()
 	}
 	files, err := w.at.Inventory(listing, w.last.Name(), packsFolder, pointsFolder)

@@ -23,9 +23,13 @@ import (
 // lostAfter is for how long rounds must have failed before a block counts as lost.
 const lostAfter = 10 * time.Minute
 
-// lastRoundTimeout is how long Shutdown waits for the final restore point. After a start or an election, om can
-// withhold the lease for 15 of these seconds.
-const lastRoundTimeout = 25 * time.Second
+const (
+	// lastRoundTimeout is how long Shutdown waits for the final restore point.
+	lastRoundTimeout = 15 * time.Second
+	// leaseAndRoundTimeout takes its place in a gateway that needs the lease first. After a start or an election, om
+	// withholds the lease for 15 seconds.
+	leaseAndRoundTimeout = 25 * time.Second
+)
 
 // slowDrain is how long a stopping gateway waits for its clients before it makes an additional restore point.
 const slowDrain = 2 * time.Second
@@ -117,7 +121,11 @@ func (s *Service) WhileDraining(drain func() error) error {
 // Shutdown makes a final restore point, and closes the service. If no gateway has the lease, Shutdown waits for the
 // lease. It fails if the final point fails or times out. The caller must have stopped serving clients.
 func (s *Service) Shutdown() error {
-	ctx, cancel := context.WithTimeout(context.Background(), lastRoundTimeout)
+	timeout := lastRoundTimeout
+	if !s.leased.Load() {
+		timeout = leaseAndRoundTimeout
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	context.AfterFunc(ctx, s.stop)
 	s.finish()
