@@ -1,6 +1,7 @@
 package om
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/protobuf/proto"
@@ -44,6 +45,23 @@ func (s *Server) completeReplication(ctx context.Context, replication, scheme *s
 	}
 	if *replication == "" {
 		*replication = fleet.ReplicationName(factor)
+	}
+	return nil
+}
+
+// catchUpWithGrowth gives the default redundancy to an undeleted bucket that has missed the growth of its store from
+// one disk to several. A single copy that somebody has chosen has the scheme "none", and stays.
+func (s *Server) catchUpWithGrowth(ctx context.Context, b *ompb.BucketInfo) error {
+	if b.Replication != ompb.ReplicationOne || b.Scheme == ompb.SchemeNone || s.cfg.Blocks.Replication == 1 {
+		return nil
+	}
+	config := &ompb.ReplicationConfig{Scheme: cmp.Or(b.Scheme, s.cfg.Repair.Scheme)}
+	resp, err := s.write(ctx, ompb.New(&ompb.SetBucket{
+		Ref:    &ompb.BucketRef{Volume: b.Volume, Bucket: b.Name},
+		Change: &ompb.SetBucket_ReplicationConfig{ReplicationConfig: config},
+	}))
+	if err = cmp.Or(err, ozerr.FromProto(resp.GetError())); err != nil {
+		return ozerr.Wrap(ozerr.CodeOf(err), err, "bucket %s is back, but has only one copy", b.Name)
 	}
 	return nil
 }

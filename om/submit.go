@@ -245,6 +245,9 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 			}
 		}
 		s.events.SendTests(req)
+		if req.GetUndeleteBucket() != nil {
+			err = s.catchUpWithGrowth(ctx, resp.GetBucket())
+		}
 	}
 	return resp, err
 }

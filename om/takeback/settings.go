@@ -43,6 +43,14 @@ func (s step) suspendsVersioning() bool {
 	return s.Setting == bucketsetting.Versioning && s.to.GetProperty().GetVersioning() != "Enabled"
 }
 
+// returnsToDefaultOfOneCopy reports whether the step would take back the redundancy that a bucket got when its store
+// grew. A single copy that somebody has chosen has the scheme "none".
+func (s step) returnsToDefaultOfOneCopy() bool {
+	from, to := s.from.GetProperty().GetReplicationConfig(), s.to.GetProperty().GetReplicationConfig()
+	return to.GetReplication() == ompb.ReplicationOne && to.GetScheme() != ompb.SchemeNone &&
+		from.GetReplication() != ompb.ReplicationOne
+}
+
 // UndoSettings answers that request. If one setting cannot be undone, its step has the error, and the others follow.
 func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.SettingsUndo, error) {
 	r := req.GetUndoSettings()
@@ -162,6 +170,8 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 		s.Stays = "the bucket did not exist at that point in time"
 	case s.suspendsVersioning() && p.bucket.Versioning == "Suspended":
 		s.Stays = "it is suspended, and cannot be turned off entirely"
+	case s.returnsToDefaultOfOneCopy():
+		s.Stays = `the earlier default was one copy, which only "ozone sh bucket set-replication-config" brings back`
 	case !found:
 		s.Stays = "only an undo without --by and --until takes it back"
 	case shared:

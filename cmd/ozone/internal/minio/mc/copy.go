@@ -132,7 +132,7 @@ func (s *session) copyFile(ctx context.Context, source, to string, into bool, o 
 	if name == "" {
 		return errors.New("it is a folder; copy it with --recursive")
 	}
-	target, newName, err := s.destination(to, name, into)
+	target, newName, err := s.destination(ctx, to, name, into)
 	if err != nil {
 		return err
 	}
@@ -140,8 +140,16 @@ func (s *session) copyFile(ctx context.Context, source, to string, into bool, o 
 }
 
 // destination returns the folder and the name of the copy of a file.
-func (s *session) destination(to, name string, into bool) (folder, string, error) {
+func (s *session) destination(ctx context.Context, to, name string, into bool) (folder, string, error) {
 	target, newName, err := s.split(to)
+	if b, remote := target.(objects); remote && !into {
+		b.key += newName
+		named, err := b.asFolder(ctx, false)
+		if err != nil {
+			return nil, "", err
+		}
+		into = !named.lacksSlash()
+	}
 	if into && newName != "" {
 		target, err = s.whole(to)
 		newName = ""

@@ -59,6 +59,10 @@ func (s *session) list(ctx context.Context, path string, l *listing) error {
 		return nil
 	}
 	return s.eachBucketOrAll(ctx, []string{path}, func(ctx context.Context, each target) error {
+		each, err := each.asFolder(ctx, l.versions)
+		if err != nil {
+			return err
+		}
 		folder := each.key[:strings.LastIndexByte(each.key, '/')+1]
 		name := func(key string) string { return strings.TrimPrefix(key, folder) }
 		if t.bucket == "" {
@@ -193,7 +197,7 @@ type usage struct{ bytes, objects int64 }
 func (s *session) newUsageCommand() *cobra.Command {
 	var depth int
 	var recursive, versions bool
-	cmd := command("du ALIAS[/BUCKET[/PREFIX]]...", "Add up the sizes of objects",
+	cmd := command("du ALIAS[/BUCKET[/FOLDER]]...", "Add up the sizes of objects",
 		func(ctx context.Context, args []string) error {
 			if recursive {
 				depth = -1
@@ -211,10 +215,17 @@ func (s *session) newUsageCommand() *cobra.Command {
 
 // printUsage prints the usage of t and of the folders in it, which come first. A depth of 1 is t alone, -1 is all.
 func (s *session) printUsage(ctx context.Context, t target, depth int, versions bool) error {
+	t, err := t.asFolder(ctx, versions)
+	if err != nil {
+		return err
+	}
 	top := strings.TrimRight(t.bucket+"/"+t.key, "/")
 	folders := map[string]usage{top: {}}
 	all := minio.ListObjectsOptions{Recursive: true, WithVersions: versions}
-	err := t.each(ctx, all, func(o minio.ObjectInfo) error {
+	err = t.each(ctx, all, func(o minio.ObjectInfo) error {
+		if t.lacksSlash() && !strings.HasPrefix(o.Key+"/", t.key+"/") {
+			return nil // the name only begins like that of the object
+		}
 		count := func(folder string) {
 			u := folders[folder]
 			folders[folder] = usage{u.bytes + o.Size, u.objects + 1}
@@ -231,6 +242,9 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 	})
 	if err != nil {
 		return err
+	}
+	if t.lacksSlash() && folders[top].objects == 0 {
+		return errors.New("there is no folder or object with this name")
 	}
 	foldersFirst := func(a, b string) int { return strings.Compare(a+"\xff", b+"\xff") }
 	for _, name := range slices.SortedFunc(maps.Keys(folders), foldersFirst) {

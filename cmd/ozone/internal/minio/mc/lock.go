@@ -20,6 +20,9 @@ func (s *session) lockCommand(use, short string, f func(context.Context, target,
 		one := func(ctx context.Context, t target) error { return f(ctx, t, args[:last]) }
 		return s.eachBucket(ctx, args[last:], func(ctx context.Context, t target) error {
 			if recursive {
+				if err := t.checkUnambiguous(ctx, false); err != nil {
+					return err
+				}
 				return t.eachObject(ctx, one)
 			}
 			return one(ctx, t)

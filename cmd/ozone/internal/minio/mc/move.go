@@ -30,14 +30,17 @@ func (s *session) newMoveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			to, newName, err := s.destination(args[1], name, false)
+			if name == "" {
+				return errors.New("it is a folder; move it with --recursive")
+			}
+			to, newName, err := s.destination(ctx, args[1], name, false)
 			if err != nil {
 				return err
 			}
 			if same(from, name, to, newName) && oneStore(ctx, from, to, name) { // the copy would be deleted
 				return errors.New("source and target are the same" + unlessTwoStores)
 			}
-			if err := s.copyFile(ctx, args[0], args[1], false, minio.PutObjectOptions{}); err != nil {
+			if err := s.copy(ctx, from, name, to, newName, minio.PutObjectOptions{}); err != nil {
 				return err
 			}
 			return from.remove(ctx, name)

@@ -89,6 +89,11 @@ func (s *session) removed(t target, key, version string) error {
 
 // removeAll deletes the objects that are wanted, or their versions: t alone or, if o is recursive, everything below it.
 func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted func(minio.ObjectInfo) bool) error {
+	if o.recursive {
+		if err := t.checkUnambiguous(ctx, o.versions); err != nil {
+			return err
+		}
+	}
 	var stopped error
 	found := func(yield func(minio.ObjectInfo) bool) {
 		options := minio.ListObjectsOptions{Prefix: t.key, Recursive: true, WithVersions: o.versions || t.version != ""}

@@ -1,0 +1,64 @@
+// A path such as store/photos/2026 can name an object, the folder 2026/, or the beginning of 2026-old/.
+
+package mc
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+func (t target) lacksSlash() bool { return t.key != "" && !strings.HasSuffix(t.key, "/") }
+
+// asFolder adds the slash to a key that names a folder and no object, as MinIO's client does. With versions, a folder
+// of deleted objects counts too. A user who may not list the folder gets the key as it is.
+func (t target) asFolder(ctx context.Context, versions bool) (target, error) {
+	if !t.lacksSlash() {
+		return t, nil
+	}
+	below := minio.ListObjectsOptions{Prefix: t.key + "/", Recursive: true, WithVersions: versions, MaxKeys: 1}
+	for first := range t.ListObjectsIter(ctx, t.bucket, below) {
+		if first.Err != nil {
+			return t, unlessRefused(first.Err)
+		}
+		_, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{})
+		if err != nil {
+			t.key += "/"
+		}
+		return t, unlessRefused(err)
+	}
+	return t, ctx.Err()
+}
+
+// unlessRefused returns nil in place of an answer with a status from 400 to 499.
+func unlessRefused(err error) error {
+	status := minio.ToErrorResponse(err).StatusCode
+	if status >= http.StatusBadRequest && status < http.StatusInternalServerError {
+		return nil
+	}
+	return err
+}
+
+// checkUnambiguous returns an error if the key names a folder, and is also the beginning of other names. MinIO's client
+// would change those objects too, although "ls" does not show them for the same path.
+func (t target) checkUnambiguous(ctx context.Context, versions bool) error {
+	if !t.lacksSlash() {
+		return nil
+	}
+	isFolder, neighbor := false, ""
+	return t.each(ctx, minio.ListObjectsOptions{WithVersions: versions}, func(o minio.ObjectInfo) error {
+		if o.Key == t.key+"/" {
+			isFolder = true
+		} else if o.Key != t.key {
+			neighbor = o.Key
+		}
+		if !isFolder || neighbor == "" {
+			return nil
+		}
+		return fmt.Errorf("the path names a folder, but also matches %q: "+
+			"end the path with a slash, and name the other objects separately if you mean them too", neighbor)
+	})
+}
