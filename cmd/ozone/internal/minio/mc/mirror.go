@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -95,17 +96,18 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 	differ, found := 0, 0
 	err = from.list(ctx, func(name string, e entry) error {
 		found++
-		old, exists := there[name]
-		delete(there, name)
-		changed := old.size != e.size || e.modified.Truncate(time.Second).After(old.modified)
+		old, exists := there[nameIn(to, name)]
+		delete(there, nameIn(to, name))
 		switch {
-		case (exists && !changed) || !wanted(name, e):
+		case (exists && !m.isOutdated(old, e)) || !wanted(name, e):
 			return nil
 		case exists && !m.overwrite:
 			differ++
 			return nil
 		case m.dryRun:
 			return s.printf("Would copy `%s/%s`.\n", from, name)
+		case m.overwrite:
+			awaitEndOfSecond(ctx, e.modified)
 		}
 		return s.copy(ctx, from, name, to, name, minio.PutObjectOptions{})
 	})
@@ -131,6 +133,30 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		return fmt.Errorf("%d files differ in the target; replace them with --overwrite", differ)
 	}
 	return nil
+}
+
+// nameIn returns the name under which a folder lists a file. A disk stores the key a//b as a/b.
+func nameIn(f folder, name string) string {
+	if _, isLocal := f.(disk); isLocal {
+		return path.Clean(name)
+	}
+	return name
+}
+
+// isOutdated compares a copy with its source. Objects are dated in whole seconds, so a copy from the second of the last
+// change may lack that change. Such a copy is replaced with --overwrite, but is no error otherwise.
+func (m *mirroring) isOutdated(copied, source entry) bool {
+	lag := source.modified.Unix() - copied.modified.Unix()
+	return copied.size != source.size || lag > 0 || (lag == 0 && m.overwrite)
+}
+
+// awaitEndOfSecond waits if a file has changed in the current second, so that the next comparison can trust its copy.
+func awaitEndOfSecond(ctx context.Context, changed time.Time) {
+	const fileClockLag = 20 * time.Millisecond // the kernel dates files with a coarse clock
+	rest := time.Until(changed.Truncate(time.Second).Add(time.Second + fileClockLag))
+	if rest > 0 && changed.Before(time.Now()) {
+		ticks.Sleep(ctx, rest)
+	}
 }
 
 // checkEmptySource returns an error if a source without files does not exist. Its name may be misspelt, or it has
