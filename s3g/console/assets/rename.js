@@ -14,6 +14,7 @@ export function rename(app, bucket, key) {
   ask({
     title: folder ? 'Rename folder' : 'Rename object', action: 'Rename', content: field('Name', name, hint),
     async submit(progress) {
+      if (!folder && name.value.endsWith('/')) throw new Error('Add the name of the object after the slash.');
       const to = name.value.replace(/^\/+|\/+$/g, '');
       if (!to || to === old) throw new Error('Enter a new name.');
       if (folder) await renameFolder(app.s3, bucket, key, to + '/', n => progress(`${count(n, 'object')} renamed…`));
@@ -42,7 +43,10 @@ async function renameFolder(s3, bucket, from, to, progress) {
   const move = async key => {
     const target = to + key.slice(from.length);
     if (!key.endsWith('/')) return renameObject(s3, bucket, key, target);
-    await s3.send('PUT', { bucket, key: target, body: '' }); // an empty folder
+    const marker = await s3.send('HEAD', { bucket, key });
+    if (Number(marker.headers.get('content-length')) > 0) throw new Error(`“${key}” has content: move it with an S3 client.`);
+    await s3.send('PUT', { bucket, key: target, body: '', headers: { 'if-none-match': '*' } }) // an empty folder
+      .catch(error => { if (error.status !== 412) throw error; });
     await s3.send('DELETE', { bucket, key });
   };
   let renamed = 0;

@@ -11,13 +11,12 @@ import (
 // transfer calls do for each key of the sources, with its new name.
 func (f *files) transfer(ctx context.Context, args []string, force bool, do func(from, to client.KeyRef) error) error {
 	sources, to := args[:len(args)-1], args[len(args)-1]
-	many := len(sources) > 1
+	many := f.namesSeveral(ctx, sources)
 	return f.each(ctx, sources, func(found file) error {
 		if found.Key == "" {
 			return fmt.Errorf("`%s' is not in a bucket", found.place)
 		}
 		p, err := f.target(ctx, to, found.base(), many)
-		many = true // a pattern may have further matches
 		if err == nil && !force {
 			err = f.free(ctx, p)
 		}

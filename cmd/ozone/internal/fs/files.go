@@ -93,6 +93,11 @@ func (f *files) stat(ctx context.Context, p place) (file, error) {
 	if !errors.Is(err, ozerr.KeyNotFound) {
 		return file{}, missing(p, err)
 	}
+	return f.statFolder(ctx, p)
+}
+
+// statFolder returns the folder at a place in a bucket, even if an object has the same name.
+func (f *files) statFolder(ctx context.Context, p place) (file, error) {
 	page, err := f.store.ListObjects(ctx, p.BucketRef(), client.ListOptions{Prefix: p.Key + "/", Limit: 1})
 	if err == nil && len(page.Objects) == 0 {
 		if p.Key+"/" == snapshotpath.Root {
@@ -143,7 +148,10 @@ func (f *files) list(ctx context.Context, p place, do func(file) error) error {
 	}
 	return f.keys(ctx, p, prefix, "/", func(name string, o *client.ObjectInfo) error {
 		switch inside := p.child(strings.TrimPrefix(name, prefix)); {
-		case name == prefix, inside.Key == p.Key: // the empty key of this folder; a key that begins with a slash
+		case name == prefix && (o == nil || o.Size == 0): // the empty key of this folder
+			return nil
+		case name == prefix, inside.Key == p.Key:
+			f.failed(named(p, errNoFileName))
 			return nil
 		case o == nil:
 			return do(file{place: inside, folder: true})
@@ -184,9 +192,13 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := f.stat(ctx, p)
+	found, err := f.statAsWritten(ctx, p, arg)
 	if err == nil {
 		return []file{found}, nil
+	}
+	hasOtherPattern := strings.Contains(p.parent().String(), "*") || strings.Contains(p.base(), "{")
+	if errors.Is(err, errNotFound) && hasOtherPattern {
+		return nil, named(p, errPattern)
 	}
 	if !strings.ContainsAny(p.base(), "*?[") {
 		return nil, err
@@ -203,6 +215,32 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 		err = named(p, errNotFound)
 	}
 	return matches, missing(p, err)
+}
+
+// statAsWritten is like stat for the place of an argument, and respects the slashes that parse has dropped. In S3, a//b
+// and a/b are different keys, and there can be an object a beside the folder a/.
+func (f *files) statAsWritten(ctx context.Context, p place, arg string) (file, error) {
+	written := p.withKeyOf(arg)
+	if strings.HasSuffix(arg, "/") && written.Key != "" {
+		if found, err := f.statFolder(ctx, written); !errors.Is(err, errNotFound) {
+			return found, missing(p, err)
+		}
+	}
+	if written.Key != p.Key {
+		if found, err := f.stat(ctx, written); !errors.Is(err, errNotFound) {
+			return found, err
+		}
+	}
+	return f.stat(ctx, p)
+}
+
+// namesSeveral reports whether paths stand for more than one file. The verb reports their errors later.
+func (f *files) namesSeveral(ctx context.Context, args []string) bool {
+	if len(args) != 1 {
+		return true
+	}
+	found, _ := f.expand(ctx, args[0])
+	return len(found) > 1
 }
 
 // walk calls do for a file, or for everything below a folder.

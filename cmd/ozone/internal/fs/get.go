@@ -49,14 +49,10 @@ func get(ctx context.Context, f *files, given flags, args []string) error {
 	}
 	info, err := os.Stat(target)
 	into := err == nil && info.IsDir()
-	if len(args) > 1 && !into {
+	if !into && f.namesSeveral(ctx, args) {
 		return named(target, errNotFound)
 	}
-	matches := 0
 	return f.each(ctx, args, func(found file) error {
-		if matches++; matches > 1 && !into {
-			return named(target, errNotFound)
-		}
 		to := target
 		if into {
 			if !filepath.IsLocal(found.base()) {
@@ -80,6 +76,7 @@ func (f *files) fetchFolder(ctx context.Context, folder file, to string, force b
 	if err := os.MkdirAll(to, 0o777); err != nil {
 		return err
 	}
+	fetched := map[string]bool{} // the keys a/b and a//b have the same file
 	return f.walk(ctx, folder, func(entry file) error {
 		name := strings.TrimPrefix(entry.String(), folder.String())
 		if !filepath.IsLocal(filepath.FromSlash(path.Join(".", name))) {
@@ -89,7 +86,9 @@ func (f *files) fetchFolder(ctx context.Context, folder file, to string, force b
 		if entry.folder {
 			return os.MkdirAll(local, 0o777)
 		}
-		return f.fetch(ctx, entry, local, force)
+		mayReplace := force && !fetched[local]
+		fetched[local] = true
+		return f.fetch(ctx, entry, local, mayReplace)
 	})
 }
 

@@ -70,6 +70,16 @@ func (p place) at(name string) place {
 	return p
 }
 
+// withKeyOf returns the place with the key as the argument spells it, apart from slashes at the end.
+func (p place) withKeyOf(arg string) place {
+	bucket := p
+	bucket.Key = ""
+	if key, ok := strings.CutPrefix(arg, strings.TrimSuffix(bucket.String(), "/")+"/"); ok && p.Key != "" {
+		p.Key = strings.TrimRight(key, "/")
+	}
+	return p
+}
+
 // child returns the place of something in this folder.
 func (p place) child(name string) place {
 	switch {
@@ -130,6 +140,8 @@ const (
 	errNotEmpty    = problem("Directory is not empty")
 	errAborted     = problem("Delete aborted at user request.")
 	errTooHigh     = problem("Cannot create file under root or volume.")
+	errPattern     = problem("No such file or directory; only *, ? and [] in the last part of a path are patterns")
+	errNoFileName  = problem("Skipped objects whose keys begin or end with a slash; use an S3 client for them")
 	errOtherBucket = problem("Keys cannot move to another bucket; use -cp and -rm")
 )
 

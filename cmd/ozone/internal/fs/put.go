@@ -89,7 +89,11 @@ func put(ctx context.Context, f *files, given flags, args []string) error {
 	sources, to := args[:len(args)-1], args[len(args)-1]
 	for _, source := range sources {
 		source = strings.TrimPrefix(source, "file://")
-		p, err := f.target(ctx, to, filepath.Base(source), len(sources) > 1)
+		absolute, err := filepath.Abs(source) // "." is no name for a key
+		if err != nil {
+			return err
+		}
+		p, err := f.target(ctx, to, filepath.Base(absolute), len(sources) > 1)
 		if err == nil && !given.has("f") {
 			err = f.free(ctx, p)
 		}

@@ -1,0 +1,46 @@
+package root
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+// S3 has keys that a file system would confuse, or cannot name.
+func TestFSActsOnWhatWasNamed(t *testing.T) {
+	c, dir := standalone.ClientOf(ozonetest.Start(t)), t.TempDir()+"/source"
+	ozone := func(line string, code int, want string) {
+		t.Helper()
+		if r := runWith(c, "", strings.Fields(line)...); r.code != code || !strings.Contains(r.out+r.err, want) {
+			t.Errorf("%s: %v, want %d and %q", line, r, code, want)
+		}
+	}
+	ozone("fs -mkdir -p /vol/bkt", 0, "")
+	for _, key := range []string{"logs", "logs/a", "in/x", "in//x", "in/y", "/rooted"} {
+		ref := client.KeyRef{BucketRef: client.BucketRef{Volume: "vol", Bucket: "bkt"}, Key: key}
+		if _, err := c.PutObject(t.Context(), ref, strings.NewReader(key), client.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ozone("fs -rm -r /vol/bkt/logs/", 0, "Deleted")
+	ozone("fs -cat /vol/bkt/logs", 0, "logs")
+	ozone("fs -cat /vol/bkt/logs/a", 1, "No such file")
+
+	ozone("fs -get -f /vol/bkt/in "+t.TempDir(), 1, "File exists")
+	ozone("fs -rm /vol/bkt/in//x", 0, "Deleted")
+	ozone("fs -mv /vol/bkt/in/* /vol/bkt/archive", 1, "No such file")
+	ozone("fs -rm -f /vol/bkt/*/x", 1, "last part")
+	ozone("fs -cat /vol/bkt/in/x", 0, "in/x")
+
+	ozone("fs -get /vol/bkt "+dir, 1, "Skipped")
+	if _, err := os.Stat(dir + "/in/y"); err != nil {
+		t.Error(err)
+	}
+	ozone("fs -put "+dir+"/. /vol/bkt", 0, "")
+	ozone("fs -cat /vol/bkt/source/in/y", 0, "in/y")
+	ozone("sh key put vol/bkt/in/ "+dir+"/logs", 2, "names a folder")
+}
