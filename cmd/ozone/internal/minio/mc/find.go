@@ -89,8 +89,15 @@ func (s *session) newFindCommand() *cobra.Command {
 			return s.eachBucketOrAll(ctx, args, func(ctx context.Context, t target) error {
 				return t.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
 					name := t.alias + "/" + t.bucket + "/" + o.Key
+					// As in MinIO's client, patterns see the path below the argument, unless that ends with a slash.
+					below := name
+					for _, start := range args {
+						if rest, ok := strings.CutPrefix(name, start+"/"); ok {
+							below = rest
+						}
+					}
 					switch {
-					case !wanted(name, entry{o.Size, o.LastModified}):
+					case !wanted(below, entry{o.Size, o.LastModified}):
 						return nil
 					case program != "":
 						return s.execute(ctx, program, name)
@@ -112,8 +119,14 @@ func (s *session) newFindCommand() *cobra.Command {
 	return cmd
 }
 
+// otherPlaceholder matches what only MinIO's client replaces in --exec.
+var otherPlaceholder = regexp.MustCompile(`\{(size|time|url|version)\}`)
+
 // execute runs a command for an object. "mc" is this program.
 func (s *session) execute(ctx context.Context, command, name string) error {
+	if strings.ContainsAny(command, `"'`) || otherPlaceholder.MatchString(command) {
+		return errors.New("--exec: quotes, {size}, {time}, {url} and {version} are not supported; {} needs no quotes")
+	}
 	words := strings.Fields(command)
 	if len(words) == 0 {
 		return errors.New("--exec: there is no command")

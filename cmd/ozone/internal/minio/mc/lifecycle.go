@@ -1,12 +1,14 @@
 package mc
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
@@ -42,7 +44,7 @@ func (s *session) newRuleAddCommand() *cobra.Command {
 			for slices.ContainsFunc(c.Rules, func(r lifecycle.Rule) bool { return r.ID == rule.ID }) {
 				rule.ID += "a"
 			}
-			rule.RuleFilter.Prefix = prefix + t.key
+			rule.RuleFilter.Prefix = t.key + prefix
 			rule.Expiration.Days = lifecycle.ExpirationDays(days)
 			rule.Expiration.DeleteMarker = lifecycle.ExpireDeleteMarker(markers)
 			rule.NoncurrentVersionExpiration.NoncurrentDays = lifecycle.ExpirationDays(noncurrent)
@@ -91,6 +93,9 @@ func (s *session) newRuleImportCommand() *cobra.Command {
 			if err := json.NewDecoder(s.in).Decode(c); err != nil {
 				return err
 			}
+			if c.Empty() {
+				return errors.New(`the input has no "Rules"; "ilm rule rm --all --force" removes all rules`)
+			}
 			return t.SetBucketLifecycle(ctx, t.bucket, c)
 		})
 }
@@ -103,8 +108,7 @@ func (s *session) newRuleListCommand() *cobra.Command {
 		}
 		var lines strings.Builder
 		for _, r := range c.Rules {
-			fmt.Fprintf(&lines, "%s %s prefix=%q expire-days=%d noncurrent-expire-days=%d\n",
-				r.ID, r.Status, r.RuleFilter.Prefix, r.Expiration.Days, r.NoncurrentVersionExpiration.NoncurrentDays)
+			fmt.Fprintln(&lines, describeRule(r))
 		}
 		return s.print(document{"target": t.String(), "config": c}, "%s", lines.String())
 	})
@@ -112,11 +116,38 @@ func (s *session) newRuleListCommand() *cobra.Command {
 	return cmd
 }
 
+// describeRule returns a line that says which objects a rule is about, and when it deletes them.
+func describeRule(r lifecycle.Rule) string {
+	f, old := r.RuleFilter, r.NoncurrentVersionExpiration
+	line := fmt.Sprintf("%s %s prefix=%q expire-days=%d noncurrent-expire-days=%d",
+		r.ID, r.Status, cmp.Or(f.And.Prefix, f.Prefix, r.Prefix), r.Expiration.Days, old.NoncurrentDays)
+	add := func(name string, value any) {
+		if text := fmt.Sprint(value); text != "0" && text != "false" {
+			line += " " + name + "=" + text
+		}
+	}
+	for _, tag := range append(f.And.Tags, f.Tag) {
+		if !tag.IsEmpty() {
+			line += fmt.Sprintf(" tag=%q", tag.Key+"="+tag.Value)
+		}
+	}
+	add("size-gt", cmp.Or(f.And.ObjectSizeGreaterThan, f.ObjectSizeGreaterThan))
+	add("size-lt", cmp.Or(f.And.ObjectSizeLessThan, f.ObjectSizeLessThan))
+	if !r.Expiration.IsDateNull() {
+		add("expire-date", r.Expiration.Date.Format(time.DateOnly))
+	}
+	add("expire-delete-marker", r.Expiration.DeleteMarker)
+	add("expire-all-object-versions", r.Expiration.DeleteAll)
+	add("noncurrent-expire-newer", old.NewerNoncurrentVersions)
+	add("abort-upload-days", r.AbortIncompleteMultipartUpload.DaysAfterInitiation)
+	return line
+}
+
 func (s *session) newRuleRemoveCommand() *cobra.Command {
 	var id string
 	var all, force bool
 	cmd := s.bucketCommand("rm ALIAS/BUCKET", "Remove rules", func(ctx context.Context, t target) error {
-		if (id == "") == !(all && force) {
+		if (id != "") == all || (all && !force) {
 			return errors.New("expected --id, or --all with --force")
 		}
 		c, err := readRules(ctx, t)
@@ -124,7 +155,7 @@ func (s *session) newRuleRemoveCommand() *cobra.Command {
 			return err
 		}
 		before := len(c.Rules)
-		c.Rules = slices.DeleteFunc(c.Rules, func(r lifecycle.Rule) bool { return all || strings.EqualFold(r.ID, id) })
+		c.Rules = slices.DeleteFunc(c.Rules, func(r lifecycle.Rule) bool { return all || r.ID == id })
 		if len(c.Rules) == before {
 			return fmt.Errorf("there is no rule %q", id)
 		}

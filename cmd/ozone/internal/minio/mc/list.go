@@ -226,6 +226,9 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 		if t.lacksSlash() && !strings.HasPrefix(o.Key+"/", t.key+"/") {
 			return nil // the name only begins like that of the object
 		}
+		if o.IsDeleteMarker {
+			return nil
+		}
 		count := func(folder string) {
 			u := folders[folder]
 			folders[folder] = usage{u.bytes + o.Size, u.objects + 1}

@@ -2,6 +2,7 @@ package mc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,10 +16,14 @@ import (
 // that prefix. f gets the other arguments.
 func (s *session) lockCommand(use, short string, f func(context.Context, target, []string) error) *cobra.Command {
 	var recursive bool
-	cmd := command(use, short, func(ctx context.Context, args []string) error {
+	var cmd *cobra.Command
+	cmd = command(use, short, func(ctx context.Context, args []string) error {
 		last := len(args) - 1
 		one := func(ctx context.Context, t target) error { return f(ctx, t, args[:last]) }
 		return s.eachBucket(ctx, args[last:], func(ctx context.Context, t target) error {
+			if cmd.Flags().Changed("default") && (recursive || t.key != "") {
+				return errors.New("--default is for a whole bucket; it takes neither a key nor --recursive")
+			}
 			if recursive {
 				if err := t.checkUnambiguous(ctx, false); err != nil {
 					return err

@@ -381,7 +381,7 @@ func TestFind(t *testing.T) {
 			t.Errorf("%s: %q, want %q", flags, got, want)
 		}
 	}
-	find := []string{"find", "my/bucket", "--path", "my/*/in/*", "--larger", "1", "--exec",
+	find := []string{"find", "my/bucket/", "--path", "my/*/in/*", "--larger", "1", "--exec",
 		"mc mv {} my/bucket/moved/{base}"}
 	var errs bytes.Buffer
 	if code := Main(t.Context(), find, strings.NewReader(""), io.Discard, &errs,

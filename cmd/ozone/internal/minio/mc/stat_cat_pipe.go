@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/minio/minio-go/v7"
@@ -62,6 +63,12 @@ func (s *session) statObject(ctx context.Context, t target) error {
 		return err
 	}
 	metadata, lines := map[string]string{"Content-Type": o.ContentType}, ""
+	for _, name := range slices.Sorted(maps.Keys(o.Metadata)) {
+		if name != "Content-Type" && !strings.HasPrefix(name, "X-Amz-Meta-") {
+			metadata[name] = o.Metadata.Get(name)
+			lines += "  " + name + ": " + metadata[name] + "\n"
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(o.UserMetadata)) {
 		metadata["X-Amz-Meta-"+name] = o.UserMetadata[name]
 		lines += "  X-Amz-Meta-" + name + ": " + o.UserMetadata[name] + "\n"
