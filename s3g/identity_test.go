@@ -505,6 +505,9 @@ func TestExplain(t *testing.T) {
 	for _, form := range [][]string{
 		{"CreateUser", "UserName", "eve"},
 		{"PutUserPolicy", "UserName", "eve", "PolicyName", "no-deletes", "PolicyDocument", iamPolicy("Deny", "s3:Delete*")},
+		{"PutUserPolicy", "UserName", "eve", "PolicyName", "home", "PolicyDocument", `{"Version": "2012-10-17",
+			"Statement": {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::alices",
+			"Condition": {"StringLike": {"s3:prefix": "eve/*"}}}}`},
 	} {
 		if status, _, body := w.query(t, admin, "iam", form...); status != 200 {
 			t.Fatalf("%s: %s", form[0], body)
@@ -516,6 +519,7 @@ func TestExplain(t *testing.T) {
 		{"", "s3:ListBucket", "alices", "false neither policy nor the ACL of the bucket grants READ"},
 		{"admin", "s3:GetObject", "alices/key", "true statement 1 of policy AdministratorAccess allows it"},
 		{"eve", "s3:DeleteObject", "alices/key", "false statement 1 of policy no-deletes denies it"},
+		{"eve", "s3:ListBucket", "alices/eve/", "true statement 1 of policy home allows it"},
 		{"eve", "s3:CreateBucket", "new", "false no policy allows it"},
 	} {
 		d, err := access.Explain(t.Context(), standalone.ClientOf(w.cluster), tc.user, tc.action, tc.resource)

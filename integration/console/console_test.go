@@ -286,7 +286,7 @@ func hostileObjects(b *tab, s3 *s3raw.Client) {
 			b.t.Fatalf("PUT %s: %d %s %v", path, resp.Status, resp.Body, resp.Err)
 		}
 	}
-	b.open(s3.Endpoint + "/_console/?bucket=photos&prefix=pages/")
+	b.open(s3.Endpoint + "/_console/?bucket=photos&prefix=pages") // the console adds the slash
 	for name, shown := range map[string]string{
 		script + ".html": "document.querySelector('.preview pre')?.innerText.includes('owned') && %s != ''",
 		"page.html":      "document.querySelector('.preview pre')?.innerText.includes('owned') && %s != ''",
@@ -602,11 +602,14 @@ func accessManagement(b *tab) (key, secret string) {
 	b.fill("Name", writers)
 	b.click("Create")
 	in("Members").choose("Add to members", "carol")
+	in("Members").click("Add")
 	in("Members").waits("document.querySelector('section[aria-label=Members] li')?.innerText.includes(%s)", "carol")
 	in("Policies").choose("Add to policies", "uploads")
+	in("Policies").click("Add")
 	in("Policies").waits("document.querySelector('section[aria-label=Policies] li')?.innerText.includes(%s)", "uploads")
 	const attachedPolicies = "document.querySelectorAll('section[aria-label=Policies] li').length"
 	in("Policies").choose("Add to policies", "readonly")
+	in("Policies").click("Add")
 	b.waits(attachedPolicies+" === Number(%s)", "2")
 	in("Policies").click("Remove readonly")
 	b.waits(attachedPolicies+" === Number(%s)", "1")
@@ -615,6 +618,13 @@ func accessManagement(b *tab) (key, secret string) {
 	b.sees("May this user…?")
 	b.sees(writers)
 	b.shot("user")
+	for _, want := range []string{"extra", "There is already an inline policy"} {
+		b.click("Add inline policy")
+		b.within("dialog").fill("Name", "extra")
+		b.within("dialog").click("Save")
+		b.sees(want)
+	}
+	b.click("Cancel")
 	b.click("Users")
 	b.within("table").click("AmazonS3ReadOnlyAccess")
 	b.sees("This policy is built in and cannot be changed.")

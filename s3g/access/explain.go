@@ -23,7 +23,7 @@ type Explainer interface {
 
 // Explain decides whether a user, or the role with an ARN, may perform an action on "bucket" or
 // "bucket/key". If who is "", the caller is anonymous. Since there is no request, the only
-// condition keys are those of the caller.
+// condition keys are those of the caller, and the key as the prefix of a listing.
 func Explain(ctx context.Context, store Explainer, who, action, resource string) (authz.Decision, error) {
 	q := authz.Question{Action: action, ConditionKeys: &iam.Caller{}}
 	if who != "" {
@@ -35,6 +35,9 @@ func Explain(ctx context.Context, store Explainer, who, action, resource string)
 	}
 	name, key, _ := strings.Cut(strings.TrimPrefix(resource, "arn:aws:s3:::"), "/")
 	q.Key, q.Bucket.Name = key, name
+	if action == "s3:ListBucket" || action == "s3:ListBucketVersions" {
+		q.Key, q.ConditionKeys = "", authz.WithPrefix(q.ConditionKeys, key)
+	}
 	if strings.HasPrefix(name, "arn:") || name == "" || action == "s3:CreateBucket" {
 		if strings.HasPrefix(name, "arn:") {
 			q.ARN = resource

@@ -103,11 +103,16 @@ func (q Question) ofVersions() *Question {
 // deniedIn reports whether a policy denies q with the prefix or the key as the request spells them.
 func (q Question) deniedIn(folder string) bool {
 	if prefix := q.ConditionKeys.Values("s3:prefix"); len(prefix) > 0 {
-		q.ConditionKeys = changedKeys{q.ConditionKeys, "s3:prefix", []string{folder + prefix[0]}}
+		q.ConditionKeys = WithPrefix(q.ConditionKeys, folder+prefix[0])
 	}
 	spelled := q
 	spelled.Key, spelled.arn = folder+q.Key, ""
 	return q.Denied() || spelled.Denied()
+}
+
+// WithPrefix returns the condition keys of a listing that has the given prefix.
+func WithPrefix(keys ConditionKeys, prefix string) ConditionKeys {
+	return changedKeys{keys, "s3:prefix", []string{prefix}}
 }
 
 // changedKeys are condition keys in which one has other values, in both languages.

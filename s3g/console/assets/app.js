@@ -98,6 +98,10 @@ class App {
     this.main.ariaBusy = 'true';
     closeDialogs();
     const page = parameters();
+    if (page.prefix && !page.view && !page.prefix.endsWith('/')) { // typed by hand; it would also match other folders
+      page.prefix += '/';
+      history.replaceState(null, '', this.url(page));
+    }
     try {
       const rights = await rightsOn(this, page, signal);
       if (signal.aborted) return;

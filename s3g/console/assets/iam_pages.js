@@ -212,10 +212,12 @@ async function collection({ title, none, items, options, add, remove, mayAdd, ma
   const draw = async () => {
     const [present, all] = await Promise.all([items(), options()]);
     const rest = all.filter(name => !present.includes(name));
-    const chooser = select([['', 'Add…'], ...rest.map(name => [name, name])], '', { 'aria-label': `Add to ${title.toLowerCase()}`, onchange: () => run(add)(chooser.value) });
+    const chooser = select([['', 'Choose…'], ...rest.map(name => [name, name])], '', { 'aria-label': `Add to ${title.toLowerCase()}` });
+    // Choosing must grant nothing, because an arrow key changes the choice too.
+    const button = h('button', { type: 'button', onclick: () => chooser.value ? run(add)(chooser.value) : chooser.focus() }, 'Add');
     body.replaceChildren(present.length ? h('ul', { class: 'names' }, present.map(name =>
       h('li', {}, show(name), mayRemove && iconButton('close', `Remove ${name}`, () => run(remove)(name))))) : h('p', { class: 'dim' }, none),
-    mayAdd && rest.length > 0 && chooser || '');
+    mayAdd && rest.length > 0 && h('div', { class: 'chooser' }, chooser, button) || '');
   };
   await draw();
   return h('section', { class: 'card', 'aria-label': title }, h('h2', {}, title), body);
@@ -269,6 +271,8 @@ async function inlineCard(app, iam, kind, who) {
     input.value = name;
     input.readOnly = !!name;
     ask({ title: name ? 'Edit policy' : 'Add inline policy', action: 'Save', wide: true, content: [field('Name', input), editor.element], async submit() {
+      const taken = name ? [] : await iam.names(`List${kind}Policies`, 'PolicyNames', '', who);
+      if (taken.some(other => other.toLowerCase() === input.value.toLowerCase())) throw new Error('There is already an inline policy with this name.');
       await iam.call(`Put${kind}Policy`, { ...who, PolicyName: input.value, PolicyDocument: editor.read() });
       await draw();
     } });
@@ -307,7 +311,7 @@ async function explainCard(app, iam, user) {
   const keys = await keysOf(iam, user), who = select([[user, 'Any key without limits'], ...keys.map(id => [id, id])], user);
   const action = select(commonActions.map(a => [a, a]), commonActions[0]);
   const resource = h('input', { required: true, placeholder: 'bucket/key', spellcheck: 'false', autocapitalize: 'none' });
-  return formCard('May this user…?', 'The answer takes policies, groups, bucket policies and ACLs into account.',
+  return formCard('May this user…?', 'The answer takes policies, groups, bucket policies and ACLs into account. Conditions on the address of a client or on HTTPS can change the result of a real request.',
     [keys.length > 0 && field('With the access key', who), h('div', { class: 'pair' }, field('Action', action), field('Bucket and key', resource))], 'Check', async () => {
       const { Allowed, Reason } = await app.s3.json({ query: { 'ozone-explain': '', user: who.value, action: action.value, resource: resource.value } });
       return h('p', {}, h('strong', { class: Allowed ? 'good' : 'bad' }, Allowed ? 'Allowed' : 'Denied'), `: ${Reason}.`);
@@ -325,8 +329,9 @@ async function policyPage(app, iam, name) {
   const editor = editable && policyEditor(present);
   return [title(app, iam, 'Policy', name, editable), h('div', { class: 'settings' },
     editable ? formCard('Document', 'A change applies within a few seconds.', editor.element, action, async () => {
+      const PolicyDocument = editor.read();
       await dropOldVersion(iam, PolicyArn);
-      await iam.call('CreatePolicyVersion', { PolicyArn, PolicyDocument: editor.read(), SetAsDefault: 'true' });
+      await iam.call('CreatePolicyVersion', { PolicyArn, PolicyDocument, SetAsDefault: 'true' });
       return h('p', { class: 'good' }, 'Saved.');
     }) : h('section', { class: 'card' }, h('h2', {}, 'Document'), h('p', { class: 'dim' }, 'This policy is built in and cannot be changed.'), h('pre', { tabindex: '0' }, present)),
     h('section', { class: 'card' }, h('h2', {}, 'Used by'), using.length
@@ -370,6 +375,8 @@ async function removeIdentity(iam, kind, name) {
 
 async function removePolicy(iam, name) {
   const PolicyArn = text((await policies(iam)).find(p => text(p, 'PolicyName') === name && own(p)), 'Arn');
+  const bounded = await iam.call('ListEntitiesForPolicy', { PolicyArn, PolicyUsageFilter: 'PermissionsBoundary' });
+  if (bounded.querySelector('member')) throw new Error('The policy is a permissions boundary. Remove it from those users and roles first.');
   const users = await iam.call('ListEntitiesForPolicy', { PolicyArn });
   for (const kind of ['User', 'Group', 'Role']) {
     for (const e of children(children(users, `Policy${kinds[kind]}`)[0], 'member')) {

@@ -18,7 +18,7 @@ async function link(app, target, seconds) {
 
 /** Says who can use a link. */
 const meaning = end =>
-  ['Anyone with the link can download the object ', ...end ? ['until ', time(end)] : ['at any time'], '.'];
+  ['Anyone with the link can download the object ', ...end ? ['until ', time(end), ', as long as your access key is valid'] : ['at any time'], '.'];
 
 /** Copies a link that is valid for a day, or forever if the object is public. */
 export const copyLink = (app, target) => guard(async () => {

@@ -84,8 +84,21 @@ func (o datanodeListOptions) wants(n client.NodeInfo) bool {
 
 // list returns the datanodes that the flags select.
 func (o datanodeListOptions) list(ctx context.Context, c cli.Cluster) ([]client.NodeInfo, error) {
+	err := cmp.Or(checkState(o.state, healthy, "STALE", "DEAD"),
+		checkState(o.opState, opInService, opDecommissioning, opDecommissioned, opEntering, opInMaintenance))
+	if err != nil {
+		return nil, err
+	}
 	all, err := c.ListNodes(ctx)
 	return slices.DeleteFunc(all, func(n client.NodeInfo) bool { return !o.wants(n) }), err
+}
+
+// checkState refuses a mistyped state, because its empty list would look like an answer.
+func checkState(state string, known ...string) error {
+	if state == "" || slices.Contains(known, strings.ToUpper(state)) {
+		return nil
+	}
+	return cli.Usagef("there is no state %s: use one of %s", state, strings.Join(known, ", "))
 }
 
 // printNodes prints datanodes as a JSON array, or their texts.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,8 @@ import (
 const (
 	opInService       = "IN_SERVICE"
 	opDecommissioning = "DECOMMISSIONING"
+	opDecommissioned  = "DECOMMISSIONED"
+	opInMaintenance   = "IN_MAINTENANCE"
 	opEntering        = "ENTERING_MAINTENANCE"
 )
 
@@ -94,6 +97,12 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	if err != nil {
 		return err
 	}
+	if o.state == opEntering { // the end of the maintenance would put retired datanodes back into service
+		if chosen = slices.DeleteFunc(chosen, isRetired); len(chosen) == 0 {
+			return ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s: "+
+				`if you want that, run "ozone admin datanode recommission" first`, strings.Join(names, " "))
+		}
+	}
 	if o.state != opInService && !o.force {
 		if err := enoughRemain(ctx, all, chosen, c); err != nil {
 			return err
@@ -118,6 +127,10 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 		fmt.Fprintln(out, n.Host)
 	}
 	return nil
+}
+
+func isRetired(n client.NodeInfo) bool {
+	return n.OpState == opDecommissioning || n.OpState == opDecommissioned
 }
 
 // findNodes finds datanodes by id, host or address. With wholeHosts, one of several hosts stands for all its datanodes.

@@ -34,9 +34,29 @@ func (t QuotaTarget) change(ctx context.Context, s *Session, arg string, c clien
 		return err
 	}
 	return s.WithCluster(ctx, host, func(ctx context.Context, cluster Cluster) error {
+		if setsLimit := (c.Bytes != nil && *c.Bytes > 0) || (c.Objects != nil && *c.Objects > 0); setsLimit {
+			if err := checkCanBeLimited(ctx, cluster, of); err != nil {
+				return err
+			}
+		}
 		_, err := cluster.SetQuota(ctx, of, c)
 		return err
 	})
+}
+
+// checkCanBeLimited returns an error if om would accept a quota that does not limit what its name suggests.
+func checkCanBeLimited(ctx context.Context, cluster Cluster, of client.UsageScope) error {
+	if of.Volume == S3Volume {
+		return ozerr.New(ozerr.InvalidArgument, "%s shows the buckets of many volumes: limit a bucket or a user", S3Volume)
+	}
+	if of.User == "" {
+		return nil
+	}
+	owned, _, err := cluster.ListBuckets(ctx, client.ListBucketsOptions{Owner: of.User, Limit: 1})
+	if err == nil && len(owned) == 0 { // in open mode, an owner needs no account
+		_, err = cluster.GetUser(ctx, client.UserQuery{Name: of.User})
+	}
+	return err
 }
 
 func newSetQuotaCommand(s *Session, t QuotaTarget) *cobra.Command {

@@ -56,10 +56,11 @@ func newBucketUpdateCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-// confirmWindow asks before a shorter undo window erases what could still be brought back.
+// confirmWindow asks before a shorter undo window erases what could still be brought back. A negative
+// window stands for the default, which may be shorter too.
 func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef, to time.Duration) error {
 	b, err := c.GetBucket(ctx, ref, "")
-	if h := b.History; h != nil && h.Objects > 0 && to >= 0 && to < h.Window {
+	if h := b.History; h != nil && h.Objects > 0 && h.Window > 0 && to < h.Window && (to >= 0 || !h.DefaultWindow) {
 		return cli.Confirm(s, fmt.Sprintf("up to %s (%s) in the history of %s",
 			counted(h.Objects, "soft-deleted object"),
 			humanize.IBytes(h.Bytes), bucketPath(b)))

@@ -1,0 +1,45 @@
+package root
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/standalone"
+)
+
+// Each refused command once succeeded, and did less or more than it seemed to.
+func TestDoubtfulCommandsAreRefused(t *testing.T) {
+	c := standalone.ClientOf(ozonetest.Start(t))
+	nodes, err := c.ListNodes(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ line, refusal string }{
+		{"sh bucket create /s3v/photos -u owner", ""},
+		{"s3 user create alice", ""},
+		{"s3 user setquota alice --space-quota 1TB", ""},
+		{"s3 user setquota owner --space-quota 1TB", ""},
+		{"s3 user setquota alcie --space-quota 1TB", "alcie"},
+		{"sh volume setquota s3v --space-quota 1TB", "limit a bucket"},
+		{"sh bucket setquota /s3v/photos --space-quota 1TB", ""},
+		{"sh volume delete -r -y s3v", "delete each bucket"},
+
+		{"sh bucket update /s3v/photos --undo-window 30d", ""},
+		{"sh key put /s3v/photos/key -", ""},
+		{"sh key delete /s3v/photos/key", ""},
+		{"sh bucket update /s3v/photos --undo-window default", "soft-deleted object"},
+		{"sh bucket update /s3v/photos --undo-window default -y", ""},
+
+		{"admin datanode list --node-state DOWN", "no state DOWN"},
+		{"admin datanode decommission --force " + nodes[0].ID, ""},
+		{"admin datanode maintenance --force " + nodes[0].ID, "recommission"},
+		{"admin datanode recommission " + nodes[0].ID, ""},
+		{"admin datanode maintenance --force " + nodes[0].ID, ""},
+	} {
+		r := runWith(c, "no\n", strings.Fields(step.line)...)
+		if (r.code == 0) != (step.refusal == "") || !strings.Contains(r.out+r.err, step.refusal) {
+			t.Errorf("%s: %v, want the refusal %q", step.line, r, step.refusal)
+		}
+	}
+}
