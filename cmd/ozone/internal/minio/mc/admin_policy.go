@@ -98,7 +98,7 @@ func (s *session) newAttachCommand(name string) *cobra.Command {
 
 // newPolicySetCommand returns the older form of attach, which replaces all policies.
 func (s *session) newPolicySetCommand() *cobra.Command {
-	return s.adminCommand("set ALIAS POLICY user=NAME|group=NAME", "Older form of attach",
+	return s.adminCommand("set ALIAS POLICY user=NAME|group=NAME", "Replace all policies of a user or a group",
 		func(ctx context.Context, a *adminAPI, args []string) error {
 			kind, name, _ := strings.Cut(args[1], "=")
 			if name == "" || (kind != "user" && kind != "group") {

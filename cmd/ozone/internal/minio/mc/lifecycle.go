@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -89,15 +90,38 @@ func (s *session) newRuleExportCommand() *cobra.Command {
 func (s *session) newRuleImportCommand() *cobra.Command {
 	return s.bucketCommand("import ALIAS/BUCKET", "Replace the rules by those on standard input, in JSON",
 		func(ctx context.Context, t target) error {
-			c := lifecycle.NewConfiguration()
-			if err := json.NewDecoder(s.in).Decode(c); err != nil {
-				return err
+			if t.key != "" {
+				return errors.New("the rules apply to the whole bucket: put the prefix into their filters")
 			}
-			if c.Empty() {
-				return errors.New(`the input has no "Rules"; "ilm rule rm --all --force" removes all rules`)
+			c, err := parseRules(s.in)
+			if err != nil {
+				return err
 			}
 			return t.SetBucketLifecycle(ctx, t.bucket, c)
 		})
+}
+
+// parseRules reads lifecycle rules in JSON. It refuses what minio-go would drop, because a rule that loses a condition
+// deletes more objects.
+func parseRules(in io.Reader) (*lifecycle.Configuration, error) {
+	c, decoder := lifecycle.NewConfiguration(), json.NewDecoder(in)
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(c); err != nil {
+		return nil, err
+	}
+	if c.Empty() {
+		return nil, errors.New(`the input has no "Rules"; "ilm rule rm --all --force" removes all rules`)
+	}
+	for _, r := range c.Rules {
+		f := r.RuleFilter
+		conditions := []bool{
+			!f.And.IsEmpty(), !f.Tag.IsEmpty(), f.Prefix != "", f.ObjectSizeLessThan > 0, f.ObjectSizeGreaterThan > 0,
+		}
+		if len(slices.DeleteFunc(conditions, func(isSet bool) bool { return !isSet })) > 1 {
+			return nil, fmt.Errorf(`the filter of rule %q has several conditions: put them all into "And"`, r.ID)
+		}
+	}
+	return c, nil
 }
 
 func (s *session) newRuleListCommand() *cobra.Command {

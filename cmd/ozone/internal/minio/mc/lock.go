@@ -25,16 +25,29 @@ func (s *session) lockCommand(use, short string, f func(context.Context, target,
 				return errors.New("--default is for a whole bucket; it takes neither a key nor --recursive")
 			}
 			if recursive {
-				if err := t.checkUnambiguous(ctx, false); err != nil {
-					return err
-				}
-				return t.eachObject(ctx, one)
+				return t.changeEachObject(ctx, one)
 			}
 			return one(ctx, t)
 		})
 	})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "all objects below the prefix")
 	return cmd
+}
+
+// changeEachObject is like eachObject, but fails if the prefix is ambiguous or matches nothing.
+func (t target) changeEachObject(ctx context.Context, f func(context.Context, target) error) error {
+	if err := t.checkUnambiguous(ctx, false); err != nil {
+		return err
+	}
+	found := false
+	err := t.eachObject(ctx, func(ctx context.Context, object target) error {
+		found = true
+		return f(ctx, object)
+	})
+	if err == nil && !found && t.key != "" {
+		return errors.New("there are no objects with this prefix")
+	}
+	return err
 }
 
 // validity parses a period such as 30d or 1y.

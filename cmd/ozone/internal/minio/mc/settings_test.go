@@ -28,8 +28,16 @@ func TestRulesAreShownAndKept(t *testing.T) {
 	c.must("ilm rm --id rule-2 my/bucket")
 	c.fails("ilm rm --id A my/bucket", "no rule")
 	c.fails("ilm rm --id a --all my/bucket", "expected --id")
-	if _, _, code := c.run("{}", "ilm import my/bucket"); code == 0 {
-		t.Error("an input without rules was accepted")
+	const rule = `{"Rules":[{"ID":"a","Status":"Enabled","Expiration":{"Days":3},"Filter":`
+	for _, input := range []string{
+		"{}", rule + `{"Prefx":"in/"}}]}`, rule + `{"Prefix":"in/","Tag":{"Key":"k","Value":"v"}}}]}`,
+	} {
+		if _, _, code := c.run(input, "ilm import my/bucket"); code == 0 {
+			t.Errorf("%s was accepted", input)
+		}
+	}
+	if _, errs, code := c.run(c.must("ilm export my/bucket"), "ilm import my/bucket"); code != 0 {
+		t.Error(errs)
 	}
 	if after := c.must("ilm export my/bucket"); after != before {
 		t.Errorf("the rules are %s, want %s", after, before)
@@ -50,6 +58,7 @@ func TestAnswersAboutObjects(t *testing.T) {
 	c.fails("find my/bucket --exec '{}'", "not supported")
 	c.fails("find my/bucket --exec {url}", "not supported")
 
+	c.fails("legalhold set -r my/bucket/typo/", "no objects")
 	c.must("legalhold set my/bucket/in/a")
 	c.contains("stat my/bucket/in/a", "Legal-Hold: ON")
 	c.must("rm my/bucket/in/a")
