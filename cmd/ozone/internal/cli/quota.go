@@ -47,7 +47,8 @@ func (t QuotaTarget) change(ctx context.Context, s *Session, arg string, c clien
 // checkCanBeLimited returns an error if om would accept a quota that does not limit what its name suggests.
 func checkCanBeLimited(ctx context.Context, cluster Cluster, of client.UsageScope) error {
 	if of.Volume == S3Volume {
-		return ozerr.New(ozerr.InvalidArgument, "%s shows the buckets of many volumes: limit a bucket or a user", S3Volume)
+		return ozerr.New(ozerr.InvalidArgument,
+			"%s shows the buckets of many volumes: limit a bucket or a user", S3Volume)
 	}
 	if of.User == "" {
 		return nil

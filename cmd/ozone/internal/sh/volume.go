@@ -108,7 +108,8 @@ func newVolumeDeleteCommand(s *cli.Session) *cobra.Command {
   ozone sh volume delete -r -y vol1`,
 		RunE: s.OnURI(cli.ParseVolume, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			if recursive && a.Volume == cli.S3Volume {
-				return ozerr.New(ozerr.InvalidArgument, "%s shows the buckets of many volumes: delete each bucket", a.Volume)
+				return ozerr.New(ozerr.InvalidArgument,
+					"%s shows the buckets of many volumes: delete each bucket", a.Volume)
 			}
 			if recursive {
 				v, err := c.GetVolume(ctx, a.Volume)
