@@ -61,7 +61,8 @@ func (s *Server) catchUpWithGrowth(ctx context.Context, b *ompb.BucketInfo) erro
 		Change: &ompb.SetBucket_ReplicationConfig{ReplicationConfig: config},
 	}))
 	if err = cmp.Or(err, ozerr.FromProto(resp.GetError())); err != nil {
-		return ozerr.Wrap(ozerr.CodeOf(err), err, "bucket %s is back, but has only one copy", b.Name)
+		return ozerr.Wrap(ozerr.CodeOf(err), err, `bucket %s is back, but is empty and has only one copy: `+
+			`run "ozone sh bucket set-replication-config" and "ozone undo"`, b.Name)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -97,10 +96,9 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	if err != nil {
 		return err
 	}
-	if o.state == opEntering { // the end of the maintenance would put retired datanodes back into service
-		if chosen = slices.DeleteFunc(chosen, isRetired); len(chosen) == 0 {
-			return ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s: "+
-				`if you want that, run "ozone admin datanode recommission" first`, strings.Join(names, " "))
+	if o.state == opEntering {
+		if chosen, err = withoutRetired(chosen); err != nil {
+			return err
 		}
 	}
 	if o.state != opInService && !o.force {
@@ -129,8 +127,19 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	return nil
 }
 
-func isRetired(n client.NodeInfo) bool {
-	return n.OpState == opDecommissioning || n.OpState == opDecommissioned
+// withoutRetired leaves decommissioned datanodes out of a maintenance, whose end would put them back into service. It
+// fails if a decommissioning is still under way, or if no datanode remains.
+func withoutRetired(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) {
+	for i, n := range chosen {
+		if n.OpState != opDecommissioned {
+			rest = append(rest, n)
+		}
+		if n.OpState == opDecommissioning || (rest == nil && i == len(chosen)-1) {
+			return nil, ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s (%s): "+
+				`name only other datanodes, or run "ozone admin datanode recommission" first`, n.Host, n.ID)
+		}
+	}
+	return rest, nil
 }
 
 // findNodes finds datanodes by id, host or address. With wholeHosts, one of several hosts stands for all its datanodes.

@@ -106,7 +106,7 @@ func (f *files) statFolder(ctx context.Context, p place) (file, error) {
 		err = named(p, errNotFound)
 	}
 	if err != nil {
-		return file{}, err
+		return file{}, missing(p, err)
 	}
 	return file{place: p, folder: true, modified: page.Objects[0].Modified, owner: page.Objects[0].Owner}, nil
 }
@@ -196,7 +196,8 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 	if err == nil {
 		return []file{found}, nil
 	}
-	hasOtherPattern := strings.Contains(p.parent().String(), "*") || strings.Contains(p.base(), "{")
+	hasAlternatives, _ := path.Match("*{*,*}*", p.base())
+	hasOtherPattern := hasAlternatives || strings.Contains(p.parent().String(), "*")
 	if errors.Is(err, errNotFound) && hasOtherPattern {
 		return nil, named(p, errPattern)
 	}
@@ -220,18 +221,16 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 // statAsWritten is like stat for the place of an argument, and respects the slashes that parse has dropped. In S3, a//b
 // and a/b are different keys, and there can be an object a beside the folder a/.
 func (f *files) statAsWritten(ctx context.Context, p place, arg string) (file, error) {
-	written := p.withKeyOf(arg)
-	if strings.HasSuffix(arg, "/") && written.Key != "" {
-		if found, err := f.statFolder(ctx, written); !errors.Is(err, errNotFound) {
-			return found, missing(p, err)
-		}
+	stat := f.stat
+	if strings.HasSuffix(arg, "/") && p.Key != "" {
+		stat = f.statFolder
 	}
-	if written.Key != p.Key {
-		if found, err := f.stat(ctx, written); !errors.Is(err, errNotFound) {
+	if written := p.withKeyOf(arg); written.Key != p.Key {
+		if found, err := stat(ctx, written); !errors.Is(err, errNotFound) {
 			return found, err
 		}
 	}
-	return f.stat(ctx, p)
+	return stat(ctx, p)
 }
 
 // namesSeveral reports whether paths stand for more than one file. The verb reports their errors later.

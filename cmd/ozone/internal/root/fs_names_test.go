@@ -27,6 +27,7 @@ func TestFSActsOnWhatWasNamed(t *testing.T) {
 		}
 	}
 	ozone("fs -rm -r /vol/bkt/logs/", 0, "Deleted")
+	ozone("fs -rm -r /vol/bkt/logs/", 1, "No such file")
 	ozone("fs -cat /vol/bkt/logs", 0, "logs")
 	ozone("fs -cat /vol/bkt/logs/a", 1, "No such file")
 

@@ -86,6 +86,7 @@ func (s *session) newFindCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			ignored := wildcards(q.exclude...)
 			return s.eachBucketOrAll(ctx, args, func(ctx context.Context, t target) error {
 				return t.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
 					name := t.alias + "/" + t.bucket + "/" + o.Key
@@ -97,7 +98,7 @@ func (s *session) newFindCommand() *cobra.Command {
 						}
 					}
 					switch {
-					case !wanted(below, entry{o.Size, o.LastModified}):
+					case !wanted(below, entry{o.Size, o.LastModified}), matchesEitherPath(ignored, name, args):
 						return nil
 					case program != "":
 						return s.execute(ctx, program, name)
@@ -117,6 +118,18 @@ func (s *session) newFindCommand() *cobra.Command {
 	f.StringVar(&program, "exec", "",
 		"run a `command` for each object; {} is its path, {base} its name, and {dir} its folder")
 	return cmd
+}
+
+// matchesEitherPath reports whether a pattern matches the whole path, or its part below one of the folders. So --ignore
+// protects an object in both spellings.
+func matchesEitherPath(pattern *regexp.Regexp, name string, folders []string) bool {
+	for _, folder := range folders {
+		below := strings.TrimPrefix(name, strings.TrimSuffix(folder, "/")+"/")
+		if below != "" && pattern.MatchString(below) {
+			return true
+		}
+	}
+	return pattern.MatchString(name)
 }
 
 // otherPlaceholder matches what only MinIO's client replaces in --exec.

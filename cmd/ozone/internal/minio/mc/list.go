@@ -59,9 +59,10 @@ func (s *session) list(ctx context.Context, path string, l *listing) error {
 		return nil
 	}
 	return s.eachBucketOrAll(ctx, []string{path}, func(ctx context.Context, each target) error {
-		each, err := each.asFolder(ctx, l.versions)
-		if err != nil {
-			return err
+		if !l.incomplete { // as in "rm", uploads are chosen by prefix
+			if each, err = each.asFolder(ctx, l.versions); err != nil {
+				return err
+			}
 		}
 		folder := each.key[:strings.LastIndexByte(each.key, '/')+1]
 		name := func(key string) string { return strings.TrimPrefix(key, folder) }

@@ -55,6 +55,9 @@ func TestAnswersAboutObjects(t *testing.T) {
 			t.Errorf("find %s: %q", flags, out)
 		}
 	}
+	if out := c.must("find my/bucket --ignore */in/*") + c.must("find my/bucket/ --ignore in/*"); out != "" {
+		t.Errorf("not ignored: %s", out)
+	}
 	c.fails("find my/bucket --exec '{}'", "not supported")
 	c.fails("find my/bucket --exec {url}", "not supported")
 
