@@ -179,3 +179,21 @@ func TestOrdersWithoutAResultAreNotRepeated(t *testing.T) {
 		})
 	}
 }
+
+// A container that a recovery of om has preserved is never fenced, so its dead members cannot wait for the fence.
+func TestAPreservedEmptyContainerLetsReplacedDisksGo(t *testing.T) {
+	c := encoded(t, "aaaaaa", rs22, 1)
+	c.log[1].Preserved = true
+	replaced := []*disk{c.member(1, 0), c.member(1, 1)}
+	c.free(1, twelveBlocks)
+	for _, d := range replaced {
+		d.power(false)
+		c.setState(d, ompb.Decommissioning)
+	}
+	c.pass(time.Hour)
+	for _, d := range replaced {
+		if c.reg.State(d.node.Id) != ompb.Decommissioned {
+			t.Fatal(c.describe())
+		}
+	}
+}

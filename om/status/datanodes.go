@@ -63,6 +63,9 @@ func deadDatanodes(f *Facts) *ompb.Problem {
 func failedDisks(f *Facts) *ompb.Problem {
 	var failed []string
 	for _, n := range f.Datanodes {
+		if f.OutOf[n.ID] && n.Health != fleet.Healthy {
+			continue // its last report is outdated, and a new disk may be at that path
+		}
 		for _, d := range n.Disks {
 			if d.Failed {
 				failed = append(failed,

@@ -109,14 +109,17 @@ func TestAssess(t *testing.T) {
 		item  string
 		error bool
 	}{
-		"fine":                     {func(*Facts) {}, "", "", false},
-		"one datanode down":        {func(f *Facts) { f.Datanodes[0].Health = fleet.Dead }, "1 datanode down", "dn1 (1)", false},
-		"replaced datanode":        {func(f *Facts) { f.Datanodes[0].Health, f.Datanodes[0].Seen = fleet.Stale, time.Time{} }, "1 datanode down", "dn1 (1), no heartbeat since the metadata server started", false},
-		"decommissioned":           {func(f *Facts) { f.Datanodes[0].Health, f.OutOf["1"] = fleet.Dead, true }, "", "", false},
-		"failed disk":              {func(f *Facts) { f.Datanodes[1].Disks = []*dnpb.Disk{{Path: "/d1", Failed: true, Reason: "I/O error"}} }, "1 disk failed", "/d1 on dn2: I/O error", false},
-		"too few copies":           {func(f *Facts) { f.Safety = &ompb.Safety{ShortContainers: 7} }, "7 containers with too few copies", "", false},
-		"silent datanode":          {func(f *Facts) { f.Safety = &ompb.Safety{Unknown: true, Silent: []string{"dn1"}} }, "may have too few copies", "dn1", false},
-		"silent and empty":         {func(f *Facts) { f.Silent = map[string]bool{"1": true} }, "1 datanode not answering", "dn1 (1)", false},
+		"fine":              {func(*Facts) {}, "", "", false},
+		"one datanode down": {func(f *Facts) { f.Datanodes[0].Health = fleet.Dead }, "1 datanode down", "dn1 (1)", false},
+		"replaced datanode": {func(f *Facts) { f.Datanodes[0].Health, f.Datanodes[0].Seen = fleet.Stale, time.Time{} }, "1 datanode down", "dn1 (1), no heartbeat since the metadata server started", false},
+		"decommissioned":    {func(f *Facts) { f.Datanodes[0].Health, f.OutOf["1"] = fleet.Dead, true }, "", "", false},
+		"failed disk":       {func(f *Facts) { f.Datanodes[1].Disks = []*dnpb.Disk{{Path: "/d1", Failed: true, Reason: "I/O error"}} }, "1 disk failed", "/d1 on dn2: I/O error", false},
+		"too few copies":    {func(f *Facts) { f.Safety = &ompb.Safety{ShortContainers: 7} }, "7 containers with too few copies", "", false},
+		"silent datanode":   {func(f *Facts) { f.Safety = &ompb.Safety{Unknown: true, Silent: []string{"dn1"}} }, "may have too few copies", "dn1", false},
+		"silent and empty":  {func(f *Facts) { f.Silent = map[string]bool{"1": true} }, "1 datanode not answering", "dn1 (1)", false},
+		"replaced disk": {func(f *Facts) {
+			f.Datanodes[0].Health, f.Datanodes[0].Disks[0].Failed, f.OutOf["1"] = fleet.Dead, true, true
+		}, "", "", false},
 		"silent in maintenance":    {func(f *Facts) { f.Silent, f.OutOf["1"] = map[string]bool{"1": true}, true }, "", "", false},
 		"failed write":             {func(f *Facts) { f.Safety = &ompb.Safety{UnconfirmedContainers: 2} }, "may have too few copies", "", false},
 		"all holders are away":     {func(f *Facts) { f.Safety, f.Judged = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers out of reach", "", true},

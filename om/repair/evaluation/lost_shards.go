@@ -188,6 +188,9 @@ func (sh Shard) usable() bool {
 func (j *evaluator) dropEncoding() {
 	possible := count(j.Shards, func(sh Shard) bool {
 		at := sh.condition()
+		if at == dead && sh.Node.leaving() && j.Info.Preserved {
+			return false // no fence will come, see evaluateEmpty
+		}
 		return sh.hasBlocks() || at == unsure || ((at == dead || at == unclosed || at == damaged) && !j.Info.Fenced)
 	})
 	if possible < j.Scheme().Data {

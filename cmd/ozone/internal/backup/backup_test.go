@@ -24,3 +24,10 @@ func TestVerifyAdvisesToKeepDamagedFiles(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestStartLineKeepsPathsWithSpacesTogether(t *testing.T) {
+	got := howToStart("TO", "/My Backup", "server", []string{"/My Disk/store", "/disk2"})
+	if !strings.Contains(got, "TO='/My Backup' ozone server '/My Disk/store' /disk2\n") {
+		t.Error(got)
+	}
+}

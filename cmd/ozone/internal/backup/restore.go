@@ -353,7 +353,6 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
 		address = scheme + "://KEY:SECRET@" + rest
 	}
-	const start = "Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s=%s ozone %s\n"
 	setting := "OZONE_BACKUP_TO"
 	if !r.Attacked.IsZero() {
 		setting = "OZONE_BACKUP_FROM"
@@ -372,11 +371,20 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 		}
 	case base.Secure || len(r.folders) > 1:
 		b.WriteString("Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n")
-		fmt.Fprintf(&b, start, setting, address, "server "+strings.Join(folders, " "))
+		b.WriteString(howToStart(setting, address, "server", folders))
 	default:
-		fmt.Fprintf(&b, start, setting, address, "local run --data-dir "+folders[0])
+		b.WriteString(howToStart(setting, address, "local run --data-dir", folders[:1]))
 	}
 	b.WriteString("\nThe store is a trial, which reads its objects from the backup. When you have checked it, and\n" +
 		"the original is gone for good, run \"ozone backup resume\".\n")
 	return r.Printf("%s", b.String())
+}
+
+// howToStart returns the advice with the command line. Without quotes, a space in a path would start an empty store.
+func howToStart(setting, address, command string, folders []string) string {
+	for _, folder := range folders {
+		command += " " + cli.ShellWord(folder)
+	}
+	return fmt.Sprintf("Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s=%s ozone %s\n",
+		setting, cli.ShellWord(address), command)
 }

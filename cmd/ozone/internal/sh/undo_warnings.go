@@ -38,7 +38,7 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return " To leave them out, name only the damaged folder, or add --exact, which also deletes new objects."
 	case undowarning.Published:
 		return "\nTo keep them private: aws s3api put-public-access-block --bucket " + u.bucket.Name +
-			" --public-access-block-configuration IgnorePublicAcls=true\n" +
+			" --public-access-block-configuration " + alsoIgnoringPublicACLs(u.bucket.PublicAccessBlock) + "\n" +
 			"An undo with --settings reverts that block, unless --by names another user."
 	case undowarning.Filled:
 		return " --exact empties them."
@@ -58,6 +58,16 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return " Undo the changes there too, or replicate to a new bucket."
 	}
 	return ""
+}
+
+// alsoIgnoringPublicACLs returns a public access block for the aws CLI. The request replaces the whole block, so the
+// result repeats the flags of the present block, which may be nil.
+func alsoIgnoringPublicACLs(present *client.PublicAccessBlock) string {
+	if present == nil {
+		return "IgnorePublicAcls=true"
+	}
+	return fmt.Sprintf("IgnorePublicAcls=true,BlockPublicAcls=%t,BlockPublicPolicy=%t,RestrictPublicBuckets=%t",
+		present.BlockPublicACLs, present.BlockPublicPolicy, present.RestrictPublicBuckets)
 }
 
 // adviceForChangedKeys names the narrowest undo that also reverts the later changes to the keys of a warning.

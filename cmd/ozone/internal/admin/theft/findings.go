@@ -51,14 +51,14 @@ func command(program string, flags ...string) string {
 	urls := map[string]string{}
 	for flag := range slices.Chunk(flags, 2) {
 		name, value := flag[0], flag[1]
-		if scheme, _, isURL := strings.Cut(value, "://"); isURL && word(scheme) == scheme {
+		if scheme, _, isURL := strings.Cut(value, "://"); isURL && cli.ShellWord(scheme) == scheme {
 			urls[parameterOf(name)] = value
 		} else {
-			program += " --" + name + "=" + word(value)
+			program += " --" + name + "=" + cli.ShellWord(value)
 		}
 	}
 	if len(urls) > 0 {
-		program += " --cli-input-json " + word(string(encode(urls)))
+		program += " --cli-input-json " + cli.ShellWord(string(encode(urls)))
 	}
 	return program
 }
@@ -69,13 +69,4 @@ func parameterOf(flag string) (name string) {
 		name += strings.ToUpper(part[:1]) + part[1:]
 	}
 	return strings.NewReplacer("ClientId", "ClientID", "OpenId", "OpenID").Replace(name)
-}
-
-// word quotes text for a shell if that is necessary.
-func word(text string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:"
-	if text != "" && strings.Trim(text, plain) == "" {
-		return text
-	}
-	return cli.ShellQuote(text)
 }

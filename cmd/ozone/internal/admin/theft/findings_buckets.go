@@ -11,6 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
@@ -38,7 +39,7 @@ func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, 
 	for _, s := range p.suspects {
 		query.Writers = append(query.Writers, cmp.Or(s.User, p.trace.owners[s.AccessKey], s.AccessKey))
 	}
-	s := &bucketSearch{name: b.Name, path: word("/" + b.Volume + "/" + cmp.Or(b.LinkSource, b.Name)),
+	s := &bucketSearch{name: b.Name, path: cli.ShellWord("/" + b.Volume + "/" + cmp.Or(b.LinkSource, b.Name)),
 		everyVersion: everyVersion}
 	if deletedID == 0 {
 		s.tagClass = p.classOfTags(ctx, c, b)
@@ -84,7 +85,7 @@ func (s *bucketSearch) addPage(page *ompb.Openings) {
 	}
 	for _, name := range page.DeletedSnapshots {
 		s.found = append(s.found, finding(Harm, "the deleted snapshot "+name+" expires, unless it is renamed",
-			"ozone sh snapshot rename "+s.path+" "+word(name)+" "+word("kept-"+name)))
+			"ozone sh snapshot rename "+s.path+" "+cli.ShellWord(name)+" "+cli.ShellWord("kept-"+name)))
 	}
 	for _, setting := range page.Settings {
 		if setting.Name == "policy" { // comes first, because a denial can block the other commands

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -170,9 +171,9 @@ func (e entity) closeItem(item blame.Item, earlier string) []string {
 	case item.Kind == contentItem && earlier != "":
 		return e.restoreContent(earlier)
 	case item.Kind == keyItem:
-		return []string{"ozone mc admin user svcacct disable -- store " + word(item.Name)}
+		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(item.Name)}
 	case item.Kind == enabledItem && e.Kind != iam.Role:
-		return []string{"ozone mc admin " + kind + " disable -- store " + word(e.Name)}
+		return []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
 	}
 	return nil
 }

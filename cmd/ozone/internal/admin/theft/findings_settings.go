@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -78,7 +79,7 @@ func (s *bucketSearch) closeAccess(open *ompb.OpenSetting) (commands []string) {
 		}
 	case bucketsetting.Targets:
 		for _, url := range open.Items.Added {
-			commands = append(commands, "ozone replicate rm "+word(s.name)+" "+word(url))
+			commands = append(commands, "ozone replicate rm "+cli.ShellWord(s.name)+" "+cli.ShellWord(url))
 		}
 	}
 	return commands

@@ -87,12 +87,25 @@ func (t *trace) addRoot(ctx context.Context, c *client.Client, present []client.
 			t.oldGateways = append(t.oldGateways, g.Title())
 		}
 	}
-	if ended := markIn(present, iam.RootMark).OthersEnded; !ended.IsZero() && len(t.oldGateways) == 0 {
-		t.rootEndedNs = ended.UnixNano()
+	mark := markIn(present, iam.RootMark)
+	if !mark.OthersEnded.IsZero() && len(t.oldGateways) == 0 && hasPasswordsOf(mark, gateways) {
+		t.rootEndedNs = mark.OthersEnded.UnixNano()
 	}
 	t.suspects[0].UntilNs = t.rootEndedNs
 	t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootEndedNs})
 	return nil
+}
+
+// hasPasswordsOf reports whether the root mark knows the password of each gateway. A gateway records its password a
+// moment after its start. Until then, the times in the mark are those of the stolen password.
+func hasPasswordsOf(mark iam.Mark, gateways []*ompb.AnnounceGateway) bool {
+	recorded := map[int64]bool{}
+	for _, firstUse := range mark.FirstUses {
+		recorded[firstUse.UnixNano()] = true
+	}
+	return !slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool {
+		return g.RootName != "" && !recorded[g.RootPasswordNs]
+	})
 }
 
 // markIn returns the zero mark if no document has the name.
