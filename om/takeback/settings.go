@@ -51,6 +51,33 @@ func (s step) returnsToDefaultOfOneCopy() bool {
 		from.GetReplication() != ompb.ReplicationOne
 }
 
+// withoutUnblocking splits the step of a public access block. The switches that were on come back, and those that are
+// on now stay, because they may be all that keeps the objects private.
+func (s step) withoutUnblocking() []step {
+	present, earlier := s.from.GetProperty().GetPublicAccessBlock(), s.to.GetProperty().GetPublicAccessBlock()
+	both := blockingAll(present, earlier)
+	if proto.Equal(both, blockingAll(earlier)) {
+		return []step{s}
+	}
+	kept := step{SettingsUndo_Step: proto.CloneOf(s.SettingsUndo_Step)}
+	kept.Stays = `an undo turns none of its switches off; "aws s3api put-public-access-block" does that`
+	if proto.Equal(both, present) {
+		return []step{kept}
+	}
+	property := &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: both}}
+	s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
+	return []step{s, kept}
+}
+
+// blockingAll returns a block with every switch that is on in one of the blocks, which may be nil.
+func blockingAll(blocks ...*ompb.PublicAccessBlock) *ompb.PublicAccessBlock {
+	all := &ompb.PublicAccessBlock{}
+	for _, block := range blocks {
+		proto.Merge(all, block)
+	}
+	return all
+}
+
 // UndoSettings answers that request. If one setting cannot be undone, its step has the error, and the others follow.
 func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.SettingsUndo, error) {
 	r := req.GetUndoSettings()
@@ -143,6 +170,8 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 		case s.to == nil || proto.Equal(s.from, s.to):
 		case s.suspendsVersioning():
 			last = append(last, s)
+		case name == bucketsetting.PublicAccessBlock && s.Stays == "":
+			p.steps = append(p.steps, s.withoutUnblocking()...)
 		default:
 			p.steps = append(p.steps, s)
 		}
@@ -176,6 +205,8 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 		s.Stays = "only an undo without --by and --until takes it back"
 	case shared:
 		s.Stays = "it was changed again, so only an undo without --by and --until takes it back"
+	case s.from.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced":
+		s.Stays = `an undo does not turn ACLs on again; "aws s3api put-bucket-ownership-controls" does that`
 	case p.request.Exact:
 	case unlocks && p.bucket.ObjectLock.GetMode() != "":
 		s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: withoutDefault(nil)}}

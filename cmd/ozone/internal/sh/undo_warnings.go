@@ -38,8 +38,7 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return " To leave them out, name only the damaged folder, or add --exact, which also deletes new objects."
 	case undowarning.Published:
 		return "\nTo keep them private: aws s3api put-public-access-block --bucket " + u.bucket.Name +
-			" --public-access-block-configuration " + alsoIgnoringPublicACLs(u.bucket.PublicAccessBlock) + "\n" +
-			"An undo with --settings reverts that block, unless --by names another user."
+			" --public-access-block-configuration " + alsoIgnoringPublicACLs(u.bucket.PublicAccessBlock)
 	case undowarning.Filled:
 		return " --exact empties them."
 	case undowarning.Uncovered:
