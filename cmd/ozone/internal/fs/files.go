@@ -35,13 +35,19 @@ func (f *files) failed(err error) {
 
 // each calls do with the files at each of the paths.
 func (f *files) each(ctx context.Context, args []string, do func(file) error) error {
+	return f.eachSource(ctx, args, func(found file, _ bool) error { return do(found) })
+}
+
+// eachSource is like each, and also tells do whether the paths may stand for several files.
+func (f *files) eachSource(ctx context.Context, args []string, do func(found file, several bool) error) error {
 	for _, arg := range args {
 		found, err := f.expand(ctx, arg)
 		if err != nil {
 			f.failed(err)
 		}
+		several := len(args) > 1 || len(found) > 1 || err != nil
 		for _, file := range found {
-			if err := do(file); err != nil {
+			if err := do(file, several); err != nil {
 				f.failed(err)
 			}
 		}
@@ -131,6 +137,11 @@ func fileOf(p place, o client.ObjectInfo) file {
 
 // list calls do for everything in a folder, in order of name.
 func (f *files) list(ctx context.Context, p place, do func(file) error) error {
+	return f.listNamed(ctx, p, func() { f.failed(named(p, errNoFileName)) }, do)
+}
+
+// listNamed is like list, and calls skip for the entries whose name in the folder is empty.
+func (f *files) listNamed(ctx context.Context, p place, skip func(), do func(file) error) error {
 	switch {
 	case p.Volume == "":
 		return cli.Volumes(ctx, f.store, "").Each(func(v client.Volume) error {
@@ -151,7 +162,7 @@ func (f *files) list(ctx context.Context, p place, do func(file) error) error {
 		case name == prefix && (o == nil || o.Size == 0): // the empty key of this folder
 			return nil
 		case name == prefix, inside.Key == p.Key:
-			f.failed(named(p, errNoFileName))
+			skip()
 			return nil
 		case o == nil:
 			return do(file{place: inside, folder: true})
@@ -205,7 +216,12 @@ func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
 		return nil, err
 	}
 	var matches []file
-	err = f.list(ctx, p.parent(), func(entry file) error {
+	skip := func() {
+		if isMeant, _ := path.Match(p.base(), ""); isMeant {
+			f.failed(named(p.parent(), errNoFileName))
+		}
+	}
+	err = f.listNamed(ctx, p.parent(), skip, func(entry file) error {
 		ok, err := path.Match(p.base(), entry.base())
 		if ok {
 			matches = append(matches, entry)
@@ -231,15 +247,6 @@ func (f *files) statAsWritten(ctx context.Context, p place, arg string) (file, e
 		}
 	}
 	return stat(ctx, p)
-}
-
-// namesSeveral reports whether paths stand for more than one file. The verb reports their errors later.
-func (f *files) namesSeveral(ctx context.Context, args []string) bool {
-	if len(args) != 1 {
-		return true
-	}
-	found, _ := f.expand(ctx, args[0])
-	return len(found) > 1
 }
 
 // walk calls do for a file, or for everything below a folder.

@@ -49,10 +49,10 @@ func get(ctx context.Context, f *files, given flags, args []string) error {
 	}
 	info, err := os.Stat(target)
 	into := err == nil && info.IsDir()
-	if !into && f.namesSeveral(ctx, args) {
-		return named(target, errNotFound)
-	}
-	return f.each(ctx, args, func(found file) error {
+	return f.eachSource(ctx, args, func(found file, several bool) error {
+		if several && !into {
+			return named(target, errNotFound)
+		}
 		to := target
 		if into {
 			if !filepath.IsLocal(found.base()) {

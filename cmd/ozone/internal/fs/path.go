@@ -142,6 +142,7 @@ const (
 	errTooHigh     = problem("Cannot create file under root or volume.")
 	errPattern     = problem("No such file or directory; only *, ? and [] in the last part of a path are patterns")
 	errNoFileName  = problem("Skipped objects whose keys begin or end with a slash; use an S3 client for them")
+	errRespelled   = problem("No key is spelled like this; write the path without //, . and .. to delete its files")
 	errOtherBucket = problem("Keys cannot move to another bucket; use -cp and -rm")
 )
 

@@ -30,6 +30,10 @@ func remove(ctx context.Context, f *files, given flags, args []string) error {
 		if err != nil && !(given.has("f") && errors.Is(err, errNotFound)) {
 			f.failed(err)
 		}
+		if len(found) > 0 && isRespelled(arg, found[0]) {
+			f.failed(named(arg, errRespelled))
+			continue
+		}
 		for _, entry := range found {
 			if err := f.remove(ctx, entry, given); err != nil {
 				f.failed(err)
@@ -41,6 +45,13 @@ func remove(ctx context.Context, f *files, given flags, args []string) error {
 		}
 	}
 	return nil
+}
+
+// isRespelled reports whether a file was found only by cleaning the key in the argument, as a/b is for a//b.
+func isRespelled(arg string, found file) bool {
+	clean, _ := parse(arg) // an invalid path finds no file
+	written := clean.withKeyOf(arg)
+	return written.Key != clean.Key && written.Key != found.Key
 }
 
 // safeLimit is how many files -safely deletes without asking: the default of Hadoop.

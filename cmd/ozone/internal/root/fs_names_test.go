@@ -33,6 +33,18 @@ func TestFSActsOnWhatWasNamed(t *testing.T) {
 
 	ozone("fs -get -f /vol/bkt/in "+t.TempDir(), 1, "File exists")
 	ozone("fs -rm /vol/bkt/in//x", 0, "Deleted")
+	for _, again := range []string{"/vol/bkt/in//x", "-f /vol/bkt/in//x", "/vol/bkt/in//*"} {
+		ozone("fs -rm "+again, 1, "No key is spelled")
+	}
+	ozone("fs -cat /vol/bkt/lo*", 0, "logs")
+	ozone("fs -ls /vol/bkt/*", 1, "Skipped")
+	ozone("fs -get -f /vol/bkt/in/* "+dir, 1, "No such file")
+	// Each expansion of this pattern reports the key that it skips.
+	for _, verb := range []string{"-cp", "-get"} {
+		if r := runWith(c, "", "fs", verb, "-f", "/vol/bkt/*", "/vol/bkt/one"); strings.Count(r.err, "Skipped") != 1 {
+			t.Errorf("%s does not expand its pattern exactly once: %v", verb, r)
+		}
+	}
 	ozone("fs -mv /vol/bkt/in/* /vol/bkt/archive", 1, "No such file")
 	ozone("fs -rm -f /vol/bkt/*/x", 1, "last part")
 	ozone("fs -cat /vol/bkt/in/x", 0, "in/x")
