@@ -32,9 +32,9 @@ A folder also has the access of the folders above it.`
 			if err != nil {
 				return err
 			}
-			return s.eachBucket(ctx, args[1:], func(ctx context.Context, t target) error {
+			return s.eachBucket(ctx, args[1:], withoutKey(func(ctx context.Context, t target) error {
 				return t.SetBucketPolicy(ctx, t.bucket, string(content))
-			})
+			}))
 		})
 	getJSON := s.bucketCommand("get-json ALIAS/BUCKET", "Print the bucket policy",
 		func(ctx context.Context, t target) error {

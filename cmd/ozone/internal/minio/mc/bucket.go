@@ -157,10 +157,10 @@ func (s *session) newEncryptCommand() *cobra.Command {
 			case args[0] != "sse-s3" || len(args) == 3:
 				return errors.New("expected sse-s3 ALIAS/BUCKET, or sse-kms KEY ALIAS/BUCKET")
 			}
-			return s.eachBucket(ctx, args[len(args)-1:], func(ctx context.Context, t target) error {
+			return s.eachBucket(ctx, args[len(args)-1:], withoutKey(func(ctx context.Context, t target) error {
 				err := t.SetBucketEncryption(ctx, t.bucket, c)
 				return s.confirm(err, "Auto encryption configuration has been set successfully for %s\n", t)
-			})
+			}))
 		})
 	info := s.bucketCommand("info ALIAS/BUCKET", "Show whether new objects are encrypted",
 		func(ctx context.Context, t target) error {

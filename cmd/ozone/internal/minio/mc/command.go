@@ -3,6 +3,7 @@ package mc
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -42,14 +43,34 @@ func asInUsage(use string) cobra.PositionalArgs {
 
 // bucketCommand returns a command that calls f for each of its arguments, which must name buckets.
 func (s *session) bucketCommand(use, short string, f func(context.Context, target) error) *cobra.Command {
+	f = keyAsInUsage(use, f)
 	return command(use, short, func(ctx context.Context, args []string) error { return s.eachBucket(ctx, args, f) })
 }
 
 // settingCommand returns a command whose first argument names a bucket. f gets the other arguments.
 func (s *session) settingCommand(use, short string, f func(context.Context, target, []string) error) *cobra.Command {
 	return command(use, short, func(ctx context.Context, args []string) error {
-		return s.eachBucket(ctx, args[:1], func(ctx context.Context, t target) error { return f(ctx, t, args[1:]) })
+		withArgs := func(ctx context.Context, t target) error { return f(ctx, t, args[1:]) }
+		return s.eachBucket(ctx, args[:1], keyAsInUsage(use, withArgs))
 	})
+}
+
+// keyAsInUsage makes f refuse a key if the usage shows a plain ALIAS/BUCKET.
+func keyAsInUsage(use string, f func(context.Context, target) error) func(context.Context, target) error {
+	if slices.Contains(strings.Fields(use), "ALIAS/BUCKET") {
+		return withoutKey(f)
+	}
+	return f
+}
+
+// withoutKey makes f, which acts on a whole bucket, refuse a path that names only a part of one.
+func withoutKey(f func(context.Context, target) error) func(context.Context, target) error {
+	return func(ctx context.Context, t target) error {
+		if t.key != "" {
+			return fmt.Errorf("this command applies to the whole bucket; expected %s/%s", t.alias, t.bucket)
+		}
+		return f(ctx, t)
+	}
 }
 
 // adminCommand returns a command whose first argument is an alias. f gets the other arguments.

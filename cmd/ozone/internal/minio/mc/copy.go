@@ -183,9 +183,13 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 	if strings.HasSuffix(source, "/") || (remote && b.key == "") || prefix == "./" || prefix == "../" {
 		prefix = ""
 	}
+	files := localFiles{}
 	return from.list(ctx, func(name string, e entry) error {
 		if !wanted(name, e) {
 			return nil
+		}
+		if err := files.claim(target, prefix+name); err != nil {
+			return err
 		}
 		return f(from, name, target, prefix+name)
 	})

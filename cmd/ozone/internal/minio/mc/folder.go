@@ -91,6 +91,23 @@ func (d disk) remove(ctx context.Context, name string) error {
 	return os.Remove(d.path(name))
 }
 
+// localFiles has the name in the source for each file that a copy of a folder has on this machine.
+type localFiles map[string]string
+
+// claim returns an error if another name has the same file in the folder, as the keys a//b and a/b do.
+func (l localFiles) claim(to folder, name string) error {
+	d, isLocal := to.(disk)
+	if !isLocal {
+		return nil
+	}
+	file := d.path(name)
+	if other, taken := l[file]; taken {
+		return fmt.Errorf("%q and %q would both be the file %s; rename one of them", other, name, file)
+	}
+	l[file] = name
+	return nil
+}
+
 // objects are the objects of a bucket whose keys begin with the key of the target.
 type objects struct{ target }
 

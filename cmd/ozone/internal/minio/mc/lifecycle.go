@@ -90,9 +90,6 @@ func (s *session) newRuleExportCommand() *cobra.Command {
 func (s *session) newRuleImportCommand() *cobra.Command {
 	return s.bucketCommand("import ALIAS/BUCKET", "Replace the rules by those on standard input, in JSON",
 		func(ctx context.Context, t target) error {
-			if t.key != "" {
-				return errors.New("the rules apply to the whole bucket: put the prefix into their filters")
-			}
 			c, err := parseRules(s.in)
 			if err != nil {
 				return err

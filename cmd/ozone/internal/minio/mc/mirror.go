@@ -93,13 +93,18 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 	if err != nil {
 		return err
 	}
-	differ, found := 0, 0
+	differ, found, files := 0, 0, localFiles{}
 	err = from.list(ctx, func(name string, e entry) error {
 		found++
 		old, exists := there[nameIn(to, name)]
 		delete(there, nameIn(to, name))
-		switch {
-		case (exists && !m.isOutdated(old, e)) || !wanted(name, e):
+		if !wanted(name, e) {
+			return nil
+		}
+		switch err := files.claim(to, name); {
+		case err != nil:
+			return err
+		case exists && !m.isOutdated(old, e):
 			return nil
 		case exists && !m.overwrite:
 			differ++

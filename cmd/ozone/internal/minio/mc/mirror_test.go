@@ -37,3 +37,17 @@ func TestSecondMirrorChangesNothing(t *testing.T) {
 		t.Errorf("the second run prints %q", out)
 	}
 }
+
+func TestTwoKeysDoNotShareAFile(t *testing.T) {
+	c := newClient(t)
+	c.vars["MC_HOST_my"] = strings.Replace(ozonetest.Start(t).Endpoint(), "http://", "http://user:password@", 1)
+	c.must("mb my/bucket")
+	c.put("my/bucket/a//b", "one")
+	c.put("my/bucket/a/b", "two")
+	c.must("mirror my/bucket my/other")
+	dir := t.TempDir()
+	for _, verb := range []string{"mirror", "mirror --overwrite", "cp -r", "mv -r"} {
+		c.fails(verb+" my/bucket "+dir, "would both be the file")
+	}
+	c.contains("cat my/bucket/a/b", "two")
+}

@@ -67,3 +67,16 @@ func TestAnswersAboutObjects(t *testing.T) {
 	c.must("rm my/bucket/in/a")
 	c.contains("du --versions my/bucket", "\t1 object\t")
 }
+
+func TestSettingsOfABucketRefuseAKey(t *testing.T) {
+	c := newClient(t)
+	c.vars["MC_HOST_my"] = strings.Replace(ozonetest.Start(t).Endpoint(), "http://", "http://user:password@", 1)
+	c.must("mb my/bucket")
+	for _, verb := range []string{
+		"version suspend", "quota clear", "event rm --force", "encrypt set sse-s3", "encrypt clear", "cors remove",
+		"ilm rm --all --force", "ilm import", "anonymous set-json /dev/null",
+	} {
+		c.fails(verb+" my/bucket/logs", "whole bucket")
+	}
+	c.must("version enable my/bucket/")
+}
