@@ -98,7 +98,7 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
 			"run the commands above, except for changes that you want to keep, and then repeat this command")
 	case len(found) > 0:
-		return r.s.Done(nil, "The key is locked out, and nothing is known to be open. Check the lines above.\n")
+		return r.s.Done(nil, "The key is locked out, but the changes above may still give access. Check them.\n")
 	}
 	return r.s.Done(nil, "The access is closed.\n")
 }

@@ -76,6 +76,7 @@ func TestRevokeAfterExportReplicationAndDeletion(t *testing.T) {
 
 	out := a.closeAll("admin revoke app -y"+since, "exported", "http://127.0.0.1:1/loot")
 	a.need(out, strings.Contains(out, "deleted bucket forgotten") && !strings.Contains(out, "closed"))
+	a.need(out, strings.Contains(out, "may still give access"))
 	w.ozone("sh bucket undelete /s3v/forgotten", "", 0)
 	a.closeAll("admin revoke app -y"+since, "bucket forgotten: 120 versions have new grants")
 	a.need(a.send(a.root, "GET /forgotten/99", ""))
