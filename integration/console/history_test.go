@@ -27,10 +27,10 @@ func consoleHistory(t *testing.T, ctx context.Context) {
 	b.click("Delete")
 	b.within("dialog").click("Delete")
 	b.sees("2 objects deleted.")
+	s3.MustPut(t, "/photos/notes.txt", []byte("second")) // the undo must not offer this later change
 	b.click("Undo")
 	b.sees("2 objects (10 B) will come back.")
 	b.click("Cancel")
-	s3.MustPut(t, "/photos/notes.txt", []byte("second"))
 	harness.NextSecond()
 
 	b.click("History")

@@ -2,7 +2,7 @@
 
 import { ask, count, guard, h, notify } from './dom.js';
 import { maxKeys } from './s3.js';
-import { historyOf, momentOf, undoable, undoDialog } from './undo.js';
+import { historyOf, momentOf, presentMoment, undoable, undoDialog } from './undo.js';
 
 /** Deletes all versions of all objects in a bucket. progress receives their number. */
 export async function emptyBucket(s3, bucket, progress) {
@@ -26,7 +26,7 @@ export async function deleteObjects(app, bucket, { keys, folders }) {
   ask({
     title: `Delete ${what}?`, action: 'Delete', danger: true,
     content: h('p', {}, versioned ? 'You can undo this.' : undoable(past)),
-    async submit(progress) { finish(await remove(n => progress(`${count(n, 'object')} deleted…`))); },
+    async submit(progress) { await finish(await remove(n => progress(`${count(n, 'object')} deleted…`))); },
   });
 
   async function remove(progress) {
@@ -40,11 +40,17 @@ export async function deleteObjects(app, bucket, { keys, folders }) {
     return { deleted, markers };
   }
 
-  function finish({ deleted, markers }) {
-    const prefix = app.folder?.prefix ?? '';
+  /** Returns the action that opens the undo of this deletion. It leaves later changes alone. */
+  async function undoFromHistory() {
+    const prefix = app.folder?.prefix ?? '', at = momentOf(Date.parse(past.Now));
+    const until = await presentMoment(app.s3, bucket, { at, prefix }).catch(() => '');
+    return until && (() => undoDialog(app, bucket, prefix, { at, until, all: true, text: `the deletion of ${what}` }));
+  }
+
+  async function finish({ deleted, markers }) {
     app.refresh();
     const run = markers.length ? () => restore(app, bucket, markers)
-      : past?.WindowSeconds > 0 && app.may('ozone:Undo') && (() => undoDialog(app, bucket, prefix, { at: momentOf(Date.parse(past.Now)), all: true }));
+      : past?.WindowSeconds > 0 && app.may('ozone:Undo') && await undoFromHistory();
     notify(`${count(deleted, 'object')} deleted.`, run && { label: 'Undo', run });
   }
 }

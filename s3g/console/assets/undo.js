@@ -45,6 +45,9 @@ async function* pages(s3, bucket, { at, until = '', by = '', prefix = '', delete
   }
 }
 
+/** Returns the present moment more exactly than a time can. options are those of the undo that is to end there. */
+export const presentMoment = async (s3, bucket, options) => (await pages(s3, bucket, { ...options, preview: true }).next()).value.Began;
+
 /** Why a change is not undone. */
 const reasons = {
   AccessDenied: 'you do not have permission', QuotaExceeded: 'the size limit is reached',
