@@ -205,6 +205,12 @@ func (o *objectImport) changeable(ctx context.Context, want, have version) (name
 	}
 	if latest := client.LatestTime(); want.Retention.Until.After(latest) {
 		want.Retention.Until = latest // as the gateway has stored it
+		if o.checking {
+			note := o.difference(Note, want, "its retention is shortened to "+latest.Format(time.DateOnly)+
+				", the latest date that Mini Ozone can store")
+			note.Subject = "on " + note.Subject
+			o.report(note)
+		}
 	}
 	now := time.Now()
 	if a, b := want.Retention.At(now), have.Retention.At(now); a.Mode != b.Mode ||

@@ -725,6 +725,9 @@ func TestDistantRetention(t *testing.T) {
 		return false
 	})
 	s.must()
+	if strings.Count(strings.Join(s.problems, "\n"), "retention is shortened to 2262-04-11") != 1 {
+		t.Errorf("the import reports %q", s.problems)
+	}
 	if _, until, err := s.to.GetObjectRetention(ctx, "bkt", "k", ""); err != nil || until.Year() != 2262 {
 		t.Errorf("the copy is locked until %v: %v", until, err)
 	}
