@@ -299,3 +299,19 @@ func TestShellOnASecureCluster(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestNewOwnerMustExist(t *testing.T) {
+	om, keyFile := secureCluster(t)
+	admin := func(code int, args ...string) {
+		t.Helper()
+		args = append([]string{"-D", "ozone.admin.key.file=" + keyFile}, args...)
+		if r := runNetwork(t, om, args...); r.code != code {
+			t.Errorf("%s: %s", args, r)
+		}
+	}
+	admin(0, "s3", "user", "create", "bob")
+	admin(0, "sh", "bucket", "create", "s3v/photos")
+	for owner, code := range map[string]int{"bob": 0, "root account": 0, "bbo": 255} {
+		admin(code, "sh", "bucket", "update", "s3v/photos", "-u", owner)
+	}
+}

@@ -2,6 +2,7 @@ package sh
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 )
 
 func newBucketUpdateCommand(s *cli.Session) *cobra.Command {
@@ -33,6 +36,9 @@ func newBucketUpdateCommand(s *cli.Session) *cobra.Command {
 		},
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
 			if owner != "" {
+				if err := checkOwner(ctx, s, c, owner); err != nil {
+					return err
+				}
 				b, err := c.SetBucket(ctx, a.BucketRef(), client.BucketChange{Owner: owner}, "")
 				if err != nil {
 					return err
@@ -54,6 +60,20 @@ func newBucketUpdateCommand(s *cli.Session) *cobra.Command {
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before a shorter window erases a part of the history")
 	windowFlag(cmd.Flags(), &window)
 	return cmd
+}
+
+// checkOwner returns an error if a secure store has no such user. In open mode, every name is a user.
+func checkOwner(ctx context.Context, s *cli.Session, c cli.Cluster, owner string) error {
+	secure, err := s.NeedsAdminKey()
+	if err != nil || !secure || owner == identity.Account {
+		return err
+	}
+	_, err = c.GetUser(ctx, client.UserQuery{Name: owner})
+	if errors.Is(err, ozerr.UserNotFound) {
+		return ozerr.New(ozerr.UserNotFound, "there is no user %q: the owner must be a user or %q",
+			owner, identity.Account)
+	}
+	return err
 }
 
 // confirmWindow asks before a shorter undo window erases what could still be brought back. A negative
