@@ -75,7 +75,7 @@ func newTransferCommand(s *cli.Session) *cobra.Command {
 		Use:   "transfer",
 		Short: "Transfer leadership to another metadata server",
 		Long: `Transfer leadership to another metadata server, without -n to the one with the newest log.
-Requests do not fail, because clients follow the leader.
+Clients follow the leader, but an S3 request may get a 503 meanwhile and must then be repeated.
 
   ozone admin om transfer -n om2
   ozone admin om transfer -r`,
