@@ -78,7 +78,7 @@ func (f *oneFolder) updateMasterKeyCopy(path string, inUse *sse.Keyring) error {
 	}
 	defer folder.Close()
 	if isMovedAway(path) {
-		return disks.DropMasterKeyCopy(folder, inUse)
+		return disks.DropMasterKeyCopy(folder, inUse, f.c.opts.Log)
 	}
 	content, err := keyfile.Read(path)
 	if err != nil {

@@ -57,9 +57,15 @@ func isPublic(folder *os.Root, name string) bool {
 }
 
 // DropMasterKeyCopy deletes the copy in a folder if all its keys are known to be among the configured keys.
-func DropMasterKeyCopy(folder *os.Root, configured *sse.Keyring) error {
-	text, _ := folder.ReadFile(KeyCopy(SSEKey))
-	if copied, err := sse.ParseKeyring(text); err != nil || !configured.Includes(copied) {
+func DropMasterKeyCopy(folder *os.Root, configured *sse.Keyring, log zerolog.Logger) error {
+	text, unread := folder.ReadFile(KeyCopy(SSEKey))
+	if errors.Is(unread, fs.ErrNotExist) {
+		return nil
+	}
+	if copied, err := sse.ParseKeyring(text); unread != nil || err != nil || !configured.Includes(copied) {
+		log.Warn().Err(unread).Str("file", filepath.Join(folder.Name(), KeyCopy(SSEKey))).
+			Msg("kept a copy of the master keys that is damaged, or has a key that is not in use; " +
+				`delete the file if "ozone admin check" passes`)
 		return nil
 	}
 	return folder.Remove(KeyCopy(SSEKey))
@@ -70,5 +76,7 @@ func (s *Set) DropMasterKeyCopies(ctx context.Context, configured *sse.Keyring) 
 	if _, isOnDisks := s.keys[SSEKey]; isOnDisks || configured == nil {
 		return nil
 	}
-	return onAll(ctx, s.o.patience, s.InUse(), func(d *Disk) error { return DropMasterKeyCopy(d.root, configured) })
+	return onAll(ctx, s.o.patience, s.InUse(), func(d *Disk) error {
+		return DropMasterKeyCopy(d.root, configured, s.o.Log)
+	})
 }
