@@ -62,10 +62,9 @@ func (m *member) completeKeys(keys, offered map[string][]byte) error {
 	if settings.String("ozone.admin.key.file") == "" {
 		keys[disks.AdminKey] = []byte(hex.EncodeToString(m.AdminKey) + "\n")
 	}
-	const secretKey = "ozone.om.s3.secret.key"
 	isConfigured := map[string]bool{
 		disks.SSEKey:    m.c.sseKeyConfigured(),
-		disks.SecretKey: settings.String(secretKey) != "" || settings.String(secretKey+".file") != "",
+		disks.SecretKey: m.c.secretKeyConfigured(),
 	}
 	for _, name := range []string{disks.SecretKey, disks.SSEKey} {
 		if isConfigured[name] || keys[name] != nil {

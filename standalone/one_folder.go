@@ -70,6 +70,10 @@ func (f *oneFolder) startGateway() error {
 		return err
 	}
 	f.noteSSEKey()
+	if path := filepath.Join(c.DataDir(), disks.SecretKey); !isMovedAway(path) {
+		inUse, _ := os.ReadFile(path) // om has just read the file, if it needs it
+		c.watchSecretKey("this server", inUse, f.folders)
+	}
 	if err := c.openGateway(cfg, c.localPeers()); err != nil {
 		return err
 	}

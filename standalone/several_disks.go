@@ -65,6 +65,7 @@ func (s *severalDisks) startGateway() error {
 		_, stuck := s.set.Limits()
 		return stuck != nil
 	}
+	s.c.watchSecretKey("this server", s.set.Keys()[disks.SecretKey], s.keyFolders)
 	return s.c.openGateway(cfg, s.c.localPeers())
 }
 
