@@ -87,6 +87,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return err
 	}
 	failpoint.Hit("om/restore-after-checkpoint")
+	f.snaps.adoptTerms(index, term)
 	defer f.advanced()
 	return f.loaded()
 }

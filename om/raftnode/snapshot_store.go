@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -27,6 +28,8 @@ type snapshots struct {
 
 	spooling sync.Mutex // guards spool; held during an export
 	spool    *snapshotFile
+
+	offeredTerms atomic.Pointer[termSpans] // of the snapshot that has arrived last
 }
 
 // snapshotFile is a snapshot with content, which is sent or was received.

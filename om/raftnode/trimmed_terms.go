@@ -1,6 +1,7 @@
 // Raft compares two logs by the terms of their entries, but accepts a snapshot without any comparison. So each node
 // remembers the terms of the entries that it has deleted from its log, and sends these terms with a snapshot. The
-// receiver can then tell whether the snapshot continues its own history.
+// receiver can then tell whether the snapshot continues its own history, and keeps the terms of a snapshot that it
+// installs, because it never has those entries.
 //
 // Invariant: only committed entries are recorded, so a record never becomes false. A lost record proves nothing.
 
@@ -12,6 +13,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sort"
 
 	"github.com/hashicorp/raft"
@@ -28,7 +30,7 @@ const (
 // termSpan says that the entries from First to Last, inclusive, are of one term.
 type termSpan struct{ Term, First, Last uint64 }
 
-// termSpans are sorted by index, and may have gaps.
+// termSpans are sorted by index, and may have gaps or overlap.
 type termSpans []termSpan
 
 // termAt returns the term of an entry, or 0 if the term is unknown.
@@ -41,9 +43,9 @@ func (spans termSpans) termAt(index uint64) uint64 {
 	return 0
 }
 
-// trimmedTerms returns what recordTerms has written.
-func (n *Node) trimmedTerms() (spans termSpans) {
-	stored, _ := os.ReadFile(filepath.Join(n.snaps.dir, trimmedTermsFile))
+// trimmedTerms returns what writeTerms has written.
+func (s *snapshots) trimmedTerms() (spans termSpans) {
+	stored, _ := os.ReadFile(filepath.Join(s.dir, trimmedTermsFile))
 	if text, ok := crc32c.ParseLine(string(stored)); !ok || json.Unmarshal([]byte(text), &spans) != nil {
 		return nil
 	}
@@ -52,16 +54,25 @@ func (n *Node) trimmedTerms() (spans termSpans) {
 
 // recordTerms adds the terms of the committed entries from first to last, which are still in the log.
 func (n *Node) recordTerms(first, last uint64) error {
+	spans, err := n.termsWith(first, last)
+	if err != nil || spans == nil {
+		return err
+	}
+	return n.snaps.writeTerms(spans)
+}
+
+// termsWith returns the recorded terms and those of the log from first to last, or nil if the log cannot tell.
+func (n *Node) termsWith(first, last uint64) (termSpans, error) {
 	var entry raft.Log
 	applied, term := n.fsm.position()
 	if applied < last || n.logs.GetLog(applied, &entry) != nil || entry.Term != term {
-		return nil // a snapshot is replacing this log, whose end may not be committed
+		return nil, nil // a snapshot is replacing this log, whose end may not be committed
 	}
-	spans := n.trimmedTerms()
+	spans := n.snaps.trimmedTerms()
 	for first <= last {
 		next, err := n.spanFrom(first, last)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if end := len(spans) - 1; end >= 0 && spans[end].Term == next.Term {
 			spans[end].Last = next.Last
@@ -70,11 +81,33 @@ func (n *Node) recordTerms(first, last uint64) error {
 		}
 		first = next.Last + 1
 	}
+	return spans, nil
+}
+
+// noteOffer remembers the terms that come with a snapshot, for adoptTerms.
+func (s *snapshots) noteOffer(request any) {
+	if req, ok := request.(*raft.InstallSnapshotRequest); ok {
+		spans := originOf(req).Trimmed
+		s.offeredTerms.Store(&spans)
+	}
+}
+
+// adoptTerms records the offered terms if they include the last entry of the snapshot that has just been installed.
+func (s *snapshots) adoptTerms(index, term uint64) {
+	offered := s.offeredTerms.Load()
+	if offered == nil || len(*offered) == 0 || offered.termAt(index) != term {
+		return
+	}
+	earlier := slices.DeleteFunc(s.trimmedTerms(), func(own termSpan) bool { return own.First >= (*offered)[0].First })
+	_ = s.writeTerms(append(earlier, *offered...)) // a lost record must not fail the installation
+}
+
+func (s *snapshots) writeTerms(spans termSpans) error {
 	text, err := json.Marshal(spans[max(0, len(spans)-maxTrimmedTerms):])
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(n.snaps.dir, trimmedTermsFile)
+	path := filepath.Join(s.dir, trimmedTermsFile)
 	return atomicfile.ReplaceFile(path, []byte(crc32c.FormatLine(string(text))), atomicfile.Sync)
 }
 
@@ -92,7 +125,7 @@ func (n *Node) spanFrom(first, last uint64) (_ termSpan, err error) {
 
 // snapshotOrigin follows the sender in the header of a snapshot. Earlier releases neither send nor read it.
 type snapshotOrigin struct {
-	Trimmed termSpans
+	Trimmed termSpans // with the rest of the log, up to the end of the snapshot
 	// Unconfirmed says that the leader has committed nothing since its start.
 	Unconfirmed bool
 }
@@ -101,7 +134,12 @@ const originMark = " origin="
 
 // addOrigin completes the header of a snapshot that this node sends.
 func (n *Node) addOrigin(req *raft.InstallSnapshotRequest) error {
-	text, err := json.Marshal(snapshotOrigin{Trimmed: n.trimmedTerms(), Unconfirmed: n.raft.CommitIndex() == 0})
+	first, _ := n.logs.FirstIndex()
+	spans, _ := n.termsWith(first, req.LastLogIndex)
+	if spans == nil { // the log is empty, or has just been trimmed
+		spans = n.snaps.trimmedTerms()
+	}
+	text, err := json.Marshal(snapshotOrigin{Trimmed: spans, Unconfirmed: n.raft.CommitIndex() == 0})
 	req.Addr = bytes.Join([][]byte{req.Addr, text}, []byte(originMark))
 	return err
 }

@@ -14,7 +14,8 @@ import (
 
 // withTestCopy returns a stopped group that has the volume "real", and the folders of an earlier copy of the group.
 // The copy has done so much since then that its logs no longer reach back to the end of the real logs.
-func withTestCopy(t *testing.T, diverged func(error)) (c *cluster, copied map[string]string) {
+// If om3IsLate, om3 of the copy gets that work in a snapshot.
+func withTestCopy(t *testing.T, om3IsLate bool, diverged func(error)) (c *cluster, copied map[string]string) {
 	c = newCluster(t, func(cfg *Config) {
 		cfg.TrailingLogs, cfg.Diverged = 5, diverged
 		cfg.MeetPeers = func() (led bool, _ error) { return false, nil }
@@ -30,6 +31,11 @@ func withTestCopy(t *testing.T, diverged func(error)) (c *cluster, copied map[st
 				t.Fatal(err)
 			}
 		}
+		if c.nodes["om3"] == nil {
+			c.start("om3", false)
+			time.Sleep(30 * time.Second) // simulated
+			c.caughtUp("om3", c.propose(createVolume("more")))
+		}
 		for id := range c.nodes {
 			c.stop(id)
 		}
@@ -44,14 +50,21 @@ func withTestCopy(t *testing.T, diverged func(error)) (c *cluster, copied map[st
 	work("real", 1)
 	c.dirs = copied
 	c.startAll()
+	if om3IsLate {
+		c.stop("om3")
+	}
 	work("test", 60)
 	c.dirs = real
 	return c, copied
 }
 
-func TestSnapshotOfATestCopyIsRefused(t *testing.T) {
+func TestSnapshotOfATestCopyIsRefused(t *testing.T) { refusesTestCopy(t, false) }
+
+func TestTestCopyThatHasInstalledASnapshotIsRefused(t *testing.T) { refusesTestCopy(t, true) }
+
+func refusesTestCopy(t *testing.T, om3IsLate bool) {
 	simnet.Run(t, func(t *testing.T) {
-		c, copied := withTestCopy(t, func(err error) { t.Errorf("a node gives its state up: %v", err) })
+		c, copied := withTestCopy(t, om3IsLate, func(err error) { t.Errorf("a node gives its state up: %v", err) })
 		c.dirs["om3"] = copied["om3"]
 		for _, id := range []string{"om3", "om1", "om2"} {
 			c.start(id, false)
@@ -67,7 +80,7 @@ func TestSnapshotOfATestCopyIsRefused(t *testing.T) {
 // A node that diverges keeps its state in another folder, whereas a snapshot would delete the state.
 func TestSnapshotOfAnotherMajorityMakesANodeDiverge(t *testing.T) {
 	simnet.Run(t, func(t *testing.T) {
-		c, copied := withTestCopy(t, func(error) {})
+		c, copied := withTestCopy(t, false, func(error) {})
 		c.dirs["om2"], c.dirs["om3"] = copied["om2"], copied["om3"]
 		c.start("om2", false)
 		c.start("om3", false)
