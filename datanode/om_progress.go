@@ -90,6 +90,14 @@ func (l *latestOM) load(fsys vfs.FS, dirs []string) {
 	}
 }
 
+// RecoveryOf returns the id of the recovery of the metadata that the datanode in a directory on this machine follows,
+// or 0 if the directory records none.
+func RecoveryOf(dir string) uint64 {
+	var latest latestOM
+	latest.load(vfs.Disk{}, []string{dir})
+	return latest.get().recovery
+}
+
 // keepOMState writes the latest state to a file from time to time, and when ctx ends. written is the state that was
 // loaded at the start.
 func (s *Server) keepOMState(ctx context.Context, written omState) {

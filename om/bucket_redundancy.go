@@ -62,7 +62,7 @@ func (s *Server) catchUpWithGrowth(ctx context.Context, b *ompb.BucketInfo) erro
 	}))
 	if err = cmp.Or(err, ozerr.FromProto(resp.GetError())); err != nil {
 		return ozerr.Wrap(ozerr.CodeOf(err), err, `bucket %s is back, but is empty and has only one copy: `+
-			`run "ozone sh bucket set-replication-config" and "ozone undo"`, b.Name)
+			`run "ozone sh bucket set-replication-config /%s/%[1]s -t EC -r auto" and "ozone undo"`, b.Name, b.Volume)
 	}
 	return nil
 }

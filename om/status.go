@@ -45,6 +45,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	f := &status.Facts{
 		Now:          time.Now(),
 		OutOf:        map[string]bool{},
+		Leaving:      map[string]bool{},
 		Silent:       answered.silent,
 		Refusal:      t.blocks.CheckUploads(answered.silentServers()),
 		Offsets:      map[string]time.Duration{},
@@ -156,6 +157,7 @@ func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 		}
 		f.Datanodes = append(f.Datanodes, st)
 		f.OutOf[id] = n.State() != ompb.InService
+		f.Leaving[id] = n.State() == ompb.Decommissioning || n.State() == ompb.Decommissioned
 		f.Offsets[id] = s.member.DatanodeOffset(id)
 	}
 	f.Backups = backupHolders

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/om"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -46,7 +47,8 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 	if err := f.lockFolder(ctx); err != nil {
 		return err
 	}
-	err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), f.checkHasMetadata(), c.checkSSEKey(f.has))
+	err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), f.checkHasMetadata(),
+		f.checkRestoredMetadata(), c.checkSSEKey(f.has))
 	if err != nil {
 		return err
 	}
@@ -157,6 +159,17 @@ func (f *oneFolder) checkHasMetadata() error {
 	return ozerr.New(ozerr.InvalidRequest, "%s has objects, but their metadata in %[1]s/om is missing. Nothing was "+
 		"changed. If the folder is a copy, complete the copy. If the metadata is lost, run: "+
 		"ozone admin om restore %[1]s/datanode-1/om-backup --to %[1]s/om", dir)
+}
+
+// checkRestoredMetadata returns an error if this start would adopt restored metadata although the folder has a newer
+// backup, which the datanode would then replace.
+func (f *oneFolder) checkRestoredMetadata() error {
+	metadata := filepath.Join(f.c.DataDir(), "om")
+	restored, _ := raftnode.OriginLacks(metadata, 0, 0)
+	if restored <= datanode.RecoveryOf(filepath.Join(f.c.DataDir(), datanodeName(1))) {
+		return nil
+	}
+	return disks.CheckNoNewerBackup(f.folders(), metadata)
 }
 
 // has reports whether the folder has a file.

@@ -267,6 +267,33 @@ func TestRestoreFromDatanode(t *testing.T) {
 	mustPassCheck(t, c)
 }
 
+func TestOlderBackupDoesNotSilentlyReplaceANewerOne(t *testing.T) {
+	dir, older := t.TempDir(), t.TempDir()
+	newer := filepath.Join(dir, "datanode-1", "om-backup")
+	run := func(bucket string) {
+		c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"mini.datanode.om.backup.interval": "20ms"})})
+		_, h := backUp(t, c, older)
+		do(t, "PUT", c.Endpoint()+"/"+bucket, nil)
+		testenv.Eventually(t, "the datanode has a newer backup", func() bool {
+			_, own, _, err := ombackup.Find(newer)
+			return err == nil && own.Recovery == h.Recovery && own.Index > h.Index
+		})
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run("first")
+	restore(t, older, dir)
+	if _, err := Start(t.Context(), Options{DataDir: dir}); err == nil || !strings.Contains(err.Error(), newer) {
+		t.Fatal("the start does not name the newer backup:", err)
+	}
+	if err := os.Rename(newer, newer+".old"); err != nil {
+		t.Fatal(err)
+	}
+	run("second")
+	run("third") // the backups of the restored store are no obstacle
+}
+
 // TestOlderCopyOfOM: the directory of the only om is replaced by an older copy. The cluster stops
 // and writes nothing. It works again with the newest directory.
 func TestOlderCopyOfOM(t *testing.T) {

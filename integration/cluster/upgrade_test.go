@@ -35,6 +35,7 @@ func TestUpgradeUnderLoad(t *testing.T) {
 			"ozone.security.enabled": "true", "ozone.admin.key.file": adminKey, "ozone.om.s3.secret.key": strings.Repeat("b", 64),
 			"mini.s3g.root.access.key": "admin", "mini.s3g.root.secret.key": "admin-password",
 			"mini.backup.to": repository, "mini.backup.password": password, "mini.backup.address": "127.0.0.1:0",
+			"mini.backup.interval": "5s",
 		}})
 	admin := c.Admin(t)
 	admin.Env = []string{"OZONE_BACKUP_PASSWORD=" + password}
@@ -55,6 +56,10 @@ func TestUpgradeUnderLoad(t *testing.T) {
 		check(t, os.Remove(bin))
 		check(t, os.Symlink(version, bin))
 		for _, p := range c.All() {
+			if version != *upgradeFrom && strings.HasPrefix(p.Name, "s3g") {
+				// The earlier releases cannot make a final restore point while a new leader pauses their backup.
+				awaitNextRestorePoint(admin, repository)
+			}
 			check(t, p.Stop())
 			p.MustStart(t)
 			l.progress(50)
@@ -76,4 +81,12 @@ func TestUpgradeUnderLoad(t *testing.T) {
 	restored := harness.StartServer(t, folder, "-D", "mini.backup.to="+repository, "-D", "mini.backup.password="+password)
 	l.endpoints = restored.Endpoints
 	s3raw.Objects(l.stored).Verify(t, l.via(0))
+}
+
+func awaitNextRestorePoint(admin harness.Operator, repository string) {
+	before, _ := admin.Try("backup list " + repository)
+	admin.Await("the backup continues", func() bool {
+		points, err := admin.Try("backup list " + repository)
+		return err == nil && points != before
+	})
 }

@@ -192,6 +192,7 @@ func (c *Client) blame(ctx context.Context, id *commonpb.BlockID, f replicaError
 		c.health.nodeFull(f.node.GetId())
 	default:
 		c.health.nodeFailed(f.node.GetId())
+		c.leases.avoidFailedNodes()
 	}
 	key := replicaKey{container: id.GetContainer(), node: f.node.GetId()}
 	c.report(key, &ompb.ReportBadReplica{

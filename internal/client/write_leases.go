@@ -144,6 +144,18 @@ func (p *leasePool) forget() {
 	}
 }
 
+// avoidFailedNodes withdraws the permission to use failed nodes from the leases in the pool, after another failure. om
+// may have had no better leases only because it was electing a leader, so it is asked again.
+func (p *leasePool) avoidFailedNodes() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, q := range p.queues {
+		for i := range q.ready {
+			q.ready[i].onFailedNodes = false
+		}
+	}
+}
+
 // fill asks om for leases and adds them to q.
 func (p *leasePool) fill(q *leaseQueue, kind blockKind, count int) {
 	ctx, cancel := p.c.omContext(p.c.ctx)
@@ -174,7 +186,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 			return leases, nil
 		}
 		if err == errNoUsableLease && p.isOutdated(op) {
-			return nil, err // take asks again
+			return p.allocate(ctx, kind, count)
 		}
 		if !errors.Is(err, ozerr.Unavailable) && !errors.Is(err, ozerr.Timeout) && !errors.Is(err, ozerr.DiskFull) {
 			return nil, err
@@ -187,7 +199,14 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 // isOutdated reports whether the client has learnt more about the datanodes since it made a request.
 func (p *leasePool) isOutdated(op *ompb.AllocateBlocks) bool {
 	return !slices.Equal(op.SlowNodes, p.c.Pace().Slow()) ||
-		(len(op.UnreachableNodes) == 0 && len(p.c.health.unreachableNodes()) > 0)
+		hasOthers(p.c.health.failed.keys(), op.ExcludeNodes) ||
+		hasOthers(p.c.health.unreachableNodes(), op.UnreachableNodes) ||
+		hasOthers(p.c.health.closed.keys(), op.ExcludeContainers)
+}
+
+// hasOthers reports whether now has an element that before lacks.
+func hasOthers[E comparable](now, before []E) bool {
+	return slices.ContainsFunc(now, func(e E) bool { return !slices.Contains(before, e) })
 }
 
 // errNoUsableLease also occurs if another writer has found a container closed while om was asked for blocks in it.

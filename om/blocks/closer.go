@@ -84,7 +84,7 @@ func (c *closer) stillOpen(cc *closingContainer) []string {
 	for _, id := range cc.info.Nodes {
 		switch {
 		case cc.closed[id] || !c.registry.Has(id) || c.reportedClosed(id, cc.info.Id):
-		case c.view.Health(id) == fleet.Dead:
+		case c.cannotClose(id):
 			dead = append(dead, id)
 		default:
 			open = append(open, id)
@@ -94,6 +94,14 @@ func (c *closer) stillOpen(cc *closingContainer) []string {
 		return dead
 	}
 	return open
+}
+
+// cannotClose reports whether a node is dead, or counts as dead here because all its disks have failed. Such a node
+// takes no blocks, and cannot record the closing of a container that it has never written.
+func (c *closer) cannotClose(id string) bool {
+	node := c.view.Status(id)
+	works := func(d *dnpb.Disk) bool { return !d.Failed }
+	return node.Health == fleet.Dead || (len(node.Disks) > 0 && !slices.ContainsFunc(node.Disks, works))
 }
 
 // anyHolder reports whether a node that is not dead holds the container.

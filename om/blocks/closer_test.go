@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/ids"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -31,6 +32,24 @@ func TestAContainerIsClosedOnlyAfterAllItsReplicas(t *testing.T) {
 		}
 		if err := c.step(t.Context()); err != nil || !closed {
 			t.Errorf("the container stays open: %v", err)
+		}
+	}
+}
+
+// A read-only disk never carries out the order. Its containers could then neither be repaired nor leave the disk.
+func TestClosingDoesNotWaitForAFailedDisk(t *testing.T) {
+	view, nodes := healthyNodes("a", "b")
+	orders, closed := fleet.NewOrders(ids.New("order", 10, agreeable())), false
+	c := newCloser(view, nodes, orders, func(context.Context, *ompb.Request) (*ompb.Response, error) {
+		closed = true
+		return nil, nil
+	})
+	c.add(&ompb.ContainerInfo{Id: 1, Nodes: []string{"a", "b"}})
+	c.closing[1].closed["a"] = true
+	for _, allFailed := range []bool{false, true} {
+		view.Heartbeat(&dnpb.Heartbeat{Node: nodes.Get("b").Node, Disks: []*dnpb.Disk{{Failed: true}, {Failed: allFailed}}})
+		if err := c.step(t.Context()); err != nil || closed != allFailed {
+			t.Errorf("all disks failed: %t, closed: %t, error: %v", allFailed, closed, err)
 		}
 	}
 }

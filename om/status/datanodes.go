@@ -63,7 +63,7 @@ func deadDatanodes(f *Facts) *ompb.Problem {
 func failedDisks(f *Facts) *ompb.Problem {
 	var failed []string
 	for _, n := range f.Datanodes {
-		if f.OutOf[n.ID] && n.Health != fleet.Healthy {
+		if f.Leaving[n.ID] && n.Health != fleet.Healthy {
 			continue // its last report is outdated, and a new disk may be at that path
 		}
 		for _, d := range n.Disks {

@@ -119,7 +119,11 @@ func TestAssess(t *testing.T) {
 		"silent and empty":  {func(f *Facts) { f.Silent = map[string]bool{"1": true} }, "1 datanode not answering", "dn1 (1)", false},
 		"replaced disk": {func(f *Facts) {
 			f.Datanodes[0].Health, f.Datanodes[0].Disks[0].Failed, f.OutOf["1"] = fleet.Dead, true, true
+			f.Leaving = f.OutOf
 		}, "", "", false},
+		"failed disk in maintenance": {func(f *Facts) {
+			f.Datanodes[0].Health, f.Datanodes[0].Disks[0].Failed, f.OutOf["1"] = fleet.Dead, true, true
+		}, "1 disk failed", "", false},
 		"silent in maintenance":    {func(f *Facts) { f.Silent, f.OutOf["1"] = map[string]bool{"1": true}, true }, "", "", false},
 		"failed write":             {func(f *Facts) { f.Safety = &ompb.Safety{UnconfirmedContainers: 2} }, "may have too few copies", "", false},
 		"all holders are away":     {func(f *Facts) { f.Safety, f.Judged = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers out of reach", "", true},

@@ -193,7 +193,11 @@ func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) err
 		return ozerr.New(ozerr.InvalidArgument, "%s has the metadata of cluster %s, but the disks belong to %s",
 			dir, at.Cluster, own)
 	}
-	if err := checkNoNewerBackup(disks, dir); err != nil {
+	var folders []string
+	for _, d := range disks {
+		folders = append(folders, d.Path)
+	}
+	if err := CheckNoNewerBackup(folders, dir); err != nil {
 		return err
 	}
 	aside := fmt.Sprintf("%s.replaced-%d", journalDir, time.Now().UnixMilli())
@@ -209,12 +213,13 @@ func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) err
 	return s.beginJournal(ctx, disks, dir)
 }
 
-// checkNoNewerBackup returns an error if a disk has a backup with changes that the restored metadata in dir lacks.
-func checkNoNewerBackup(disks []*Disk, dir string) error {
+// CheckNoNewerBackup returns an error if one of a store's folders has a backup with changes that the restored metadata
+// in dir lacks.
+func CheckNoNewerBackup(folders []string, dir string) error {
 	var newest ombackup.Header
 	var folder string
-	for _, d := range disks {
-		path := filepath.Join(d.Path, firstDir, "om-backup")
+	for _, disk := range folders {
+		path := filepath.Join(disk, firstDir, "om-backup")
 		_, h, _, err := ombackup.Find(path)
 		if err == nil && cmp.Or(cmp.Compare(h.Recovery, newest.Recovery), cmp.Compare(h.Index, newest.Index)) > 0 {
 			newest, folder = h, path

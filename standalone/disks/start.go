@@ -300,6 +300,9 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 	} else if len(members) == 0 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "none of the folders is a disk of a store on several disks")
 	}
+	if err := s.checkAllKnown(members); err != nil {
+		return nil, err
+	}
 	if err := s.prepare(ctx, members); err != nil {
 		return nil, err
 	}
@@ -320,4 +323,23 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 		return lost, s.explain(s.resumeJournal(ctx))
 	}
 	return lost, s.restoreJournal(ctx, members, metadata)
+}
+
+// checkAllKnown returns an error if a named folder neither has a disk of the store, nor is the place of one. A recovery
+// gives up every disk that it does not find, so a mistyped name would cost a working disk.
+func (s *Set) checkAllKnown(found []*Disk) error {
+	known := map[string]bool{}
+	for _, d := range found {
+		known[d.Path] = true
+	}
+	for _, m := range s.auth.state.Members {
+		known[m.Path] = true
+	}
+	for _, path := range s.o.Paths {
+		if !known[path] {
+			return ozerr.New(ozerr.InvalidArgument, "%s is not a disk of this store. Nothing was changed. "+
+				"Correct that name, or leave it out; a name with spaces needs quotes", path)
+		}
+	}
+	return nil
 }

@@ -98,6 +98,17 @@ func TestBothHalvesAreRecovered(t *testing.T) {
 	s.starts()
 }
 
+func TestRecoveryRefusesAMistypedFolder(t *testing.T) {
+	s := newShelf(t, 4)
+	s.only(1, 2)
+	mistyped := s.o
+	mistyped.Paths = []string{s.path(1), s.path(2) + "x"}
+	if lost, err := Recover(t.Context(), mistyped, ""); err == nil {
+		t.Fatal("the recovery has given up", lost)
+	}
+	s.refuses("ozone admin disk recover " + s.path(1) + " " + s.path(2))
+}
+
 func TestDiskReturnsAfterRecovery(t *testing.T) {
 	s := newShelf(t, 2)
 	s.only(1)

@@ -332,7 +332,8 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 			strings.Join(result.Changed[:min(len(result.Changed), 20)], " "))
 	}
 	if result.SingleCopies {
-		b.WriteString("Some buckets have one copy. \"ozone sh bucket set-replication-config\" gives them more.\n")
+		b.WriteString("Some buckets have one copy. For more, run: " +
+			"ozone sh bucket set-replication-config /s3v/BUCKET -t EC -r auto\n")
 	}
 	if result.Load > 1 {
 		fmt.Fprintf(&b, "These disks are too small for more than a trial: the data with their redundancy need "+
@@ -355,13 +356,13 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	}
 	setting := "OZONE_BACKUP_TO"
 	if !r.Attacked.IsZero() {
-		setting = "OZONE_BACKUP_FROM"
+		setting = "OZONE_BACKUP_TO= OZONE_BACKUP_FROM" // the shell may still name the repository as the target
 	}
 	b.WriteString("\nSettings, and keys that are kept in Vault, are not in the backup.\n")
 	switch {
 	case r.folders == nil:
 		fmt.Fprintf(&b, "Start this metadata server, then empty datanodes and other metadata servers, "+
-			"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s=%s\n", setting, address)
+			"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s=%s\n", setting, cli.ShellWord(address))
 		if base.EncryptionKeys != nil {
 			fmt.Fprintf(&b, "  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
 		}
@@ -377,6 +378,9 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	}
 	b.WriteString("\nThe store is a trial, which reads its objects from the backup. When you have checked it, and\n" +
 		"the original is gone for good, run \"ozone backup resume\".\n")
+	if !r.Attacked.IsZero() {
+		b.WriteString("Do not back up to this repository again, because the attacker may know its password.\n")
+	}
 	return r.Printf("%s", b.String())
 }
 

@@ -16,6 +16,7 @@ func newBucketReplicationCommand(s *cli.Session) *cobra.Command {
 		Short: "Choose copies or erasure coding for a bucket",
 		Long: `Choose copies or erasure coding for a bucket. It prints nothing on success. Existing data
 are converted in the background, and "ozone admin status" shows how far that is.
+Data with a single copy get more only if you name a scheme or THREE, not with "default".
 
   ozone sh bucket set-replication-config vol1/bucket1 -t EC -r rs-4-2-1024k
   ozone sh bucket set-replication-config vol1/bucket1 -t EC -r auto      as the cluster allows
