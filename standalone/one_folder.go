@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
@@ -166,8 +167,12 @@ func (f *oneFolder) checkHasMetadata() error {
 func (f *oneFolder) checkRestoredMetadata() error {
 	metadata := filepath.Join(f.c.DataDir(), "om")
 	restored, _ := raftnode.OriginLacks(metadata, 0, 0)
-	if restored <= datanode.RecoveryOf(filepath.Join(f.c.DataDir(), datanodeName(1))) {
+	first := filepath.Join(f.c.DataDir(), datanodeName(1))
+	if restored <= datanode.RecoveryOf(first) {
 		return nil
+	}
+	if _, last, _, err := ombackup.Find(filepath.Join(first, "om-backup")); err == nil && last.Recovery == restored {
+		return nil // the datanode has been adopted, and has only lost its record of that
 	}
 	return disks.CheckNoNewerBackup(f.folders(), metadata)
 }

@@ -292,6 +292,10 @@ func TestOlderBackupDoesNotSilentlyReplaceANewerOne(t *testing.T) {
 	}
 	run("second")
 	run("third") // the backups of the restored store are no obstacle
+	if err := os.Remove(filepath.Join(dir, "datanode-1", "om-state")); err != nil {
+		t.Fatal(err)
+	}
+	run("fourth")
 }
 
 // TestOlderCopyOfOM: the directory of the only om is replaced by an older copy. The cluster stops

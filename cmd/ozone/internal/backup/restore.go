@@ -362,7 +362,8 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	switch {
 	case r.folders == nil:
 		fmt.Fprintf(&b, "Start this metadata server, then empty datanodes and other metadata servers, "+
-			"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s=%s\n", setting, cli.ShellWord(address))
+			"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s=%s\n",
+			strings.ReplaceAll(setting, " ", "\n  "), cli.ShellWord(address))
 		if base.EncryptionKeys != nil {
 			fmt.Fprintf(&b, "  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
 		}
