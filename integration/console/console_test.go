@@ -36,6 +36,7 @@ func TestConsole(t *testing.T) {
 	ctx := startBrowser(t)
 	t.Run("open", func(t *testing.T) { consoleOpen(t, ctx) })
 	t.Run("history", func(t *testing.T) { consoleHistory(t, ctx) })
+	t.Run("properties", func(t *testing.T) { consoleKeepsProperties(t, ctx) })
 	t.Run("secure", func(t *testing.T) { consoleSecure(t, ctx) })
 	t.Run("access", func(t *testing.T) { consoleAccess(t, ctx) })
 	t.Run("moved", func(t *testing.T) { consoleMoved(t, ctx) })

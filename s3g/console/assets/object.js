@@ -1,12 +1,13 @@
 // The details of an object: preview, properties, link, versions, tags and metadata.
 
 import { choice, count, field, h, icon, iconButton, notify, open, pairs, problem, readOnly, select, size, time } from './dom.js';
+import { copyOntoItself } from './copy.js';
 import { deleteObjects } from './delete.js';
 import { download } from './download.js';
 import { preview } from './preview.js';
 import { rename } from './rename.js';
 import { share } from './share.js';
-import { source, versionsOf, versionTable } from './versions.js';
+import { versionsOf, versionTable } from './versions.js';
 import { build, children, parse, text } from './xml.js';
 
 /** Opens the dialog of page.object. Closing it returns to the list. */
@@ -105,11 +106,17 @@ function metadata(app, target, headers, changed) {
   const inputs = Object.entries(contentHeaders).map(([name, label]) => [name, label, h('input', { value: headers.get(name) ?? '' })]);
   const entries = Array.from(headers).filter(([name]) => name.startsWith(userPrefix)).map(([name, value]) => [name.slice(userPrefix.length), value]);
   const { element, read } = pairs(entries);
-  return editor(app.may('s3:PutObject'), [inputs.map(([, label, input]) => field(label, input)), h('h3', {}, 'User metadata'), element], async () => {
-    const change = { 'x-amz-copy-source': source(target), 'x-amz-metadata-directive': 'REPLACE' };
+  const fields = [inputs.map(([, label, input]) => field(label, input)), h('h3', {}, 'User metadata'), element];
+  if (headers.has('x-amz-object-lock-mode') || headers.get('x-amz-object-lock-legal-hold') === 'ON') {
+    fields.push(h('p', { class: 'dim' }, 'Saving adds a new version. The lock stays on the present version.'));
+  }
+  return editor(app.may('s3:PutObject'), fields, async () => {
+    const change = { 'x-amz-copy-source-if-match': headers.get('etag'), 'x-amz-metadata-directive': 'REPLACE' };
     for (const [name, , input] of inputs) if (input.value) change[name] = input.value;
     for (const [name, value] of read()) change[userPrefix + name.toLowerCase()] = value;
-    await app.s3.send('PUT', { ...target, headers: change });
+    await copyOntoItself(app.s3, target, { change }).catch(error => {
+      throw error.status === 412 ? new Error('The object has been replaced meanwhile. Open it again.') : error;
+    });
     notify('The metadata was saved.');
     await changed();
   });

@@ -98,9 +98,11 @@ export class S3 {
   async send(method, target, retry = true) {
     if (target.body != null) target = withHash(target);
     const { url, headers } = this.prepare(method, target);
+    // With no-store, the browser sends a Cache-Control header, which a write would store with the object.
+    const cache = method === 'GET' || method === 'HEAD' ? 'no-store' : 'default';
     let response;
     try {
-      response = await fetch(url, { method, headers, body: target.body, signal: target.signal, cache: 'no-store' });
+      response = await fetch(url, { method, headers, body: target.body, signal: target.signal, cache });
     } catch (error) {
       if (error.name === 'AbortError') throw error;
       throw new S3Error(0, 'NetworkError', 'The server does not respond. Check the connection and try again.');

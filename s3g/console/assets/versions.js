@@ -1,14 +1,11 @@
 // The versions of an object: comparing, downloading, restoring and deleting them.
 
+import { copyOntoItself } from './copy.js';
 import { ask, guard, h, icon, iconButton, notify, size, time } from './dom.js';
 import { compareVersion } from './compare.js';
 import { restore } from './delete.js';
 import { download } from './download.js';
 import { historyOf, undoable } from './undo.js';
-
-/** Returns the value of x-amz-copy-source. */
-export const source = ({ bucket, key }, version) =>
-  `/${bucket}/${encodeURIComponent(key)}` + (version ? `?versionId=${encodeURIComponent(version)}` : '');
 
 /** Returns the versions of an object, the newest first. */
 export const versionsOf = async (s3, { bucket, key }) =>
@@ -19,7 +16,7 @@ export async function versionTable(app, target, changed) {
   const all = await versionsOf(app.s3, target), current = all.some(o => o.latest && !o.deleted);
   const marker = o => o.latest && o.deleted && all.length > 1; // "Restore" removes it
   const restoreVersion = ({ version }) => guard(async () => {
-    await app.s3.send('PUT', { ...target, headers: { 'x-amz-copy-source': source(target, version) } });
+    await copyOntoItself(app.s3, target, { version });
     notify('The old version was restored.');
     await changed();
   });

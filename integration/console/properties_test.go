@@ -1,0 +1,62 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/ozonetest"
+)
+
+// consoleKeepsProperties edits the metadata of an encrypted and public object, and restores versions of the object.
+func consoleKeepsProperties(t *testing.T, ctx context.Context) {
+	const path = "/site/page.txt"
+	properties := []string{"X-Amz-Server-Side-Encryption", "AES256", "X-Amz-Website-Redirect-Location", "/other",
+		"X-Amz-Storage-Class", "REDUCED_REDUNDANCY", "Expires", "Tue, 01 Jan 2030 00:00:00 GMT"}
+	c := ozonetest.Start(t)
+	s3 := s3raw.New(c.Endpoint())
+	s3.MustPut(t, "/site", nil)
+	s3.MustPut(t, "/site?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
+	s3.Do(t.Context(), http.MethodPut, path, []byte("first"), append(properties, "X-Amz-Acl", "public-read")...)
+	wantProperties := func(public bool) {
+		t.Helper()
+		s3.MustGet(t, path, []byte("first"))
+		got, want := s3.Do(t.Context(), http.MethodHead, path, nil).Header, append(properties, "Cache-Control", "")
+		for i := 0; i < len(want); i += 2 {
+			if got.Get(want[i]) != want[i+1] {
+				t.Errorf("%s is %q", want[i], got.Get(want[i]))
+			}
+		}
+		if _, acl, _ := s3.Get(path + "?acl"); strings.Contains(string(acl), "AllUsers") != public {
+			t.Errorf("the ACL is %s", acl)
+		}
+	}
+	b := newTab(t, ctx)
+	openSection := func(name string) {
+		b.open(c.Endpoint() + "/_console/?bucket=site&object=page.txt")
+		b.click(name)
+	}
+
+	openSection("Metadata")
+	b.fill("Content language", "en")
+	b.click("Save")
+	b.sees("The metadata was saved.")
+	wantProperties(true)
+
+	openSection("Versions")
+	b.click("Restore")
+	b.sees("The old version was restored.")
+	wantProperties(true)
+
+	openSection("Metadata")
+	s3.MustPut(t, path, []byte("private"))
+	b.click("Save")
+	b.sees("The object has been replaced meanwhile.")
+
+	openSection("Versions")
+	b.click("Restore")
+	b.sees("The old version was restored.")
+	wantProperties(false)
+}
