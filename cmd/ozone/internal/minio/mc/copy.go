@@ -83,6 +83,9 @@ func (s *session) newCopyCommand() *cobra.Command {
 				return errors.New("--version-id is for one object, without --recursive")
 			}
 			sources, last := args[:len(args)-1], args[len(args)-1]
+			if len(sources) > 1 {
+				s.copied = map[string]string{}
+			}
 			for _, source := range sources {
 				e, isFile := entry{}, true
 				if recursive {
@@ -198,6 +201,14 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 // copy copies one file. The options replace its own metadata.
 func (s *session) copy(ctx context.Context, from folder, name string, to folder, newName string,
 	o minio.PutObjectOptions) error {
+	source := strings.TrimRight(from.String(), "/") + "/" + name
+	target := strings.TrimRight(to.String(), "/") + "/" + newName
+	if s.copied != nil {
+		if other, taken := s.copied[nameIn(to, target)]; taken && other != source {
+			return fmt.Errorf("%s and %s would both be copied to %s", other, source, target)
+		}
+		s.copied[nameIn(to, target)] = source
+	}
 	content, own, size, err := from.get(ctx, name)
 	if err != nil {
 		return err
@@ -213,9 +224,11 @@ func (s *session) copy(ctx context.Context, from folder, name string, to folder,
 	if len(o.UserTags) == 0 {
 		o.UserTags = own.UserTags
 	}
+	if own.ServerSideEncryption != nil && keepsEncryption(ctx, from, to, name) {
+		o.ServerSideEncryption = own.ServerSideEncryption
+	}
 	if err := to.put(ctx, newName, content, size, o); err != nil {
 		return fmt.Errorf("%s: %w", newName, err)
 	}
-	return s.printf("`%s/%s` -> `%s/%s`\n", strings.TrimRight(from.String(), "/"), name,
-		strings.TrimRight(to.String(), "/"), newName)
+	return s.printf("`%s` -> `%s`\n", source, target)
 }

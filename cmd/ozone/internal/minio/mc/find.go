@@ -25,9 +25,24 @@ type filter struct {
 	exclude                                          []string
 }
 
+// nonEmpty is a flag that refuses an empty value. Otherwise an unset variable in a script would select everything.
+type nonEmpty string
+
+func (v *nonEmpty) String() string { return string(*v) }
+
+func (*nonEmpty) Type() string { return "string" }
+
+func (v *nonEmpty) Set(value string) error {
+	if value == "" {
+		return errors.New("the value must not be empty")
+	}
+	*v = nonEmpty(value)
+	return nil
+}
+
 func (q *filter) addAges(f *pflag.FlagSet) {
-	f.StringVar(&q.older, "older-than", "", "`age`, such as 12h or 7d")
-	f.StringVar(&q.newer, "newer-than", "", "`age`, such as 12h or 7d")
+	f.Var((*nonEmpty)(&q.older), "older-than", "`age`, such as 12h or 7d")
+	f.Var((*nonEmpty)(&q.newer), "newer-than", "`age`, such as 12h or 7d")
 }
 
 // condition returns a function that reports whether a file or an object meets the conditions.
@@ -108,13 +123,13 @@ func (s *session) newFindCommand() *cobra.Command {
 			})
 		})
 	f := cmd.Flags()
-	f.StringVar(&q.name, "name", "", "`pattern` of the names, such as *.jpg")
-	f.StringVar(&q.path, "path", "", "`pattern` of the paths, such as */2026/*.jpg")
-	f.StringVar(&q.regex, "regex", "", "regular `expression` that the paths contain")
+	f.Var((*nonEmpty)(&q.name), "name", "`pattern` of the names, such as *.jpg")
+	f.Var((*nonEmpty)(&q.path), "path", "`pattern` of the paths, such as */2026/*.jpg")
+	f.Var((*nonEmpty)(&q.regex), "regex", "regular `expression` that the paths contain")
 	f.StringSliceVar(&q.exclude, "ignore", nil, "`pattern` of paths to omit")
 	q.addAges(f)
-	f.StringVar(&q.larger, "larger", "", "`size`, such as 10MiB")
-	f.StringVar(&q.smaller, "smaller", "", "`size`, such as 10MiB")
+	f.Var((*nonEmpty)(&q.larger), "larger", "`size`, such as 10MiB")
+	f.Var((*nonEmpty)(&q.smaller), "smaller", "`size`, such as 10MiB")
 	f.StringVar(&program, "exec", "",
 		"run a `command` for each object; {} is its path, {base} its name, and {dir} its folder")
 	return cmd

@@ -11,10 +11,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 )
@@ -45,7 +47,8 @@ func (d disk) path(name string) string { return filepath.Join(d.dir, filepath.Fr
 
 func (d disk) list(ctx context.Context, f func(string, entry) error) error {
 	top := d.dir + "/" // with the slash, a link to a folder is followed, and a file is an error
-	return filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
+	var links skippedLinks
+	err := filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) && path == top {
 			return nil // the target of a copy is created
 		}
@@ -53,15 +56,45 @@ func (d disk) list(ctx context.Context, f func(string, entry) error) error {
 			return err
 		}
 		info, err := os.Stat(path)
-		if err != nil || !info.Mode().IsRegular() {
+		if err != nil || (!info.Mode().IsRegular() && !info.IsDir()) {
 			return err
 		}
 		name, err := filepath.Rel(d.dir, path)
 		if err != nil {
 			return err
 		}
+		if info.IsDir() {
+			links = append(links, filepath.ToSlash(name))
+			return nil
+		}
 		return f(filepath.ToSlash(name), entry{info.Size(), info.ModTime()})
 	})
+	if err == nil && len(links) > 0 {
+		return links
+	}
+	return err
+}
+
+// skippedLinks is the error of a listing that is complete except for these symbolic links to folders.
+type skippedLinks []string
+
+func (l skippedLinks) Error() string {
+	return "symbolic links to folders were skipped: " + strings.Join(l, ", ") + "; name each in a command of its own"
+}
+
+// cover reports whether a name is at or below one of the links.
+func (l skippedLinks) cover(name string) bool {
+	return slices.ContainsFunc(l, func(link string) bool { return strings.HasPrefix(name+"/", link+"/") })
+}
+
+// unlessExcluded returns an error for the links that match none of the patterns.
+func (l skippedLinks) unlessExcluded(patterns ...string) error {
+	excluded := wildcards(patterns...).MatchString
+	l = slices.DeleteFunc(slices.Clone(l), func(link string) bool { return excluded(link) || excluded(link+"/") })
+	if len(l) == 0 {
+		return nil
+	}
+	return l
 }
 
 func (d disk) get(_ context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
@@ -135,6 +168,9 @@ func (b objects) get(ctx context.Context, name string) (io.ReadCloser, minio.Put
 	for _, name := range headers {
 		setHeader(&options, name, info.Metadata.Get(name))
 	}
+	if options.ServerSideEncryption, err = encryptionOf(info); err != nil {
+		return nil, options, 0, errors.Join(err, o.Close())
+	}
 	if info.UserTagCount > 0 {
 		set, err := b.GetObjectTagging(ctx, b.bucket, b.key+name, minio.GetObjectTaggingOptions{VersionID: b.version})
 		if err != nil {
@@ -143,6 +179,31 @@ func (b objects) get(ctx context.Context, name string) (io.ReadCloser, minio.Put
 		options.UserTags = set.ToMap()
 	}
 	return o, options, info.Size, nil
+}
+
+// encryptionOf returns how the store has encrypted an object, or nil.
+func encryptionOf(info minio.ObjectInfo) (sse encrypt.ServerSide, err error) {
+	switch algorithm := info.Metadata.Get(encrypt.SseGenericHeader); {
+	case strings.HasPrefix(algorithm, "aws:kms"):
+		sse, err = encrypt.NewSSEKMS(info.Metadata.Get(encrypt.SseKmsKeyID), nil)
+	case algorithm != "":
+		sse = encrypt.NewSSE()
+	}
+	return sse, err
+}
+
+// keepsEncryption reports whether a copy is encrypted like its source. Another store has other keys, and another
+// bucket may name its own encryption.
+func keepsEncryption(ctx context.Context, from, to folder, name string) bool {
+	b, remote := to.(objects)
+	if !remote || !oneStore(ctx, from, to, name) {
+		return false
+	}
+	if a, _ := from.(objects); a.bucket == b.bucket {
+		return true
+	}
+	c, err := b.GetBucketEncryption(ctx, b.bucket)
+	return err != nil || len(c.Rules) == 0
 }
 
 func (b objects) put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions) error {

@@ -15,7 +15,7 @@ import (
 )
 
 // withFiles returns a client with the bucket my/bucket. The current folder has the file dir/file.
-func withFiles(t *testing.T) client {
+func withFiles(t *testing.T, options ...ozonetest.Option) client {
 	t.Chdir(t.TempDir())
 	if err := os.Mkdir("dir", 0o777); err != nil {
 		t.Fatal(err)
@@ -24,7 +24,8 @@ func withFiles(t *testing.T) client {
 		t.Fatal(err)
 	}
 	c := newClient(t)
-	c.vars["MC_HOST_my"] = strings.Replace(ozonetest.Start(t).Endpoint(), "http://", "http://user:password@", 1)
+	endpoint := ozonetest.Start(t, options...).Endpoint()
+	c.vars["MC_HOST_my"] = strings.Replace(endpoint, "http://", "http://user:password@", 1)
 	c.must("mb my/bucket")
 	return c
 }

@@ -90,7 +90,7 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		return err
 	}
 	there, err := entries(ctx, to)
-	if err != nil {
+	if err != nil && !errors.As(err, new(skippedLinks)) {
 		return err
 	}
 	differ, found, files := 0, 0, localFiles{}
@@ -116,9 +116,11 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		}
 		return s.copy(ctx, from, name, to, name, minio.PutObjectOptions{})
 	})
-	if err != nil {
+	var links skippedLinks
+	if err != nil && !errors.As(err, &links) {
 		return err
 	}
+	maps.DeleteFunc(there, func(name string, _ entry) bool { return links.cover(name) })
 	if found == 0 {
 		if err := checkEmptySource(from); err != nil {
 			return err
@@ -137,7 +139,7 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 	if differ > 0 {
 		return fmt.Errorf("%d files differ in the target; replace them with --overwrite", differ)
 	}
-	return nil
+	return links.unlessExcluded(m.exclude...)
 }
 
 // nameIn returns the name under which a folder lists a file. A disk stores the key a//b as a/b.
@@ -234,7 +236,8 @@ func (s *session) diff(ctx context.Context, first, second folder) error {
 		return s.print(document{"diff": mark, "path": path}, "%s %s\n", mark, path)
 	}
 	there, err := entries(ctx, second)
-	if err != nil {
+	var links skippedLinks
+	if err != nil && !errors.As(err, &links) {
 		return err
 	}
 	err = first.list(ctx, func(name string, e entry) error {
@@ -251,5 +254,5 @@ func (s *session) diff(ctx context.Context, first, second folder) error {
 	for _, name := range slices.Sorted(maps.Keys(there)) {
 		err = errors.Join(err, show(">", second, name))
 	}
-	return err
+	return errors.Join(err, links.unlessExcluded())
 }
