@@ -41,6 +41,7 @@ func consoleKeepsProperties(t *testing.T, ctx context.Context) {
 
 	openSection("Metadata")
 	b.fill("Content language", "en")
+	b.shot("metadata")
 	b.click("Save")
 	b.sees("The metadata was saved.")
 	wantProperties(true)
@@ -59,4 +60,31 @@ func consoleKeepsProperties(t *testing.T, ctx context.Context) {
 	b.click("Restore")
 	b.sees("The old version was restored.")
 	wantProperties(false)
+
+	s3.MustPut(t, path, []byte("plain"))
+	s3.Do(t.Context(), http.MethodPut, path, []byte("encrypted"), properties...)
+	openSection("Versions")
+	b.click("Restore")
+	b.sees("The old version was restored.")
+	got := s3.Do(t.Context(), http.MethodGet, path, nil)
+	if string(got.Body) != "plain" || got.Header.Get(properties[0]) == "" {
+		t.Errorf("got %q with %v", got.Body, got.Header)
+	}
+	changeProtection(b, s3)
+}
+
+// changeProtection adds a legal hold to an object with a retention, and fails to remove the retention.
+func changeProtection(b *tab, s3 *s3raw.Client) {
+	b.t.Helper()
+	s3.Do(b.t.Context(), http.MethodPut, "/records", nil, "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	s3.Do(b.t.Context(), http.MethodPut, "/records/a", nil, "X-Amz-Object-Lock-Mode", "GOVERNANCE",
+		"X-Amz-Object-Lock-Retain-Until-Date", "2099-01-01T12:00:00Z", "Content-Md5", "1B2M2Y8AsgTpgAmY7PhCfg==")
+	b.open(s3.Endpoint + "/_console/?bucket=records&object=a")
+	b.click("Protection")
+	b.click("Legal hold")
+	b.click("Save")
+	b.sees("Saved.")
+	b.choose("Retention", "None")
+	b.click("Save")
+	b.sees("Object lock protects this version.")
 }

@@ -107,8 +107,10 @@ function metadata(app, target, headers, changed) {
   const entries = Array.from(headers).filter(([name]) => name.startsWith(userPrefix)).map(([name, value]) => [name.slice(userPrefix.length), value]);
   const { element, read } = pairs(entries);
   const fields = [inputs.map(([, label, input]) => field(label, input)), h('h3', {}, 'User metadata'), element];
-  if (headers.has('x-amz-object-lock-mode') || headers.get('x-amz-object-lock-legal-hold') === 'ON') {
-    fields.push(h('p', { class: 'dim' }, 'Saving adds a new version. The lock stays on the present version.'));
+  const locked = headers.has('x-amz-object-lock-mode') || headers.get('x-amz-object-lock-legal-hold') === 'ON';
+  if (app.may('s3:PutObject')) {
+    fields.push(h('p', { class: 'dim' }, 'Saving writes a copy that belongs to you. The copy keeps the ACL if you may read the ACL.',
+      locked ? ' The lock stays on the present version.' : ''));
   }
   return editor(app.may('s3:PutObject'), fields, async () => {
     const change = { 'x-amz-copy-source-if-match': headers.get('etag'), 'x-amz-metadata-directive': 'REPLACE' };
@@ -135,9 +137,19 @@ async function protection(app, target) {
     until.required = !!mode.value;
   }
   update();
+  const chosenRetention = () => mode.value && `${mode.value} ${until.value}`;
+  const saved = { hold: hold.checked, retention: chosenRetention() }; // only what the user changes is sent
   return editor(true, [choice(hold, 'Legal hold', 'This version cannot be deleted until the hold is removed.'), field('Retention', mode, 'With governance, some users can delete the version earlier. With compliance, no user can.'), untilField], async () => {
-    await app.s3.setDocument(target, 'legal-hold', build('LegalHold', { Status: hold.checked ? 'ON' : 'OFF' }));
-    if (mode.value) await app.s3.setDocument(target, 'retention', build('Retention', { Mode: mode.value, RetainUntilDate: new Date(until.value).toISOString() }));
+    if (chosenRetention() !== saved.retention) {
+      const loaded = text(retention, 'RetainUntilDate');
+      const end = () => loaded.startsWith(until.value) ? loaded : new Date(until.value).toISOString();
+      await app.s3.setDocument(target, 'retention', build('Retention', mode.value ? { Mode: mode.value, RetainUntilDate: end() } : {}));
+      saved.retention = chosenRetention();
+    }
+    if (hold.checked !== saved.hold) {
+      await app.s3.setDocument(target, 'legal-hold', build('LegalHold', { Status: hold.checked ? 'ON' : 'OFF' }));
+      saved.hold = hold.checked;
+    }
   });
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
 // Cluster is the client that commands use. The folders below .snapshot/ show the past of a bucket, as they do in S3.
@@ -42,6 +43,9 @@ func (c Cluster) ListObjects(ctx context.Context, ref client.BucketRef,
 // CopyObject copies an object. Only the source may be below .snapshot/.
 func (c Cluster) CopyObject(ctx context.Context, src, dst client.KeyRef,
 	o client.CopyOptions) (client.Object, error) {
+	if src.Volume == dst.Volume && src.Bucket == dst.Bucket && src.Key == dst.Key { // it would only reset the ACL
+		return client.Object{}, ozerr.New(ozerr.InvalidArgument, "%q cannot be copied onto itself", src.Key)
+	}
 	f, err := snapshotpath.Of(ctx, c.Client, src.BucketRef, src.Key)
 	if err == nil {
 		err = snapshotpath.CheckWrite(ctx, c.Client, dst.BucketRef, dst.Key)

@@ -26,6 +26,7 @@ func TestFSActsOnWhatWasNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	ozone("fs -cp -f /vol/bkt/in/y /vol/bkt/in", 1, "onto itself")
 	ozone("fs -rm -r /vol/bkt/logs/", 0, "Deleted")
 	ozone("fs -rm -r /vol/bkt/logs/", 1, "No such file")
 	ozone("fs -cat /vol/bkt/logs", 0, "logs")
