@@ -71,6 +71,7 @@ func consoleKeepsProperties(t *testing.T, ctx context.Context) {
 		t.Errorf("got %q with %v", got.Body, got.Header)
 	}
 	changeProtection(b, s3)
+	renameIntoAnotherFolder(b, s3)
 }
 
 // changeProtection adds a legal hold to an object with a retention, and fails to remove the retention.
@@ -87,4 +88,18 @@ func changeProtection(b *tab, s3 *s3raw.Client) {
 	b.choose("Retention", "None")
 	b.click("Save")
 	b.sees("Object lock protects this version.")
+}
+
+// renameIntoAnotherFolder checks that a rename which stops halfway says so.
+func renameIntoAnotherFolder(b *tab, s3 *s3raw.Client) {
+	b.t.Helper()
+	for _, path := range []string{"/work", "/work/d/x", "/work/d/y", "/work/e/x"} {
+		s3.MustPut(b.t, path, nil)
+	}
+	b.open(s3.Endpoint + "/_console/?bucket=work")
+	b.click("Select d/")
+	b.click("Rename")
+	b.within("dialog").fill("Name", "e")
+	b.within("dialog").click("Rename")
+	b.sees("The renaming has stopped after 1 object.")
 }

@@ -53,8 +53,9 @@ async function renameFolder(s3, bucket, from, to, progress) {
   for await (const keys of batches(s3, bucket, [], [from])) {
     for (let i = 0; i < keys.length; i += parallel) {
       const some = keys.slice(i, i + parallel);
-      await Promise.all(some.map(move));
-      progress(renamed += some.length);
+      const failures = (await Promise.allSettled(some.map(move))).filter(result => result.status === 'rejected');
+      progress(renamed += some.length - failures.length);
+      if (failures.length) throw new Error(`${failures[0].reason.message} The renaming has stopped after ${count(renamed, 'object')}.`);
     }
   }
 }

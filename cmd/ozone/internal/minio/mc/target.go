@@ -64,7 +64,7 @@ func (s *session) target(path string) (target, error) {
 // withVersion adds the flag for one version of an object.
 func (s *session) withVersion(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().Var((*nonEmpty)(&s.version), "version-id", "`id` of a version of the object")
-	cmd.Flags().StringVar(&s.version, "vid", "", "short for --version-id")
+	cmd.Flags().Var((*nonEmpty)(&s.version), "vid", "short for --version-id")
 	return cmd
 }
 
