@@ -258,11 +258,12 @@ func (p *plan) balance(b *balancer) {
 
 // move plans to move a replica or a shard. It returns nil if that is not possible now.
 func (p *plan) move(c evaluation.Container, from, to string) *step {
+	isMoving := slices.ContainsFunc(p.moves, func(s *step) bool { return s.container == c.Info.Id })
+	if isMoving || len(p.rebuilds[c.Info.Id]) > 0 { // the failure domain of one member depends on those of the others
+		return nil
+	}
 	if c.Info.Encoding == nil {
 		return p.copy(c, evaluation.Action{Kind: evaluation.Copy, Node: to, Replaces: from}, true)
-	}
-	if len(p.rebuilds[c.Info.Id]) > 0 { // the failure domain of one shard depends on those of the others
-		return nil
 	}
 	shard := slices.Index(c.Info.Nodes, from)
 	return p.writeShard(&c, evaluation.Action{Kind: evaluation.Rebuild, Shard: shard, Node: to, Replaces: from}, true)

@@ -559,6 +559,65 @@ func TestAutoFollowsTheCluster(t *testing.T) {
 	}
 }
 
+// Without a spare disk, only a smaller scheme restores the redundancy. That must not take until the usual fence.
+func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
+	for _, test := range []struct{ machines, from, to string }{
+		{"aaaaaa", rs42, rs22}, {"abcdef", rs42, rs22}, {"aaaaa", rs32, "none"}, {"aaaaaaa", rs42, rs32},
+	} {
+		for _, removed := range []bool{true, false} {
+			t.Run(fmt.Sprint(test, removed), func(t *testing.T) {
+				c := encoded(t, test.machines, test.from, 1)
+				for _, d := range []*disk{c.member(1, 0), c.member(1, 1)} {
+					d.power(false)
+					if removed {
+						c.setState(d, ompb.Decommissioning)
+					}
+				}
+				c.pass(3 * time.Minute) // om notices the loss
+				c.setScheme(test.to)
+				c.pass(3 * time.Minute)
+				if !removed {
+					c.pass(earlyFence)
+				}
+				if ompb.SchemeOf(c.log[1].Encoding).String() != test.to || c.report().ByHealth["HEALTHY"] != 1 {
+					t.Error(c.describe())
+				}
+			})
+		}
+	}
+}
+
+func TestAnOutageAloneFencesNothing(t *testing.T) {
+	c := encoded(t, "aabbcc", rs42, 1)
+	c.disks[0].power(false)
+	c.disks[1].power(false)
+	c.pass(time.Hour)
+	if c.log[1].Fenced {
+		t.Error(c.describe())
+	}
+}
+
+func TestTheBalancerKeepsReplicasOnDifferentMachines(t *testing.T) {
+	c := encoded(t, "abc", "none", 10)
+	size := c.disks[0].used()
+	for _, d := range c.disks {
+		d.capacity = size
+	}
+	c.pass(time.Minute)
+	first, second := c.addDisk("d"), c.addDisk("d")
+	for range 100 {
+		c.tick()
+		for id, info := range c.log {
+			if slices.Contains(info.Nodes, first.node.Id) && slices.Contains(info.Nodes, second.node.Id) {
+				t.Fatalf("container %d has two replicas on the new machine\n%s", id, c.describe())
+			}
+		}
+	}
+	if first.used()+second.used() == 0 {
+		t.Error("nothing was moved")
+	}
+}
+
 func TestMaintenanceLeavesAShardToSpare(t *testing.T) {
 	c := encoded(t, "abcdef", rs42, 1)
 	c.setState(c.disks[0], ompb.EnteringMaintenance)

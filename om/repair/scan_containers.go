@@ -115,7 +115,7 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 // noteLookups notes a container that is to be fenced or forgotten, or whose buckets have to be looked up.
 func (a *assessment) noteLookups(s *survey, c *evaluation.Container, v evaluation.Verdict) {
 	info := c.Info
-	if (s.fenceDue(info) || s.onlyKeepsTheDead(info, v)) && len(a.fence) < maxFenced {
+	if (s.fenceDue(info) || s.needsEarlyFence(c, v)) && len(a.fence) < maxFenced {
 		a.fence = append(a.fence, info.Id)
 	}
 	if len(a.over) < maxFenced && s.isOver(c, v) {

@@ -107,7 +107,8 @@ func (j *evaluator) begin() Wait {
 	switch {
 	case j.Goal.Unreported || j.Goal.Converting || j.Goal.Young:
 		return ForTurn
-	case !j.convertible():
+	case !j.convertible(j.Info.Fenced):
+		j.NeedsFence = j.convertible(true) && (j.Goal.Fits || j.Begun(j.Wanted))
 		return ForRepair
 	case !j.Goal.Fits && !j.Begun(j.Wanted):
 		return ForDatanodes
@@ -125,7 +126,7 @@ func (j *evaluator) begin() Wait {
 // replicated container must be healthy and idle. An encoded container only needs enough sound shards to be read,
 // because another scheme may be the only remedy if no datanode can take a lost shard. Before the fence, however, at
 // most one shard may be missing: a block that a slow writer has yet to commit may have only one spare piece.
-func (j *evaluator) convertible() bool {
+func (j *evaluator) convertible(fenced bool) bool {
 	if j.Lacks {
 		return false
 	}
@@ -133,7 +134,7 @@ func (j *evaluator) convertible() bool {
 		return j.fetches()
 	}
 	if sound := count(j.Shards, Shard.Sound); j.Info.Encoding != nil {
-		return sound >= j.Scheme().Data && (j.Info.Fenced || sound >= len(j.Shards)-1)
+		return sound >= j.Scheme().Data && (fenced || sound >= len(j.Shards)-1)
 	}
 	return j.Health == Healthy && !j.Suspect && !j.Checking && j.Arriving == 0 && !j.has(Remove) &&
 		!slices.ContainsFunc(j.members, func(r Replica) bool { return r.Busy })

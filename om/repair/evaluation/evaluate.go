@@ -300,4 +300,6 @@ type Verdict struct {
 	Degraded bool        // the container is encoded, and a shard is lost or damaged
 	Wanted   ompb.Scheme // the scheme that the container should have
 	Waits    Wait        // what the conversion to Wanted waits for; "" if none is needed
+	// NeedsFence says that only the missing fence keeps the container from being converted.
+	NeedsFence bool
 }
