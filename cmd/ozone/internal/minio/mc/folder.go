@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"mime"
 	"os"
 	"path"
@@ -47,7 +48,7 @@ func (d disk) path(name string) string { return filepath.Join(d.dir, filepath.Fr
 
 func (d disk) list(ctx context.Context, f func(string, entry) error) error {
 	top := d.dir + "/" // with the slash, a link to a folder is followed, and a file is an error
-	var links skippedLinks
+	left := skipped{}
 	err := filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) && path == top {
 			return nil // the target of a copy is created
@@ -55,46 +56,57 @@ func (d disk) list(ctx context.Context, f func(string, entry) error) error {
 		if err := cmp.Or(err, ctx.Err()); err != nil || e.IsDir() {
 			return err
 		}
-		info, err := os.Stat(path)
-		if err != nil || (!info.Mode().IsRegular() && !info.IsDir()) {
-			return err
-		}
 		name, err := filepath.Rel(d.dir, path)
 		if err != nil {
 			return err
 		}
-		if info.IsDir() {
-			links = append(links, filepath.ToSlash(name))
-			return nil
+		name = filepath.ToSlash(name)
+		switch info, err := os.Stat(path); {
+		case err != nil:
+			left[name] = err
+		case info.IsDir():
+			left[name] = errors.New("it is a symbolic link to a folder, which needs a command of its own")
+		case info.Mode().IsRegular():
+			return f(name, entry{info.Size(), info.ModTime()})
 		}
-		return f(filepath.ToSlash(name), entry{info.Size(), info.ModTime()})
+		return nil
 	})
-	if err == nil && len(links) > 0 {
-		return links
+	if err == nil && len(left) > 0 {
+		return left
 	}
 	return err
 }
 
-// skippedLinks is the error of a listing that is complete except for these symbolic links to folders.
-type skippedLinks []string
+// skipped is the error of a listing or a mirror that is complete except for these names. Each has its reason.
+type skipped map[string]error
 
-func (l skippedLinks) Error() string {
-	return "symbolic links to folders were skipped: " + strings.Join(l, ", ") + "; name each in a command of its own"
+func (s skipped) Error() string {
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		lines = append(lines, "skipped: "+name+"; "+message(s[name]))
+	}
+	return strings.Join(lines, "\n")
 }
 
-// cover reports whether a name is at or below one of the links.
-func (l skippedLinks) cover(name string) bool {
-	return slices.ContainsFunc(l, func(link string) bool { return strings.HasPrefix(name+"/", link+"/") })
+// cover reports whether a name is at or below a skipped one.
+func (s skipped) cover(name string) bool {
+	for i, c := range name + "/" {
+		if c == '/' && s[name[:i]] != nil {
+			return true
+		}
+	}
+	return false
 }
 
-// unlessExcluded returns an error for the links that match none of the patterns.
-func (l skippedLinks) unlessExcluded(patterns ...string) error {
+// unlessExcluded returns an error for the names that match none of the patterns.
+func (s skipped) unlessExcluded(patterns ...string) error {
 	excluded := wildcards(patterns...).MatchString
-	l = slices.DeleteFunc(slices.Clone(l), func(link string) bool { return excluded(link) || excluded(link+"/") })
-	if len(l) == 0 {
+	s = maps.Clone(s)
+	maps.DeleteFunc(s, func(name string, _ error) bool { return excluded(name) || excluded(name+"/") })
+	if len(s) == 0 {
 		return nil
 	}
-	return l
+	return s
 }
 
 func (d disk) get(_ context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
@@ -130,7 +142,7 @@ type localFiles map[string]string
 // claim returns an error if another name has the same file in the folder, as the keys a//b and a/b do.
 func (l localFiles) claim(to folder, name string) error {
 	d, isLocal := to.(disk)
-	if !isLocal {
+	if !isLocal || !filepath.IsLocal(filepath.FromSlash(name)) { // put refuses /a, which must not take the file of a
 		return nil
 	}
 	file := d.path(name)

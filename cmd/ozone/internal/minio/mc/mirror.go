@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
+	"net/http"
+	"net/url"
 	"os"
 	"path"
 	"slices"
@@ -72,7 +75,7 @@ func (s *session) keepMirroring(ctx context.Context, from, to folder, m *mirrori
 	for first := true; ; first = false {
 		start := time.Now()
 		if err := s.mirror(ctx, from, to, m); err != nil && ctx.Err() == nil {
-			if first {
+			if first && !errors.As(err, new(skipped)) {
 				return err
 			}
 			fmt.Fprintln(s.errs, "mc: <ERROR>", message(err)) // the next attempt may succeed
@@ -90,11 +93,12 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		return err
 	}
 	there, err := entries(ctx, to)
-	if err != nil && !errors.As(err, new(skippedLinks)) {
+	var blocked skipped // such as a dangling link, which a copy must not replace or follow
+	if err != nil && !errors.As(err, &blocked) {
 		return err
 	}
 	differ, found, files := 0, 0, localFiles{}
-	err = from.list(ctx, func(name string, e entry) error {
+	left, err := tryEach(ctx, from, func(name string, e entry) error {
 		found++
 		old, exists := there[nameIn(to, name)]
 		delete(there, nameIn(to, name))
@@ -104,6 +108,8 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		switch err := files.claim(to, name); {
 		case err != nil:
 			return err
+		case blocked[nameIn(to, name)] != nil:
+			return blocked[nameIn(to, name)]
 		case exists && !m.isOutdated(old, e):
 			return nil
 		case exists && !m.overwrite:
@@ -116,11 +122,10 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		}
 		return s.copy(ctx, from, name, to, name, minio.PutObjectOptions{})
 	})
-	var links skippedLinks
-	if err != nil && !errors.As(err, &links) {
+	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(there, func(name string, _ entry) bool { return links.cover(name) })
+	maps.DeleteFunc(there, func(name string, _ entry) bool { return left.cover(name) })
 	if found == 0 {
 		if err := checkEmptySource(from); err != nil {
 			return err
@@ -137,9 +142,36 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 		}
 	}
 	if differ > 0 {
-		return fmt.Errorf("%d files differ in the target; replace them with --overwrite", differ)
+		err = fmt.Errorf("%d files differ in the target; replace them with --overwrite", differ)
 	}
-	return links.unlessExcluded(m.exclude...)
+	return errors.Join(err, left.unlessExcluded(m.exclude...))
+}
+
+// tryEach calls f for each file of a folder, and returns those that the listing has skipped or for which f has failed.
+// It stops if ctx is done or a store is unavailable.
+func tryEach(ctx context.Context, from folder, f func(string, entry) error) (skipped, error) {
+	failed := skipped{}
+	err := from.list(ctx, func(name string, e entry) error {
+		err := f(name, e)
+		if err == nil || ctx.Err() != nil || isUnavailable(err) {
+			return err
+		}
+		failed[name] = err
+		return nil
+	})
+	var unlisted skipped
+	if err != nil && !errors.As(err, &unlisted) {
+		return nil, err
+	}
+	maps.Copy(failed, unlisted)
+	return failed, nil
+}
+
+// isUnavailable reports whether an error means that a store is unreachable, out of service or full.
+func isUnavailable(err error) bool {
+	var response minio.ErrorResponse
+	return errors.As(err, new(*url.Error)) || errors.As(err, new(*net.OpError)) ||
+		(errors.As(err, &response) && response.StatusCode >= http.StatusBadGateway)
 }
 
 // nameIn returns the name under which a folder lists a file. A disk stores the key a//b as a/b.
@@ -236,8 +268,8 @@ func (s *session) diff(ctx context.Context, first, second folder) error {
 		return s.print(document{"diff": mark, "path": path}, "%s %s\n", mark, path)
 	}
 	there, err := entries(ctx, second)
-	var links skippedLinks
-	if err != nil && !errors.As(err, &links) {
+	var left skipped
+	if err != nil && !errors.As(err, &left) {
 		return err
 	}
 	err = first.list(ctx, func(name string, e entry) error {
@@ -254,5 +286,5 @@ func (s *session) diff(ctx context.Context, first, second folder) error {
 	for _, name := range slices.Sorted(maps.Keys(there)) {
 		err = errors.Join(err, show(">", second, name))
 	}
-	return errors.Join(err, links.unlessExcluded())
+	return errors.Join(err, left.unlessExcluded())
 }

@@ -1,7 +1,9 @@
 package mc
 
 import (
+	"context"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -35,6 +37,57 @@ func TestSecondMirrorChangesNothing(t *testing.T) {
 	c.contains(mirror, "slashes")
 	if out := c.must(mirror); out != "" {
 		t.Errorf("the second run prints %q", out)
+	}
+}
+
+func TestMirrorGoesOnAfterAKeyThatFails(t *testing.T) {
+	c := withFiles(t)
+	long := strings.Repeat("n", 300)
+	for _, key := range []string{"/l", "a//b", "a/b", "l", "m", "m/y", long, "z"} {
+		c.put("my/bucket/"+key, "content")
+	}
+	for _, key := range []string{"/l", "a/b", "m/y", long} {
+		c.fails("mirror --remove my/bucket dir", "skipped: "+key+";")
+		for _, file := range []string{"a/b", "l", "m", "z"} {
+			if _, err := os.Stat("dir/" + file); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}
+
+func TestMirrorGoesOnAfterADanglingLink(t *testing.T) {
+	c := withFiles(t)
+	if err := os.Symlink("gone", "dir/a"); err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"a", "a/kept", "extra"} {
+		c.put("my/bucket/"+key, "content")
+	}
+	c.fails("mirror --remove dir my/bucket", "skipped: a;")
+	if got := c.must("find my/bucket"); got != "my/bucket/a\nmy/bucket/a/kept\nmy/bucket/file\n" {
+		t.Errorf("the objects are\n%s", got)
+	}
+	c.fails("mirror my/bucket dir", "skipped: a;")
+	lines, stop := c.background("mirror --watch dir my/bucket")
+	defer stop()
+	for range 2 {
+		if !lines.Scan() || !strings.Contains(lines.Text(), "skipped: a;") {
+			t.Fatalf("--watch prints %q", lines.Text())
+		}
+	}
+}
+
+func TestMirrorStopsWithoutAStoreOrWhenCancelled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	for _, f := range []func(string, entry) error{
+		func(string, entry) error { return &net.OpError{Err: os.ErrDeadlineExceeded} },
+		func(string, entry) error { cancel(); return ctx.Err() },
+	} {
+		if left, err := tryEach(ctx, disk{"."}, f); err == nil {
+			t.Errorf("it went on: %v", left)
+		}
 	}
 }
 
