@@ -5,6 +5,7 @@ package repair
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
@@ -97,11 +98,16 @@ func (m *Manager) forgettable(n *ompb.NodeInfo, s *survey, a *assessment) bool {
 	if s.datanodes[id].Health != fleet.Dead || a.members[id] > 0 || s.datanodes[id].State == ompb.InMaintenance {
 		return false
 	}
+	return s.silence(id) >= m.cfg.ForgetAfter
+}
+
+// silence returns for how long this om has heard nothing from a datanode.
+func (s *survey) silence(id string) time.Duration {
 	seen := s.used[id].Seen
 	if seen.IsZero() {
-		seen = m.view.Listening()
+		seen = s.view.Listening()
 	}
-	return m.view.Now().Sub(seen) >= m.cfg.ForgetAfter
+	return s.view.Now().Sub(seen)
 }
 
 func (m *Manager) forget(ctx context.Context, id string) error {

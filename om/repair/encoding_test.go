@@ -567,6 +567,7 @@ func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
 		for _, removed := range []bool{true, false} {
 			t.Run(fmt.Sprint(test, removed), func(t *testing.T) {
 				c := encoded(t, test.machines, test.from, 1)
+				c.pass(earlyFence)
 				for _, d := range []*disk{c.member(1, 0), c.member(1, 1)} {
 					d.power(false)
 					if removed {
@@ -577,6 +578,9 @@ func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
 				c.setScheme(test.to)
 				c.pass(3 * time.Minute)
 				if !removed {
+					if c.log[1].Fenced {
+						t.Error("the container is fenced while its members may only be rebooting")
+					}
 					c.pass(earlyFence)
 				}
 				if ompb.SchemeOf(c.log[1].Encoding).String() != test.to || c.report().ByHealth["HEALTHY"] != 1 {
@@ -584,6 +588,23 @@ func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestASmallerSchemeAfterTheDeletionOfALostObject(t *testing.T) {
+	c := encoded(t, "aaaaaa", rs42, 1)
+	c.shard(1, 2).blocks &^= 2
+	for _, d := range []*disk{c.member(1, 0), c.member(1, 1)} {
+		d.power(false)
+		c.setState(d, ompb.Decommissioning)
+	}
+	c.pass(3 * time.Minute)
+	c.setScheme(rs22)
+	c.pass(20 * time.Minute)
+	c.free(1, 2)
+	c.pass(90 * time.Minute)
+	if !c.tidy(1, rs22) {
+		t.Error(c.describe())
 	}
 }
 

@@ -21,17 +21,14 @@ func (s *survey) fenceDue(info *ompb.ContainerInfo) bool {
 		s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= s.cfg.FenceAfter
 }
 
-// earlyFence is how long after its closing a container waits for a dead member, which may only be rebooting, if the
-// container needs its fence. A dead member that is being decommissioned is not expected to return.
+// earlyFence is how long a container that needs its fence waits for a dead member, which may only be rebooting.
+// A dead member that is being decommissioned is not expected to return.
 const earlyFence = 15 * time.Minute
 
-// needsEarlyFence reports whether a container cannot get rid of lost members without its fence. There are two cases:
-//   - The container is empty. The fence then refuses only commits that nobody could read.
-//   - No datanode can take the lost shards, so only a conversion restores the redundancy. The stored objects then
-//     matter more than an upload that is still running, and that fails at its commit.
-func (s *survey) needsEarlyFence(c *evaluation.Container, v evaluation.Verdict) bool {
-	info, isStuck := c.Info, v.NeedsFence && s.lacksSpare(c, v)
-	if (v.Health != evaluation.Empty && !isStuck) || info.Fenced || info.Preserved || !s.ready {
+// onlyKeepsTheDead reports whether an empty container should be fenced early, so that a dead member can leave it. The
+// living members have no blocks, so the fence refuses only commits that nobody could read.
+func (s *survey) onlyKeepsTheDead(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
+	if v.Health != evaluation.Empty || info.Fenced || info.Preserved || !s.ready {
 		return false
 	}
 	hasDead, wait := false, s.cfg.Settle // a report of a living member may be late
@@ -45,7 +42,19 @@ func (s *survey) needsEarlyFence(c *evaluation.Container, v evaluation.Verdict) 
 			wait = earlyFence
 		}
 	}
-	return (hasDead || isStuck) && s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= wait
+	return hasDead && s.earliest.Sub(time.Unix(0, info.ModifiedNs)) >= wait
+}
+
+// conversionNeedsFence reports whether a container should be fenced early, because too few datanodes can take its lost
+// shards, and only a conversion restores its redundancy. The stored objects then matter more than a running upload,
+// which fails at its commit. A member that may only be rebooting is no such reason.
+func (s *survey) conversionNeedsFence(c *evaluation.Container, v evaluation.Verdict) bool {
+	mayReturnSoon := func(sh evaluation.Shard) bool {
+		n := sh.Node
+		return n.Health != fleet.Healthy && n.State != ompb.Decommissioning && s.silence(n.ID) < earlyFence
+	}
+	return v.NeedsFence && s.lacksSpare(c, v) && !slices.ContainsFunc(c.Shards, mayReturnSoon) &&
+		s.earliest.Sub(time.Unix(0, c.Info.ModifiedNs)) >= s.cfg.Settle
 }
 
 // closeAndFence fences a container without waiting for its dead members to close it. They may only be cut off and still

@@ -112,7 +112,8 @@ func (s *survey) lacksSpare(c *evaluation.Container, v evaluation.Verdict) bool 
 		}
 	}
 	for _, n := range s.targets {
-		if need > 0 && !slices.Contains(c.Info.Nodes, n.ID) && s.nearlyFits(n, c.RebuildBytes()) {
+		if need > 0 && !slices.Contains(c.Info.Nodes, n.ID) && s.nearlyFits(n, c.RebuildBytes()) &&
+			!fleet.AllFailed(s.used[n.ID].Disks) {
 			need--
 		}
 	}

@@ -115,7 +115,7 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 // noteLookups notes a container that is to be fenced or forgotten, or whose buckets have to be looked up.
 func (a *assessment) noteLookups(s *survey, c *evaluation.Container, v evaluation.Verdict) {
 	info := c.Info
-	if (s.fenceDue(info) || s.needsEarlyFence(c, v)) && len(a.fence) < maxFenced {
+	if (s.fenceDue(info) || s.onlyKeepsTheDead(info, v) || s.conversionNeedsFence(c, v)) && len(a.fence) < maxFenced {
 		a.fence = append(a.fence, info.Id)
 	}
 	if len(a.over) < maxFenced && s.isOver(c, v) {
@@ -152,7 +152,9 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 	if c.Lacks && !last.made.IsZero() { // the objects with missing blocks may have been deleted
 		due = due || begins(id, last.made, a.made, s.lostBlocksInterval())
 	}
-	if v.Health != evaluation.Healthy || len(v.Actions) > 0 {
+	// A check waits for the repairs, unless the lost blocks hold up the conversion that must replace those repairs.
+	isStuck := c.Lacks && v.Waits == evaluation.ForRepair && s.lacksSpare(&c, v)
+	if (v.Health != evaluation.Healthy || len(v.Actions) > 0) && !isStuck {
 		if due {
 			a.late[id] = true
 		}
