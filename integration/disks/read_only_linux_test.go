@@ -68,6 +68,41 @@ func TestReadOnlyDisksAreRead(t *testing.T) {
 	check(t, store.Stop())
 }
 
+// TestRemovedReadOnlyDisksAreDrained: the other disks have too few shards, and no disk can take a further shard.
+func TestRemovedReadOnlyDisksAreDrained(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	if harness.InOwnMounts(t) {
+		return
+	}
+	dir, stored := t.TempDir(), s3raw.Objects{}
+	disk := func(n int) string { return fmt.Sprintf("%s/disk%d", dir, n) }
+	for n := 1; n <= 6; n++ {
+		harness.MountPowerDisk(t, disk(n))
+	}
+	store := harness.StartServer(t, dir+"/disk{1...6}/store")
+	admin, s3 := store.Admin(t), s3raw.New(store.Endpoint)
+	s3.MustPut(t, "/bucket", nil)
+	stored.Put(t, s3, "/bucket/", 12)
+	for n := 1; n <= 3; n++ {
+		turnReadOnly(t, disk(n))
+		admin.Await("the disk is lost", func() bool {
+			_, _ = s3.Put("/bucket/meanwhile", s3raw.RandomBytes(1_500_001)) // only a write finds that out
+			list, _ := admin.Try("admin disk list")
+			return strings.Count(list, " lost") == n
+		})
+	}
+	for n := 1; n <= 3; n++ {
+		admin.Run("admin disk remove " + disk(n) + "/store")
+	}
+	admin.AwaitStatus("Survives the loss of any 2 disks")
+	check(t, store.Stop())
+
+	store = harness.StartServer(t, dir+"/disk{4...6}/store")
+	stored.Verify(t, s3raw.New(store.Endpoint))
+	check(t, store.Stop())
+}
+
 // TestDisksAreReadOnlyAtTheStart: the server crashes, and starts with two of six disks read-only. A third disk has lost
 // its data, so the objects cannot be read without those two.
 func TestDisksAreReadOnlyAtTheStart(t *testing.T) {

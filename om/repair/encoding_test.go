@@ -608,6 +608,22 @@ func TestASmallerSchemeAfterTheDeletionOfALostObject(t *testing.T) {
 	}
 }
 
+// The shards on a read-only disk count as damaged, but can be read.
+func TestASmallerSchemeDrainsReadOnlyDisks(t *testing.T) {
+	c := encoded(t, "aaaaaa", rs42, 1)
+	c.setScheme("auto")
+	c.member(1, 0).power(false)
+	c.pass(3 * time.Minute)
+	for i := range 3 {
+		c.shard(1, i).damaged, c.shard(1, i).bad = true, 1<<30 // no listed block is bad
+		c.setState(c.member(1, i), ompb.Decommissioning)
+	}
+	c.pass(20 * time.Minute)
+	if !c.tidy(1, "none") {
+		t.Error(c.describe())
+	}
+}
+
 func TestAnOutageAloneFencesNothing(t *testing.T) {
 	c := encoded(t, "aabbcc", rs42, 1)
 	c.disks[0].power(false)

@@ -123,7 +123,7 @@ func (j *evaluator) begin() Wait {
 }
 
 // convertible reports whether the container is fit to be the source of a conversion. No block may be missing. A
-// replicated container must be healthy and idle. An encoded container only needs enough sound shards to be read,
+// replicated container must be healthy and idle. An encoded container only needs enough shards to be read,
 // because another scheme may be the only remedy if no datanode can take a lost shard. Before the fence, however, at
 // most one shard may be missing: a block that a slow writer has yet to commit may have only one spare piece.
 func (j *evaluator) convertible(fenced bool) bool {
@@ -133,8 +133,12 @@ func (j *evaluator) convertible(fenced bool) bool {
 	if j.Info.InBackup() {
 		return j.fetches()
 	}
-	if sound := count(j.Shards, Shard.Sound); j.Info.Encoding != nil {
-		return sound >= j.Scheme().Data && (fenced || sound >= len(j.Shards)-1)
+	if j.Info.Encoding != nil && fenced { // a shard on a read-only disk is not sound, but can be a source
+		isSource := func(sh Shard) bool { return sh.readable() && sh.Node.Health == fleet.Healthy }
+		return count(j.Shards, isSource) >= j.Scheme().Data
+	}
+	if j.Info.Encoding != nil {
+		return count(j.Shards, Shard.Sound) >= max(j.Scheme().Data, len(j.Shards)-1)
 	}
 	return j.Health == Healthy && !j.Suspect && !j.Checking && j.Arriving == 0 && !j.has(Remove) &&
 		!slices.ContainsFunc(j.members, func(r Replica) bool { return r.Busy })
