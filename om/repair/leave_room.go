@@ -4,19 +4,40 @@
 package repair
 
 import (
+	"slices"
+
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // keptPercent is the part of a datanode that such a repair leaves free. The history gives way below 10%.
 const keptPercent = 15
 
-// takesNeededRoom reports whether an action must not write bytes to a target, because uploads and the undo window need
-// that space. On a disk that other programs have filled, as much room as the store uses there is enough.
-func (s *survey) takesNeededRoom(c *evaluation.Container, a evaluation.Action, target string, bytes uint64) bool {
+// leavesRoom reports whether a target can take more bytes, and still has the space that uploads and the undo window
+// need. On a disk that other programs have filled, as much room as the store uses there is enough.
+func (s *survey) leavesRoom(target string, bytes uint64) bool {
 	n := s.used[target]
 	kept := min(n.Capacity/100*keptPercent, n.Used) + fleet.LeastRoom(n.Capacity, s.cfg.MinFree)
-	if a.Safer || bytes == 0 || n.Remaining >= kept+s.incoming[target]+bytes {
+	return n.Remaining >= kept+s.incoming[target]+bytes
+}
+
+// conversionTargets returns the nodes that may take a part of a container in another scheme. Narrower stripes and
+// replicas need more space for good, so they leave room as long as the container has a shard to spare.
+func (s *survey) conversionTargets(c *evaluation.Container, to ompb.Scheme) []fleet.Candidate {
+	sound := slices.DeleteFunc(slices.Clone(c.Shards), func(sh evaluation.Shard) bool { return !sh.Sound() })
+	if to.Data >= c.Scheme().Data || len(sound) <= c.Scheme().Data {
+		return s.targets
+	}
+	bytes := c.ShardBytes(to)
+	return slices.DeleteFunc(slices.Clone(s.targets), func(n fleet.Candidate) bool {
+		return !s.leavesRoom(n.ID, bytes)
+	})
+}
+
+// takesNeededRoom reports whether an action must not write bytes to a target, because too little room would be left.
+func (s *survey) takesNeededRoom(c *evaluation.Container, a evaluation.Action, target string, bytes uint64) bool {
+	if a.Safer || bytes == 0 || s.leavesRoom(target, bytes) {
 		return false
 	}
 	return s.canWait(c, a.Replaces) && !s.isReplacement(c, target, a.Replaces)
