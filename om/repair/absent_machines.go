@@ -28,14 +28,8 @@ func (s *survey) findAbsentMachines() map[fleet.FailureDomain]bool {
 // barred if one more failed disk would lose the container, even after the orders that are running or planned.
 func (s *survey) barredMachines(c *evaluation.Container, member string) []fleet.FailureDomain {
 	n := s.datanodes[member]
-	if !s.absent[n.Domain] || !s.canWait(c, member) {
+	if !s.absent[n.Domain] || n.State != ompb.InService || s.isUrgent(c) {
 		return nil
 	}
 	return c.DomainsWithout(member)
-}
-
-// canWait reports whether the replacement of a member is neither urgent nor ordered by an operator.
-func (s *survey) canWait(c *evaluation.Container, member string) bool {
-	underWay := s.arriving[c.Info.Id] + len(s.rebuilds[c.Info.Id])
-	return s.datanodes[member].State == ompb.InService && evaluation.Evaluate(*c).Spare+underWay >= 1
 }

@@ -120,7 +120,8 @@ func (c *cluster) setScheme(name string) { c.choices[1] = choice{"THREE", name} 
 // write adds a closed container with twelve blocks of bucket 1.
 func (c *cluster) write(replication string) uint64 {
 	id := uint64(len(c.listed) + 1)
-	info := &ompb.ContainerInfo{Id: id, State: dnpb.ContainerState_CLOSED, Replication: replication, ModifiedNs: c.now.UnixNano()}
+	info := &ompb.ContainerInfo{Id: id, State: dnpb.ContainerState_CLOSED, Replication: replication,
+		CreatedNs: c.now.UnixNano() + 1, ModifiedNs: c.now.UnixNano()} // created after its datanodes have registered
 	factor, _ := fleet.ReplicationFactor(replication, 3)
 	for _, i := range c.rand.Perm(len(c.disks))[:factor] {
 		info.Nodes = append(info.Nodes, c.disks[i].node.Id)

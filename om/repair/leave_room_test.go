@@ -9,24 +9,14 @@ import (
 
 func TestOnlyAnUrgentRepairTakesTheLastRoom(t *testing.T) {
 	c := encoded(t, "aaaaaa", rs22, 60)
-	for _, d := range c.disks {
-		d.capacity = d.used() * 100 / 80
-	}
-	fullest := func() (percent uint64) {
-		for _, d := range c.disks {
-			percent = max(percent, 100*d.used()/d.capacity)
-		}
-		return percent
-	}
+	c.fillTo(80)
 	c.disks[0].power(false)
-	c.pass(30 * time.Minute)
-	if fullest() <= 80 || fullest() > 85 {
-		t.Fatalf("after the loss of one disk, another is %d%% full", fullest())
+	if peak := c.peakDuring(30 * time.Minute); peak <= 80 || peak > 85 {
+		t.Fatalf("after the loss of one disk, another is %d%% full", peak)
 	}
 	c.disks[1].power(false)
-	c.pass(30 * time.Minute)
-	if fullest() <= 85 {
-		t.Errorf("containers without a spare shard wait, although the disks are only %d%% full", fullest())
+	if peak := c.peakDuring(30 * time.Minute); peak <= 85 {
+		t.Errorf("containers without a spare shard wait, although the disks are only %d%% full", peak)
 	}
 }
 
@@ -35,16 +25,11 @@ func TestANarrowerSchemeLeavesRoomForUploads(t *testing.T) {
 	for machines, schemes := range map[string][2]string{"aaaa": {rs22, "none"}, "aaaaa": {rs32, rs22}} {
 		c := encoded(t, machines, schemes[0], 40)
 		c.setScheme("auto")
-		for _, d := range c.disks {
-			d.capacity = d.used() * 100 / 70
-		}
+		c.fillTo(70)
 		c.disks[0].power(false)
 		c.setState(c.disks[0], ompb.Decommissioning)
-		for range 120 {
-			c.pass(time.Minute)
-			if d := c.disks[1]; d.used() > d.capacity*86/100 {
-				t.Fatalf("%s: a disk is %d%% full", schemes[0], 100*d.used()/d.capacity)
-			}
+		if peak := c.peakDuring(2 * time.Hour); peak > 85 {
+			t.Fatalf("%s: a disk is %d%% full", schemes[0], peak)
 		}
 		if r := c.report().Encoding; r.WithoutSpare == 0 {
 			t.Errorf("the report does not say that space is missing: %v", r)
@@ -54,4 +39,72 @@ func TestANarrowerSchemeLeavesRoomForUploads(t *testing.T) {
 		}
 		c.settle(schemes[1])
 	}
+}
+
+// The old replicas or shards stay for some minutes, so converting all containers at once would fill the disks.
+func TestAConversionThatSavesSpaceLeavesRoomForUploads(t *testing.T) {
+	for machines, schemes := range map[string][2]string{"abc": {"none", rs22}, "aaaa": {rs22, rs32}} {
+		for _, percent := range []uint64{80, 88} {
+			c := encoded(t, machines, schemes[0], 40)
+			c.cfg.DeleteGrace = 5 * time.Minute
+			c.fillTo(percent)
+			c.addDisk("d").capacity = c.disks[0].capacity
+			c.setScheme(schemes[1])
+			if peak := c.peakDuring(20 * time.Minute); peak > max(percent, 85)+2 {
+				t.Errorf("%s: a disk went from %d%% to %d%%", schemes[0], percent, peak)
+			}
+			c.pass(time.Hour)
+			c.settle(schemes[1])
+		}
+	}
+}
+
+func TestTheRemovalOfADiskLeavesRoomForUploads(t *testing.T) {
+	for _, scheme := range []string{"none", rs22} {
+		for _, works := range []bool{true, false} {
+			c := encoded(t, "aaaaa", scheme, 60)
+			c.fillTo(78)
+			leaving := c.disks[0]
+			leaving.power(works)
+			c.setState(leaving, ompb.Decommissioning)
+			if peak := c.peakDuring(20 * time.Minute); peak > 85 {
+				t.Errorf("%s: a disk is %d%% full", scheme, peak)
+			}
+			if r := c.report().Encoding; r.WithoutSpare == 0 {
+				t.Errorf("%s: the report does not say that space is missing: %v", scheme, r)
+			}
+			c.addDisk("a").capacity = leaving.capacity
+			c.settle(scheme)
+		}
+	}
+}
+
+func TestAReplacementTakesAllDataOfANearlyFullDisk(t *testing.T) {
+	for _, works := range []bool{true, false} {
+		c := encoded(t, "aaaa", rs22, 60)
+		c.fillTo(92)
+		c.addDisk("a").capacity = c.disks[0].capacity
+		c.pass(time.Minute)
+		c.setState(c.disks[0], ompb.Decommissioning)
+		c.disks[0].power(works)
+		c.settle(rs22)
+	}
+}
+
+// fillTo shrinks each disk, so that its data take the given part of the disk.
+func (c *cluster) fillTo(percent uint64) {
+	for _, d := range c.disks {
+		d.capacity = d.used() * 100 / percent
+	}
+}
+
+// peakDuring lets time pass, and returns the highest use of any disk in percent.
+func (c *cluster) peakDuring(span time.Duration) (percent uint64) {
+	for end := c.now.Add(span); c.now.Before(end); {
+		c.pass(10 * time.Second)
+		for _, d := range c.disks {
+			percent = max(percent, 100*d.used()/d.capacity)
+		}
+	}
+	return percent
 }

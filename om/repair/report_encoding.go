@@ -39,14 +39,14 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 		r.WaitingFor[string(v.Waits)]++
 	}
 	st.exposed = s.exposed(c)
+	if s.lacksSpare(c, v) || s.removalWaitsForRoom(c, v) {
+		r.WithoutSpare++
+	}
 	if c.Info.Encoding == nil {
 		return st
 	}
 	st.scheme = c.Scheme()
 	st.saved = 3*bytes - min(3*bytes, c.RebuildBytes()*uint64(st.scheme.Shards()))
-	if s.lacksSpare(c, v) {
-		r.WithoutSpare++
-	}
 	return st
 }
 

@@ -111,6 +111,7 @@ type plan struct {
 	steps     []*step
 	checks    []checking
 	useless   map[replicaKey]bool // replicas whose bad blocks lead to no step; true if the replica is a member
+	freeing   map[string]bool     // see nodesFreeingSpace
 	bal       *balancer           // the running one, or nil
 	balanced  outcome             // for bal
 }
@@ -143,6 +144,7 @@ func (s *survey) plan(a *assessment, bal *balancer, unlimited bool) (*plan, erro
 			p.check(f.container, c)
 		}
 	}
+	p.freeing = nodesFreeingSpace(a.work)
 	for _, f := range a.work { // after all repairs, which are more urgent
 		p.convert(&f.container, f.verdict.Actions)
 	}

@@ -61,7 +61,7 @@ func (p *plan) encode(c *evaluation.Container, a evaluation.Action) {
 		}
 	}
 	bytes := c.ShardBytes(scheme)
-	candidates := slices.DeleteFunc(p.roomy(p.conversionTargets(c, scheme), bytes), func(n fleet.Candidate) bool {
+	candidates := slices.DeleteFunc(p.readyToConvert(c, scheme), func(n fleet.Candidate) bool {
 		return slices.Contains(nodes, n.ID) || p.taken[replicaKey{c.Info.Id, n.ID}]
 	})
 	chosen := fleet.Spread(candidates, len(nodes)-len(domains), domains, scheme.Parity, p.intn)
@@ -95,7 +95,7 @@ func (p *plan) encode(c *evaluation.Container, a evaluation.Action) {
 // one copy could not finish, and would only fill the disks.
 func (p *plan) decode(c *evaluation.Container, copies []evaluation.Action) {
 	bytes := c.ShardBytes(ompb.Scheme{})
-	candidates := slices.DeleteFunc(p.roomy(p.conversionTargets(c, ompb.Scheme{}), bytes),
+	candidates := slices.DeleteFunc(p.readyToConvert(c, ompb.Scheme{}),
 		func(n fleet.Candidate) bool { return !p.free(*c, n.ID) })
 	var domains []fleet.FailureDomain
 	for _, r := range c.Replicas {
