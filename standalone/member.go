@@ -108,7 +108,7 @@ func (m *member) startGateway() error {
 	if err != nil {
 		return err
 	}
-	m.c.watchSecretKey(m.Self.Host, m.set.Keys()[disks.SecretKey], m.keyFolders)
+	m.watchSecretKey(m.Self.Host)
 	cfg.MayStop = m.mayStop
 	// The backup advertises the address of its route to an om, which must not be the loopback interface.
 	isOwn := func(address string) bool { return address == m.Self.Address(machines.OMPort) }

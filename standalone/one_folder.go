@@ -74,7 +74,7 @@ func (f *oneFolder) startGateway() error {
 	}
 	f.noteSSEKey()
 	if path := filepath.Join(c.DataDir(), disks.SecretKey); !isMovedAway(path) {
-		inUse, _ := os.ReadFile(path) // om has just read the file, if it needs it
+		inUse, _ := os.ReadFile(path) // after a failure, the watch warns and tries again
 		c.watchSecretKey("this server", inUse, f.folders)
 	}
 	if err := c.openGateway(cfg, c.localPeers()); err != nil {

@@ -65,7 +65,7 @@ func (s *severalDisks) startGateway() error {
 		_, stuck := s.set.Limits()
 		return stuck != nil
 	}
-	s.c.watchSecretKey("this server", s.set.Keys()[disks.SecretKey], s.keyFolders)
+	s.watchSecretKey("this server")
 	return s.c.openGateway(cfg, s.c.localPeers())
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
@@ -17,39 +17,43 @@ func (c *Cluster) secretKeyConfigured() bool {
 	return c.opts.Conf.String("ozone.om.s3.secret.key") != "" || c.opts.Conf.String("ozone.om.s3.secret.key.file") != ""
 }
 
+// watchSecretKey watches the secret key of the disks, if they have one.
+func (s *diskStore) watchSecretKey(machine string) {
+	if inUse := s.set.Keys()[disks.SecretKey]; len(inUse) > 0 {
+		s.c.watchSecretKey(machine, inUse, s.keyFolders)
+	}
+}
+
 // watchSecretKey has the status warn while none of the folders has the secret key with which the machine has started.
+// If inUse is empty, the first content that can be read stands for that key.
 func (c *Cluster) watchSecretKey(machine string, inUse []byte, folders func() []string) {
-	if len(inUse) == 0 || !c.Secure() || c.secretKeyConfigured() {
+	if !c.Secure() || c.secretKeyConfigured() {
 		return
 	}
-	w := secretKeyWatch{machine: machine, inUse: inUse}
+	w := secretKeyWatch{machine: machine, inUse: inUse, patience: noticeInterval, files: map[string]*secretKeyFile{}}
 	c.background(func(ctx context.Context) {
 		isCleared := false // om may still have a report from before a restart of this machine
 		for range ticks.Every(ctx, noticeInterval) {
-			found := make(chan []client.Problem, 1)
-			go func() { found <- w.problems(folders()) }() // it may hang like any use of a disk
-			select {
-			case problems := <-found:
-				if problems != nil || !isCleared {
-					err := c.client.ReportProblems(ctx, "secret key of "+machine, problems)
-					isCleared = err == nil && problems == nil
-				}
-			case <-ctx.Done():
-				return
+			if problems := w.problems(ctx, folders()); ctx.Err() == nil && (problems != nil || !isCleared) {
+				err := c.client.ReportProblems(ctx, "secret key of "+machine, problems)
+				isCleared = err == nil && problems == nil
 			}
 		}
 	})
 }
 
 type secretKeyWatch struct {
-	machine string
-	inUse   []byte
-	good    os.FileInfo // the file that had the key last; it is not read again, so that its disk can sleep
+	machine  string
+	inUse    []byte
+	patience time.Duration             // a file that takes longer counts as unreadable
+	files    map[string]*secretKeyFile // by folder
 }
 
-func (w *secretKeyWatch) problems(folders []string) []client.Problem {
-	if slices.ContainsFunc(folders, w.hasKey) {
-		return nil
+func (w *secretKeyWatch) problems(ctx context.Context, folders []string) []client.Problem {
+	for _, dir := range folders {
+		if w.hasKey(ctx, dir) {
+			return nil
+		}
 	}
 	problem := client.Problem{
 		Kind: "secret-key-file-changed", Title: "The file secret.key is unreadable, or lacks a key that is in use",
@@ -63,18 +67,52 @@ func (w *secretKeyWatch) problems(folders []string) []client.Problem {
 	return []client.Problem{problem}
 }
 
-func (w *secretKeyWatch) hasKey(dir string) bool {
-	path := filepath.Join(dir, disks.SecretKey)
-	info, err := os.Stat(path)
+// hasKey reports whether a folder has the key. A check that hangs is not repeated, but awaited again by the next call.
+func (w *secretKeyWatch) hasKey(ctx context.Context, dir string) bool {
+	f := w.files[dir]
+	if f == nil {
+		f = &secretKeyFile{path: filepath.Join(dir, disks.SecretKey), inUse: w.inUse, answer: make(chan bool, 1)}
+		w.files[dir] = f
+	}
+	if !f.isAsked {
+		f.isAsked = true
+		go func() { f.answer <- f.check() }() // it may hang like any use of a disk
+	}
+	select {
+	case has := <-f.answer:
+		f.isAsked = false
+		return has
+	case <-time.After(w.patience):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+type secretKeyFile struct {
+	path    string
+	isAsked bool // the answer of a check is outstanding
+	answer  chan bool
+
+	// Only check uses the rest.
+	inUse []byte
+	good  os.FileInfo // the file when it had the key last; it is not read again, so that its disk can sleep
+}
+
+func (f *secretKeyFile) check() bool {
+	info, err := os.Stat(f.path)
 	if err != nil {
 		return false
 	}
-	if os.SameFile(info, w.good) && info.ModTime().Equal(w.good.ModTime()) {
+	if os.SameFile(info, f.good) && info.ModTime().Equal(f.good.ModTime()) {
 		return true
 	}
-	if content, _ := os.ReadFile(path); !keyfile.Keeps(content, w.inUse) {
+	content, err := os.ReadFile(f.path)
+	if err != nil || len(content) == 0 || !keyfile.Keeps(content, f.inUse) {
 		return false
 	}
-	w.good = info
+	if len(f.inUse) == 0 {
+		f.inUse = content
+	}
+	f.good = info
 	return true
 }

@@ -3,10 +3,13 @@ package standalone
 import (
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
@@ -34,4 +37,21 @@ func TestStatusReportsAnOverwrittenSecretKey(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSecretKeyWatchOutlastsFailingReads(t *testing.T) {
+	t.Parallel()
+	m, folders := &machine{t: t}, []string{t.TempDir(), t.TempDir()}
+	hanging, path := filepath.Join(folders[0], disks.SecretKey), filepath.Join(folders[1], disks.SecretKey)
+	m.must(os.Mkdir(filepath.Dir(hanging), 0o700), os.Mkdir(filepath.Dir(path), 0o700), syscall.Mkfifo(hanging, 0o600))
+	writer, err := os.OpenFile(hanging, os.O_RDWR, 0) // reads hang until it is closed
+	m.must(err)
+	defer writer.Close()
+	w := secretKeyWatch{patience: 50 * time.Millisecond, files: map[string]*secretKeyFile{}}
+	warns := func() bool { return w.problems(t.Context(), folders) != nil }
+	testenv.Eventually(t, "the unreadable file is reported", warns)
+	m.must(os.WriteFile(path, keyfile.New(), 0o600))
+	testenv.Eventually(t, "the key is found", func() bool { return !warns() })
+	m.must(os.WriteFile(path+".new", keyfile.New(), 0o600), os.Rename(path+".new", path))
+	testenv.Eventually(t, "the other key is reported", warns)
 }
