@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -76,6 +77,11 @@ func TestAdviceForADiskThatIsLostForGood(t *testing.T) {
 	m.follow(advice.Quotes{"disks-lost": "ozone admin disk replace OLD NEW"}, func() {
 		m.must(m.client.ChangeDisks(t.Context(), old[0]+"-new", old[0], false))
 	})
+	st, err := m.client.Status(t.Context())
+	isKept := func(d client.StoreDisk) bool { return d.Path == old[0] && d.State == client.DiskLeaving }
+	if !slices.ContainsFunc(st.Disks, isKept) {
+		t.Fatalf("nothing is rebuilt yet, but the disks are %+v (%v)", st.Disks, err)
+	}
 	m.follow(advice.Quotes{"disks-rebuilding": "Wait"}, resume)
 	m.unplug(old[1])
 	m.follow(advice.Quotes{"disks-lost": "ozone admin disk remove OLD"}, func() {

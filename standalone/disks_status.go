@@ -40,6 +40,8 @@ func (s *severalDisks) status(ctx context.Context, req *ompb.Request) (*ompb.Res
 	}
 	// List the problems of the disks first, because they are the likely cause of the others.
 	ofDisks := s.problems(now, st.Disks, refilling(now, nodes), omCondition{down: down, displaced: s.om.displaced()})
+	warnOfTightRemoval(ofDisks, st)
+	st.Disks = withNeededDisks(st.Disks, now, nodes)
 	st.Problems = append(ofDisks, st.Problems...)
 	slices.SortStableFunc(st.Problems, func(a, b *ompb.Problem) int { return cmp.Compare(b.Severity, a.Severity) })
 	return &ompb.Response{Result: &ompb.Response_Status{Status: st}}, nil
@@ -78,11 +80,8 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 func refilling(now disks.Status, nodes []client.NodeInfo) (paths []string) {
 	needed := map[string]bool{} // by the id of a disk: data of one of its predecessors
 	for _, f := range now.Former {
-		waits := func(n client.NodeInfo) bool {
-			return slices.Contains(f.Nodes, n.ID) && n.OpState != string(ompb.Decommissioned) && !n.Replaced
-		}
 		switch {
-		case !needed[f.ID] && !slices.ContainsFunc(nodes, waits):
+		case !needed[f.ID] && !isNeeded(f, nodes):
 		case f.Successor != "":
 			needed[f.Successor] = true
 		default:
@@ -155,7 +154,8 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		english.Plural(len(lost), "disk", "")+" lost",
 		"The store uses the other disks, and fewer of them may fail.",
 		`Mount the disk again, or an empty one in its place: it is used within seconds. "ozone admin disk replace OLD `+
-			`NEW" uses another folder, and "ozone admin disk remove OLD" goes on with fewer disks.`, lost...)
+			`NEW" uses another folder, and "ozone admin disk remove OLD" goes on with fewer disks.`+
+			adviceForReadOnlyMirror(now), lost...)
 	add(len(filling) > 0, "disks-rebuilding", ompb.Problem_WARNING,
 		english.Plural(len(filling), "disk", "")+" being rebuilt",
 		"The data of the disk that was there before are not rebuilt yet, so fewer disks may fail.",
@@ -166,8 +166,11 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		`Mount a disk there, or run "ozone admin disk add FOLDER", or leave the folder out at the next start.`,
 		unused...)
 	add(len(going) > 0, "disks-leaving", ompb.Problem_WARNING, english.Plural(len(going), "disk", "")+" being removed",
-		"The data are being moved to the other disks, which need room for them.",
-		`Keep the disk until "ozone admin disk list" says that it was removed. "ozone admin disk add" keeps it.`,
+		"The data are being moved to the other disks, which need room for them. "+
+			"On fewer disks, objects can take more space. The removal may wait to leave 15% of each disk free.",
+		`Keep the disk until "ozone admin disk list" says that it was removed. If room is short, add a disk, `+
+			`or delete objects and wait until they leave the undo window. "ozone admin disk add" with the folder `+
+			"of the leaving disk takes the removal back.",
 		going...)
 	add(len(now.Unnamed) > 0, "disks-not-named", ompb.Problem_WARNING,
 		"The command line of the server names too few disks",
@@ -188,6 +191,19 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		"Check its disk, then restart the server. A machine of a cluster moves to a usable folder by itself.",
 		s.c.opts.TablesDir)
 	return all
+}
+
+// adviceForReadOnlyMirror says how to swap a read-only disk of two, which cannot be unmounted while the server reads
+// it. The other disk starts alone only if the store has gone on writing with it.
+func adviceForReadOnlyMirror(now disks.Status) string {
+	members := slices.DeleteFunc(slices.Clone(now.Disks), func(d disks.Info) bool { return d.ID == "" })
+	isReadOnly := func(d disks.Info) bool { return errors.Is(d.Trouble, syscall.EROFS) }
+	if len(members) != 2 || now.Bearable != 1 || now.Stuck != nil || !slices.ContainsFunc(members, isReadOnly) {
+		return ""
+	}
+	return " A read-only disk cannot be unmounted while the server reads it. Without a free drive bay, wait " +
+		`until "ozone admin ok-to-stop OLD" answers yes, stop the server, mount an empty disk at the same path, and ` +
+		`start the server. Keep the old disk until "ozone admin status --check" succeeds.`
 }
 
 // adviceWithoutOM says what to do while om does not answer. om itself cannot report full disks then.

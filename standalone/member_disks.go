@@ -26,7 +26,8 @@ func (m *member) submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		return resp, err
 	}
 	nodes, err := m.c.client.ListNodes(ctx)
-	resp.GetStatus().Disks = m.describeDisks(m.set.Status(), nodes)
+	now := m.set.Status()
+	resp.GetStatus().Disks = withNeededDisks(m.describeDisks(now, nodes), now, nodes)
 	return resp, err
 }
 

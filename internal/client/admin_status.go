@@ -77,7 +77,7 @@ func spaceUseFrom(u *ompb.SpaceUse) *SpaceUse {
 type StoreDisk struct {
 	ID, Path                            string
 	State                               string // DiskOK, DiskLeaving, DiskLost or DiskUnused
-	Reason                              string // why it is lost or unused
+	Reason                              string // why it is lost or unused, or leaving without an ID
 	CapacityBytes, UsedBytes, FreeBytes uint64
 	Journal                             bool // it has a copy of the metadata
 }

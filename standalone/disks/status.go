@@ -6,6 +6,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"syscall"
 )
 
 // Status describes the disks of a store.
@@ -32,6 +33,7 @@ type Info struct {
 	Trouble        error // why it cannot be used
 	Journal        bool  // it has a copy of the journal
 	Capacity, Free uint64
+	FoundNode      string // the first datanode in an unused folder whose disk is removed or read-only
 }
 
 // Status returns the state of all disks without accessing them.
@@ -61,10 +63,14 @@ func (s *Set) Status() Status {
 	for _, d := range s.all() {
 		listed := slices.ContainsFunc(st.Disks, func(i Info) bool { return i.Path == d.Path })
 		if err := d.Trouble(); err != nil && !listed {
+			node := ""
+			if errors.Is(err, errRemoved) || errors.Is(err, syscall.EROFS) { // otherwise its examination may still run
+				node = d.node
+			}
 			if now.vacated(d.Path) && !errors.Is(err, errRemoved) { // the disk may have been lost, or still be broken
 				err = errVacated
 			}
-			st.Disks = append(st.Disks, Info{Member: Member{Path: d.Path}, Trouble: err})
+			st.Disks = append(st.Disks, Info{Member: Member{Path: d.Path}, Trouble: err, FoundNode: node})
 		}
 	}
 	if s.o.Role != nil { // there is no journal, and the cluster survives the loss of all these disks

@@ -17,10 +17,13 @@ export function disks(app, all, changed) {
   };
   const add = path => askFolder('Add a disk', 'Add', path, 'The absolute path at which it is mounted on the server.');
   const replace = d => askFolder(`Replace ${d.Path}`, 'Replace', d.State === 'lost' ? d.Path : '',
-    'The absolute path at which it is mounted on the server. Keep an old disk that works until it is shown as removed.', { remove: d.ID });
+    'The absolute path at which it is mounted on the server. ' +
+    'Keep the old disk until the overview shows no warning about it.', { remove: d.ID });
   const remove = d => ask({
     title: `Remove ${d.Path}?`, action: 'Remove', danger: true, submit: () => change({ remove: d.ID }),
-    content: h('p', {}, d.State === 'lost' ? 'The store goes on with fewer disks.' : 'Its data are moved to the other disks first. Keep it until it is shown as removed.'),
+    content: h('p', {}, d.State === 'lost' ?
+      'The store goes on with fewer disks. Keep this one until it is shown as removed.' :
+      'Its data are moved to the other disks first. Keep it until it is shown as removed.'),
   });
   const button = (label, d, run) => h('button', { type: 'button', class: 'quiet', 'aria-label': `${label} ${d.Path}`, onclick: run }, label);
   const actions = d => ({

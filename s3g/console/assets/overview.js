@@ -54,7 +54,7 @@ function summary({ Safety: safety, Problems: problems, Notes: notes, Copies: cop
 function tiles({ Status: s, Datanodes: nodes, OMs: oms }, buckets) {
   const most = s.UsedBytes + s.FreeBytes; // without the data of other programs on the disks
   const full = new Date(s.Full);
-  const members = (s.Disks ?? []).filter(d => d.State !== 'unused'), working = members.filter(d => d.State !== 'lost').length;
+  const members = (s.Disks ?? []).filter(d => d.ID), working = members.filter(d => d.State !== 'lost').length;
   const running = nodes.filter(n => n.Health === 'HEALTHY').length + oms.filter(o => !o.Trouble.includes('not answer')).length, all = nodes.length + oms.length;
   return h('div', { class: 'tiles' },
     tile('Space', size(s.RoomBytes), 'free for objects',

@@ -88,7 +88,7 @@ func describeDrives(st client.ClusterStatus, host string) (drives []any, backend
 	offline := 0
 	for _, d := range st.Disks {
 		state := "ok"
-		if d.State == client.DiskUnused {
+		if d.ID == "" { // no member of the store
 			continue
 		} else if d.State == client.DiskLost {
 			state, offline = "offline", offline+1

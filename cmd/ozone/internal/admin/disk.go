@@ -48,7 +48,8 @@ that still works is removed only when its data have been moved.
 			func(args []string) (add, remove string) { return args[len(args)-1], args[0] }),
 		newDiskChangeCommand(s, "remove <folder>", "Go on with fewer disks",
 			`Go on with fewer disks. A disk that works is removed only when its data have been moved, which
-"ozone admin disk list" shows. A lost disk is removed at once.
+"ozone admin disk list" shows. A lost or read-only disk is listed as leaving until its data are
+rebuilt. Keep it until then.
 
   ozone admin disk remove /disk3`,
 			func(args []string) (add, remove string) { return "", args[0] }),
@@ -164,8 +165,10 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 
 // unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.
 func unfinishedWork(status client.ClusterStatus, removed bool) string {
-	if slices.ContainsFunc(status.Disks, func(d client.StoreDisk) bool { return d.State == client.DiskLeaving }) {
-		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n\n"
+	isEmptied := func(d client.StoreDisk) bool { return d.State == client.DiskLeaving && d.ID != "" }
+	if slices.ContainsFunc(status.Disks, isEmptied) {
+		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n" +
+			"That needs room on the other disks: see \"ozone admin status\".\n\n"
 	} else if removed || status.Safety.IncompleteContainers > 0 {
 		return "The data of a lost disk are rebuilt in the background. Keep the old disk, and take no other disk " +
 			"away,\nuntil \"ozone admin status --check\" succeeds.\n\n"

@@ -155,10 +155,12 @@ func describeChecks(s statusJSON) string {
 func countDisks(all []diskJSON) string {
 	count := map[string]int{}
 	for _, d := range all {
-		count[d.State]++
+		if d.ID != "" {
+			count[d.State]++
+		}
 	}
-	members := len(all) - count[client.DiskUnused]
-	return fmt.Sprintf("%d of %d working", members-count[client.DiskLost], members)
+	working := count[client.DiskOK] + count[client.DiskLeaving]
+	return fmt.Sprintf("%d of %d working", working, working+count[client.DiskLost])
 }
 
 type statusJSON struct {
