@@ -113,6 +113,9 @@ func newVolumeDeleteCommand(s *cli.Session) *cobra.Command {
 			}
 			if recursive {
 				v, err := c.GetVolume(ctx, a.Volume)
+				if err == nil {
+					err = checkNoSnapshotsInVolume(ctx, a.Volume, c)
+				}
 				if err == nil && !yes {
 					err = cli.ConfirmBuckets(s, "the volume "+a.Volume+" with every bucket and key in it")
 				}
@@ -133,6 +136,25 @@ func newVolumeDeleteCommand(s *cli.Session) *cobra.Command {
 	f.BoolVarP(&yes, "yes", "y", false, "with -r: do not ask for confirmation")
 	cli.PositiveFlag(f, &threads, "thread-count", "t", 4, "with -r: number of buckets deleted concurrently")
 	return cmd
+}
+
+// checkNoSnapshotsInVolume returns an error if a bucket has snapshots, so that the others are not deleted in vain.
+func checkNoSnapshotsInVolume(ctx context.Context, volume string, c cli.Cluster) error {
+	o := client.ListBucketsOptions{Volume: volume, Limit: cli.ListPage}
+	for more := true; more; {
+		page, truncated, err := c.ListBuckets(ctx, o)
+		if err != nil {
+			return err
+		}
+		for _, b := range page {
+			if err := checkNoSnapshots(b); err != nil {
+				return err
+			}
+			o.After = b.Name
+		}
+		more = truncated
+	}
+	return nil
 }
 
 // deleteBuckets deletes every bucket of the volume, page by page. It fails with BUCKET_NOT_EMPTY if

@@ -70,17 +70,26 @@ func (s *session) newRemoveBucketCommand() *cobra.Command {
 		if t.key != "" {
 			return errors.New("it is not a bucket; rm deletes objects")
 		}
-		if force {
+		err := t.RemoveBucket(ctx, t.bucket)
+		if force && err != nil && !refusedEvenIfEmpty(err) {
 			all := func(minio.ObjectInfo) bool { return true }
 			if err := s.removeAll(ctx, t, &removal{recursive: true, versions: true}, all); err != nil {
 				return err
 			}
+			err = t.RemoveBucket(ctx, t.bucket)
 		}
-		return s.confirm(t.RemoveBucket(ctx, t.bucket), "Removed `%s` successfully.\n", t)
+		return s.confirm(err, "Removed `%s` successfully.\n", t)
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "delete the objects too")
 	cmd.Flags().Bool("dangerous", false, "no effect")
 	return cmd
+}
+
+// refusedEvenIfEmpty reports whether an error of DeleteBucket shows that the bucket would be emptied in vain. S3 has
+// no error code for snapshots, so only the message tells.
+func refusedEvenIfEmpty(err error) bool {
+	e := minio.ToErrorResponse(err)
+	return e.Code == minio.AccessDenied || strings.Contains(e.Message, "has snapshots")
 }
 
 func (s *session) newVersionCommand() *cobra.Command {

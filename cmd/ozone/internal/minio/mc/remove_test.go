@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	ozone "github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
+	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
 // put stores an object with this content.
@@ -149,4 +151,19 @@ func TestRewind(t *testing.T) {
 	c.contains("cat my/bucket/back/dir/key", "first")
 	c.fails("ls my --rewind 1m", "needs ALIAS/BUCKET")
 	c.fails("ls my/bucket --rewind 1d", "exists only since")
+}
+
+func TestBucketWithSnapshotsIsNotEmptied(t *testing.T) {
+	c, store := newClient(t), ozonetest.Start(t)
+	c.vars["MC_HOST_my"] = strings.Replace(store.Endpoint(), "http://", "http://user:password@", 1)
+	for bucket, flag := range map[string]string{"plain": "", "versioned": "--with-versioning"} {
+		c.must("mb " + flag + " my/" + bucket)
+		c.put("my/"+bucket+"/key", "content")
+		_, err := standalone.ClientOf(store).CreateSnapshot(t.Context(), ozone.S3Bucket(bucket), "kept", ozone.Moment{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.fails("rb --force my/"+bucket, "has snapshots")
+		c.contains("cat my/"+bucket+"/key", "content")
+	}
 }
