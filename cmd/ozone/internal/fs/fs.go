@@ -55,10 +55,10 @@ func verbs() []verb {
 	return []verb{
 		{[]string{"ls"}, "[-d] [-h] [-C] [-R] <path>...", "list folders", "d h C R", 0, 0, list},
 		{[]string{"mkdir"}, "[-p] <path>...", "create folders, buckets and volumes", "p", 1, 0, makeFolders},
-		{[]string{"put", "copyFromLocal"}, "[-f] [-p] <local file>... <path>", "store local files; - is standard input",
-			"f p d l", 2, 0, put},
-		{[]string{"get", "copyToLocal"}, "[-f] [-p] <path>... <local file>", "fetch into local files",
-			"f p ignoreCrc crc", 1, 0, get},
+		{[]string{"put", "copyFromLocal"}, "[-f] <local file>... <path>", "store local files; - is standard input",
+			"f d l", 2, 0, put},
+		{[]string{"get", "copyToLocal"}, "[-f] <path>... <local file>", "fetch into local files",
+			"f ignoreCrc crc", 1, 0, get},
 		{[]string{"cat", "text"}, "<path>...", "print files", "ignoreCrc", 1, 0, printWhole},
 		{[]string{"head"}, "<path>", "print the first KiB", "", 1, 1, printHead},
 		{[]string{"tail"}, "<path>", "print the last KiB", "", 1, 1, printTail},
@@ -67,7 +67,7 @@ func verbs() []verb {
 			"f r R skipTrash safely", 1, 0, remove},
 		{[]string{"rmdir"}, "<path>...", "delete empty folders", "ignore-fail-on-non-empty", 1, 0, removeFolders},
 		{[]string{"mv"}, "<path>... <path>", "rename files and folders within a bucket", "", 2, 0, move},
-		{[]string{"cp"}, "[-f] <path>... <path>", "copy files and folders", "f p d", 2, 0, copyFiles},
+		{[]string{"cp"}, "[-f] <path>... <path>", "copy files and folders", "f d", 2, 0, copyFiles},
 		{[]string{"touch", "touchz"}, "<path>...", "create empty files", "c", 1, 0, touch},
 		{[]string{"du"}, "[-s] [-h] <path>...", "show sizes, without and with replicas", "s h x", 1, 0, diskUsage},
 		{[]string{"count"}, "[-h] <path>...", "count folders, files and bytes", "h", 1, 0, count},
@@ -97,6 +97,8 @@ func instead(name string) string {
 		return `keys are written as a whole: "ozone fs -put"`
 	case "count -q":
 		return `"ozone sh volume info" and "ozone sh bucket info" show the quotas`
+	case "cp -p", "put -p", "copyFromLocal -p", "get -p", "copyToLocal -p":
+		return "times, owners and permissions are not preserved: leave out -p"
 	case "getmerge":
 		return `use "ozone fs -cat"`
 	case "find":
