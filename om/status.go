@@ -46,6 +46,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Now:          time.Now(),
 		OutOf:        map[string]bool{},
 		Leaving:      map[string]bool{},
+		Left:         map[string]bool{},
 		Silent:       answered.silent,
 		Refusal:      t.blocks.CheckUploads(answered.silentServers()),
 		Offsets:      map[string]time.Duration{},
@@ -103,6 +104,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	room := s.roomFor(t, nil)
 	response.RoomBytes, response.RoomWhenEmptyBytes = room.Free, room.Capacity
 	response.Notes = append(status.Limits(f.Datanodes, f.Gateways), s.keyNotes(t)...)
+	response.Notes = append(response.Notes, status.OutOfService(f)...)
 	response.History = s.growth.Samples(shownSamples)
 	copies, bytes := t.repair.Running()
 	response.Copies, response.CopyBytes = uint32(copies), bytes
@@ -158,6 +160,7 @@ func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 		f.Datanodes = append(f.Datanodes, st)
 		f.OutOf[id] = n.State() != ompb.InService
 		f.Leaving[id] = n.State() == ompb.Decommissioning || n.State() == ompb.Decommissioned
+		f.Left[id] = n.State() == ompb.Decommissioned
 		f.Offsets[id] = s.member.DatanodeOffset(id)
 	}
 	f.Backups = backupHolders

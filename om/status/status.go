@@ -27,6 +27,7 @@ type Facts struct {
 	Unused      error                   // why the datanodes do not follow this metadata, and what to do
 	OutOf       map[string]bool         // datanodes that an administrator took out of service
 	Leaving     map[string]bool         // those of them that will not return
+	Left        map[string]bool         // those of them whose decommissioning has finished
 	Silent      map[string]bool         // datanodes that have not answered just now
 	Refusal     error                   // why an upload would get no blocks now
 	Replicas    int                     // copies that new blocks get

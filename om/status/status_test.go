@@ -391,3 +391,23 @@ func TestAdviceNamesTheFilesOfOtherPrograms(t *testing.T) {
 		}
 	}
 }
+
+func TestRunningDatanodesOutOfServiceAreNoted(t *testing.T) {
+	f := healthy()
+	if notes := OutOfService(f); len(notes) > 0 {
+		t.Errorf("all are in service: %v", notes)
+	}
+	f.OutOf = map[string]bool{"1": true, "2": true, "3": true, "4": true}
+	f.Leaving = map[string]bool{"1": true, "2": true, "3": true}
+	f.Left = map[string]bool{"1": true, "2": true}
+	f.Datanodes[0].Health = fleet.Dead
+	notes := OutOfService(f)
+	if len(notes) != 2 || !strings.HasSuffix(notes[0].Text, `recommission 2".`) ||
+		!strings.HasSuffix(notes[1].Text, `recommission 4".`) {
+		t.Errorf("%v, want notes about the datanodes 2 and 4", notes)
+	}
+	f.DisksNamed = true
+	if notes := OutOfService(f); len(notes) != 1 || notes[0].Kind != "datanodes-in-maintenance" {
+		t.Errorf("with a removed disk: %v", notes)
+	}
+}

@@ -31,6 +31,15 @@ func TestDoubtfulCommandsAreRefused(t *testing.T) {
 		{"sh bucket update /s3v/photos --undo-window default", "soft-deleted object"},
 		{"sh bucket update /s3v/photos --undo-window default -y", ""},
 
+		{"fs -mkdir -p /vol/first/folder /vol/second", ""},
+		{"sh snapshot create /vol/second monday", ""},
+		{"sh volume delete -r -y -t 1 vol", "1 snapshot"},
+		{"fs -test -d /vol/first/folder", ""},
+
+		{"fs -cp -p /vol/first/folder /vol/first/copy", "leave out -p"},
+		{"fs -put -p - /vol/first/file", "leave out -p"},
+		{"fs -get -p /vol/first/folder " + t.TempDir(), "leave out -p"},
+
 		{"admin datanode list --node-state DOWN", "no state DOWN"},
 		{"admin datanode decommission --force " + nodes[0].ID, ""},
 		{"admin datanode maintenance --force " + nodes[0].ID, "recommission"},
@@ -41,5 +50,8 @@ func TestDoubtfulCommandsAreRefused(t *testing.T) {
 		if (r.code == 0) != (step.refusal == "") || !strings.Contains(r.out+r.err, step.refusal) {
 			t.Errorf("%s: %v, want the refusal %q", step.line, r, step.refusal)
 		}
+	}
+	if r := runWith(c, "", "admin", "status"); !strings.Contains(r.out, "datanode recommission "+nodes[0].ID) {
+		t.Errorf("the status does not say how to end the maintenance: %v", r)
 	}
 }

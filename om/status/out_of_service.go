@@ -1,0 +1,43 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// OutOfService returns notes about datanodes that run, but get no data because an administrator has said so.
+func OutOfService(f *Facts) []*ompb.Note {
+	var decommissioned, inMaintenance []fleet.Status
+	for _, n := range f.Datanodes {
+		switch {
+		case n.Health != fleet.Healthy || f.Silent[n.ID] || fleet.AllFailed(n.Disks):
+		case f.Left[n.ID] && !f.DisksNamed: // a server with several disks lists its removed disks itself
+			decommissioned = append(decommissioned, n)
+		case f.OutOf[n.ID] && !f.Leaving[n.ID]:
+			inMaintenance = append(inMaintenance, n)
+		}
+	}
+	return append(recommissionNote("datanodes-decommissioned", "Decommissioned", decommissioned),
+		recommissionNote("datanodes-in-maintenance", "In maintenance", inMaintenance)...)
+}
+
+// recommissionNote returns one note, or none without datanodes. Its command has ids, because a host would also stand
+// for the disks that were removed from it.
+func recommissionNote(kind, state string, nodes []fleet.Status) []*ompb.Note {
+	if len(nodes) == 0 {
+		return nil
+	}
+	var hosts, ids []string
+	for _, n := range nodes {
+		hosts, ids = append(hosts, n.Node.GetHost()), append(ids, n.ID)
+	}
+	slices.Sort(hosts)
+	text := fmt.Sprintf(`%s, and so getting no new data: %s on %s. `+
+		`To end this, run "ozone admin datanode recommission %s".`, state, plural(len(nodes), "running datanode"),
+		strings.Join(slices.Compact(hosts), ", "), strings.Join(ids, " "))
+	return []*ompb.Note{{Kind: kind, Text: text}}
+}
