@@ -27,7 +27,8 @@ import (
 func hasty(t *testing.T) map[string]string {
 	return map[string]string{
 		"ozone.om.open.key.expire.threshold": "1ms", "hdds.scm.replication.thread.interval": "50ms",
-		"mini.om.container.check.interval": "100ms", "mini.om.replication.settle": "10ms", "mini.datanode.quarantine": "1ms",
+		"mini.om.container.check.interval": "100ms", "mini.om.replication.settle": "10ms",
+		"mini.datanode.quarantine": "1ms",
 	}
 }
 
@@ -124,7 +125,8 @@ func TestRestoreOlderMetadata(t *testing.T) {
 		for i := 0; ctx.Err() == nil; i++ {
 			key := fmt.Sprintf("load-%06d", i)
 			ref := client.KeyRef{BucketRef: bucket, Key: key}
-			if _, err := c.Client().PutObject(t.Context(), ref, bytes.NewReader(body(key)), client.PutOptions{}); err != nil {
+			_, err := c.Client().PutObject(t.Context(), ref, bytes.NewReader(body(key)), client.PutOptions{})
+			if err != nil {
 				loaded <- err
 				return
 			}
@@ -271,7 +273,8 @@ func TestOlderBackupDoesNotSilentlyReplaceANewerOne(t *testing.T) {
 	dir, older := t.TempDir(), t.TempDir()
 	newer := filepath.Join(dir, "datanode-1", "om-backup")
 	run := func(bucket string) {
-		c := start(t, Options{DataDir: dir, Conf: set(t, map[string]string{"mini.datanode.om.backup.interval": "20ms"})})
+		settings := set(t, map[string]string{"mini.datanode.om.backup.interval": "20ms"})
+		c := start(t, Options{DataDir: dir, Conf: settings})
 		_, h := backUp(t, c, older)
 		do(t, "PUT", c.Endpoint()+"/"+bucket, nil)
 		testenv.Eventually(t, "the datanode has a newer backup", func() bool {
@@ -308,7 +311,8 @@ func TestOlderCopyOfOM(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	om, older, newest := filepath.Join(dir, "om"), filepath.Join(t.TempDir(), "older"), filepath.Join(t.TempDir(), "newest")
+	om := filepath.Join(dir, "om")
+	older, newest := filepath.Join(t.TempDir(), "older"), filepath.Join(t.TempDir(), "newest")
 	if err := os.CopyFS(older, os.DirFS(om)); err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,8 @@ func TestClosingDoesNotWaitForAFailedDisk(t *testing.T) {
 	c.add(&ompb.ContainerInfo{Id: 1, Nodes: []string{"a", "b"}})
 	c.closing[1].closed["a"] = true
 	for _, allFailed := range []bool{false, true} {
-		view.Heartbeat(&dnpb.Heartbeat{Node: nodes.Get("b").Node, Disks: []*dnpb.Disk{{Failed: true}, {Failed: allFailed}}})
+		disks := []*dnpb.Disk{{Failed: true}, {Failed: allFailed}}
+		view.Heartbeat(&dnpb.Heartbeat{Node: nodes.Get("b").Node, Disks: disks})
 		if err := c.step(t.Context()); err != nil || closed != allFailed {
 			t.Errorf("all disks failed: %t, closed: %t, error: %v", allFailed, closed, err)
 		}
