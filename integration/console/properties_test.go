@@ -18,7 +18,8 @@ func consoleKeepsProperties(t *testing.T, ctx context.Context) {
 	c := ozonetest.Start(t)
 	s3 := s3raw.New(c.Endpoint())
 	s3.MustPut(t, "/site", nil)
-	s3.MustPut(t, "/site?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
+	s3.MustPut(t, "/site?versioning",
+		[]byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
 	s3.Do(t.Context(), http.MethodPut, path, []byte("first"), append(properties, "X-Amz-Acl", "public-read")...)
 	wantProperties := func(public bool) {
 		t.Helper()
@@ -99,6 +100,9 @@ func renameIntoAnotherFolder(b *tab, s3 *s3raw.Client) {
 	b.open(s3.Endpoint + "/_console/?bucket=work")
 	b.click("Select d/")
 	b.click("Rename")
+	b.within("dialog").fill("Name", "../h")
+	b.within("dialog").click("Rename")
+	b.sees("Enter the whole path")
 	b.within("dialog").fill("Name", "e")
 	b.within("dialog").click("Rename")
 	b.sees("The renaming has stopped after 1 object.")

@@ -17,6 +17,9 @@ export function rename(app, bucket, key) {
       if (!folder && name.value.endsWith('/')) throw new Error('Add the name of the object after the slash.');
       const to = name.value.replace(/^\/+|\/+$/g, '');
       if (!to || to === old) throw new Error('Enter a new name.');
+      if (to.split('/').some(part => part === '.' || part === '..')) {
+        throw new Error('Enter the whole path in the bucket, without “.” or “..” as a part of it.');
+      }
       if (folder) await renameFolder(app.s3, bucket, key, to + '/', n => progress(`${count(n, 'object')} renamed…`));
       else await renameObject(app.s3, bucket, key, to);
       app.refresh();

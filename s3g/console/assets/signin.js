@@ -14,6 +14,8 @@ export const load = () => JSON.parse(sessionStorage.getItem(item));
 
 /** Forgets the keys and shows the sign-in page. */
 export function signOut(app) {
+  if (app.uploads.active().length && !confirm('Cancel the uploads and sign out?')) return;
+  app.uploads.clear();
   sessionStorage.removeItem(item);
   app.s3 = new S3(app.s3.region, app.secure);
   app.go({});

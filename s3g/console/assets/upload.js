@@ -71,6 +71,13 @@ export class Uploads {
 
   active() { return this.items.filter(i => i.state === 'active'); }
 
+  /** Cancels all unfinished uploads, and closes the panel. */
+  clear() {
+    this.#cancel(this.items);
+    this.items = [];
+    this.#render();
+  }
+
   /** Adds files, given as file and name (a relative path), to a folder of a bucket. */
   async add(bucket, prefix, files) {
     if (!this.active().length) {
@@ -81,20 +88,22 @@ export class Uploads {
     const replace = await s3.versioning(bucket).catch(() => '') === 'Enabled'; // old versions remain
     const items = files.map(({ file, name }) => ({ s3, bucket, key: prefix + name, file, replace, sent: new Map(), parts: [] }));
     const again = old => old.state !== 'active' && items.some(i => i.bucket === old.bucket && i.key === old.key);
+    this.#cancel(this.items.filter(again));
     this.items = [...this.items.filter(i => !again(i)), ...items];
     items.forEach(item => this.#start(item));
   }
 
-  /** Starts an item, or continues one that failed: uploaded parts are not sent again. */
+  /** Starts an item, or continues one after a temporary error: uploaded parts are not sent again. */
   async #start(item) {
     Object.assign(item, { state: 'active', error: null, abort: new AbortController() });
     this.#draw();
     try {
       await (item.file.size <= partSize ? this.#whole(item) : this.#multipart(item));
-      item.state = 'done';
+      Object.assign(item, { state: 'done', id: null });
     } catch (error) {
       item.state = item.abort.signal.aborted ? 'canceled' : error.status === 412 ? 'exists' : 'failed';
       item.error = error;
+      if (item.state === 'canceled' || (item.state === 'failed' && !error.passing)) this.#cancel([item]);
     }
     this.#draw();
     if (!this.active().length) this.#finished(item);
@@ -161,12 +170,14 @@ export class Uploads {
     this.running++;
   }
 
+  /** Stops the items and deletes their uploaded parts, which count towards quotas. */
   #cancel(items) {
     for (const item of items) {
       item.abort.abort();
       if (item.id) item.s3.send('DELETE', { bucket: item.bucket, key: item.key, query: { uploadId: item.id } }).catch(() => {});
       item.id = null;
       item.parts = [];
+      item.sent.clear();
     }
   }
 
@@ -184,7 +195,7 @@ export class Uploads {
       : !done.length ? 'Not uploaded' : `${count(done.length, 'file')} uploaded${open.length ? `, ${open.length.toLocaleString()} not` : ''}`;
     const close = active.length
       ? h('button', { type: 'button', onclick: () => this.#cancel(active) }, 'Cancel')
-      : iconButton('close', 'Close', () => { this.items = []; this.#render(); });
+      : iconButton('close', 'Close', () => this.clear());
     this.panel.replaceChildren(h('section', { class: 'card uploads', 'aria-label': 'Uploads' },
       h('div', { class: 'title' }, h('strong', { role: 'status' }, title), active.length > 0 && h('span', { class: 'dim' }, `${size(sent)} of ${size(total)}`), close),
       active.length > 0 && [
@@ -228,6 +239,7 @@ async function put({ s3, bucket, key, sent, abort: { signal } }, part, blob, tar
   const data = await blob.arrayBuffer();
   const hash = crypto.subtle ? hex(new Uint8Array(await crypto.subtle.digest('SHA-256', data))) : undefined;
   const { url, headers } = s3.prepare('PUT', { bucket, key, hash, ...target });
+  signal.throwIfAborted();
   const request = new XMLHttpRequest();
   return new Promise((done, fail) => {
     const lost = () => fail(new S3Error(0, 'NetworkError', 'The connection was lost.'));
