@@ -132,8 +132,7 @@ func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 		}
 	}
 	if g.Scheme != c.Scheme() {
-		g.Fits = s.layout(g.Scheme).room > c.ShardBytes(g.Scheme) &&
-			len(s.conversionTargets(c, g.Scheme)) >= cmp.Or(g.Scheme.Shards(), s.view.Copies(3))
+		g.Fits = s.fits(c, g.Scheme)
 	}
 	return g
 }

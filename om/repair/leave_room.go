@@ -1,8 +1,8 @@
 // The data of a lost or removed disk are spread over the other disks, and a conversion stores a container twice for
 // some minutes. Either can fill a store that was three quarters full, so that the history is evicted and uploads fail.
 //
-// Invariant: only an urgent container takes the last room of a disk for good, unless the disk replaces another one.
-// A conversion that saves space may borrow that room for one container at a time.
+// Invariant: work that needs more space for good takes the last room of a disk only if the work is urgent, or the disk
+// replaces another one. A conversion that saves space may use that room, but first waits for old copies to be deleted.
 
 package repair
 
@@ -29,9 +29,11 @@ func (s *survey) leavesRoom(target string, bytes uint64) bool {
 // isUrgent reports whether one more failed disk would lose a container, even after the orders that are running or
 // planned. A member that is being decommissioned protects the container as long as the member works.
 func (s *survey) isUrgent(c *evaluation.Container) bool {
-	spare := evaluation.Evaluate(*c).Spare + s.arriving[c.Info.Id] + len(s.rebuilds[c.Info.Id])
+	rebuilds := s.rebuilds[c.Info.Id]
+	spare := evaluation.Evaluate(*c).Spare + s.arriving[c.Info.Id] + len(rebuilds)
 	for _, member := range c.Members() {
-		if member.Node.State == ompb.Decommissioning && (evaluation.Shard{Replica: member}).Sound() {
+		isMoving := slices.ContainsFunc(rebuilds, func(r *step) bool { return r.Replaces == member.Node.ID })
+		if member.Node.State == ompb.Decommissioning && !isMoving && (evaluation.Shard{Replica: member}).Sound() {
 			spare++
 		}
 	}
@@ -84,10 +86,23 @@ func (s *survey) conversionTargets(c *evaluation.Container, to ompb.Scheme) []fl
 	bytes := c.ShardBytes(to)
 	isTooFull := func(n fleet.Candidate) bool { return !s.leavesRoom(n.ID, bytes) }
 	grows := overhead(to, s.view.Copies(3)) > overhead(c.Scheme(), c.Factor)
-	if !grows || !slices.ContainsFunc(s.targets, isTooFull) || s.isUrgent(c) {
+	if !grows || c.Begun(to) || !slices.ContainsFunc(s.targets, isTooFull) || s.isUrgent(c) {
 		return s.targets
 	}
 	return slices.DeleteFunc(slices.Clone(s.targets), isTooFull)
+}
+
+// fits reports whether enough datanodes in enough failure domains have room for a container in another scheme.
+func (s *survey) fits(c *evaluation.Container, to ompb.Scheme) bool {
+	l := s.layout(to)
+	if l.room <= c.ShardBytes(to) {
+		return false
+	}
+	targets := s.conversionTargets(c, to)
+	if to.Shards() == 0 {
+		return len(targets) >= s.view.Copies(3)
+	}
+	return len(targets) == len(s.targets) || l.allows(fleet.BestDomains(targets, to), to)
 }
 
 // overhead returns the bytes on disk for each byte of data. The zero scheme stands for the given number of replicas.

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -107,4 +108,27 @@ func (c *cluster) peakDuring(span time.Duration) (percent uint64) {
 		}
 	}
 	return percent
+}
+
+func TestAConversionThatWaitsForOneFullMachineIsReported(t *testing.T) {
+	c := encoded(t, "aaaabb", rs42, 10)
+	for _, d := range c.disks[4:] {
+		d.capacity = d.used() * 100 / 70
+	}
+	c.setScheme(rs22)
+	c.pass(10 * time.Minute)
+	if r := c.report().Encoding; r.WaitingFor["datanodes"] == 0 {
+		t.Errorf("the report does not say that space is missing: %v", r)
+	}
+}
+
+func TestANewLeaderFinishesAConversionNearTheLimit(t *testing.T) {
+	c := encoded(t, "aaaa", rs22, 1)
+	c.fillTo(22)
+	c.setScheme("none")
+	c.until("the replicas are written", func() bool {
+		return slices.ContainsFunc(c.disks, func(d *disk) bool { return d.replicas[1] != nil })
+	})
+	c.elect()
+	c.settle("none")
 }

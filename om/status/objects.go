@@ -178,7 +178,8 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	}
 	return ofContainers("no-spare-disk", ompb.Problem_WARNING, n, "container", "without a spare disk",
 		"Each shard needs a disk of its own. "+
-			"Repairs, moves and conversions to the scheme of a bucket wait for a disk with free space.",
+			"Repairs, moves and conversions to the scheme of a bucket wait for a disk with free space. "+
+			"Unless they are urgent, they leave 15% of each disk for uploads.",
 		f.bringBack()+"If a disk has failed, replace the disk. Otherwise free space, or add a disk"+
 			f.choose(", on a machine and in a rack with few shards. ", ". ")+
 			"To go on with fewer, choose a smaller scheme; auto does so after "+

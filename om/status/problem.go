@@ -2,7 +2,9 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -57,7 +59,8 @@ func (f *Facts) allWork() bool { return len(f.working()) == len(f.Datanodes) }
 // bringBack returns the first sentence of the advice for copies that are out of reach, with a space at its end. It
 // returns "" if there is nothing to bring back.
 func (f *Facts) bringBack() string {
-	if f.allWork() {
+	isOutOfReach := func(n fleet.Status) bool { return n.Health != fleet.Healthy || fleet.AllFailed(n.Disks) }
+	if !slices.ContainsFunc(f.Datanodes, isOutOfReach) {
 		return ""
 	}
 	return f.choose("Start the datanodes that are down. ", "Mount the missing disks. ")

@@ -58,8 +58,13 @@ func (c *Container) ShardBytes(s ompb.Scheme) uint64 {
 // RebuildBytes estimates the size of one of the shards that the container has now.
 func (c *Container) RebuildBytes() uint64 { return c.ShardBytes(c.Scheme()) }
 
-// Begun reports whether a conversion to scheme s has begun, that is, whether a usable stray shard of s exists.
+// Begun reports whether a conversion to scheme s has begun, that is, whether a usable stray shard of s exists. If s is
+// zero, it looks for a usable replica of an encoded container.
 func (c *Container) Begun(s ompb.Scheme) bool {
+	if s.Shards() == 0 {
+		isUsable := func(r Replica) bool { return Shard{Replica: r}.usable() }
+		return c.Info.Encoding != nil && slices.ContainsFunc(c.Replicas, isUsable)
+	}
 	return slices.ContainsFunc(c.Strays, func(sh Shard) bool { return sh.of(s.Encoding()) && sh.usable() })
 }
 
