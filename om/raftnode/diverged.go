@@ -91,7 +91,7 @@ func (n *Node) refused() error {
 }
 
 // contradicts reports whether a request of the leader shows that its log contains entries that differ from
-// those this node has applied. If so, it answers the request with an error.
+// those this node has applied, or leaves that in doubt. If so, it answers the request with an error.
 //
 // Invariant: the node gives its state up only if a majority has accepted the leader's log without this node. Votes do
 // not show that: one machine of a test copy can win them, because a candidate names only its last entry. A leader that
@@ -99,7 +99,7 @@ func (n *Node) refused() error {
 func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 	why := t.node.compareLogs(rpc.Command)
 	if why == "" {
-		return false
+		return t.doubts(rpc)
 	}
 	if rpc.Reader != nil {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
@@ -112,6 +112,25 @@ func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 		return true
 	}
 	t.node.Diverge(wentBack + ": " + why)
+	return true
+}
+
+// doubts reports whether a snapshot cannot be compared with the state that it would replace, and comes from a leader
+// without a majority. If so, it answers the request with an error. The leader sends the snapshot again.
+func (t *peerTransport) doubts(rpc raft.RPC) bool {
+	req, isSnapshot := rpc.Command.(*raft.InstallSnapshotRequest)
+	if !isSnapshot || req.Term < t.node.raft.CurrentTerm() {
+		return false
+	}
+	applied, origin := t.node.fsm.applied.get(), originOf(req)
+	if !origin.Unconfirmed || applied == 0 || applied >= req.LastLogIndex || origin.Trimmed.termAt(applied) != 0 {
+		return false
+	}
+	_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
+	rpc.Respond(nil, errors.New("the snapshot may be from another copy of the store"))
+	t.node.log.Error().Msgf("%s is far ahead of %s, and may be from another copy of the store. Nothing was changed. "+
+		"If %[1]s is from a test, stop it. Otherwise start the other metadata servers, or if they are lost, "+
+		"recover the metadata from %[1]s", req.ID, t.node.cfg.ID)
 	return true
 }
 

@@ -3,7 +3,9 @@ package raftnode
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -65,15 +67,7 @@ func TestTestCopyThatHasInstalledASnapshotIsRefused(t *testing.T) { refusesTestC
 func refusesTestCopy(t *testing.T, om3IsLate bool) {
 	simnet.Run(t, func(t *testing.T) {
 		c, copied := withTestCopy(t, om3IsLate, func(err error) { t.Errorf("a node gives its state up: %v", err) })
-		c.dirs["om3"] = copied["om3"]
-		for _, id := range []string{"om3", "om1", "om2"} {
-			c.start(id, false)
-			time.Sleep(30 * time.Second) // simulated
-		}
-		c.stop("om3")
-		if !hasVolume(t, c.leader(), "real") {
-			t.Error("the copy has replaced the real metadata")
-		}
+		wantRealMetadata(t, c, copied["om3"])
 	})
 }
 
@@ -91,4 +85,67 @@ func TestSnapshotOfAnotherMajorityMakesANodeDiverge(t *testing.T) {
 			t.Error("the snapshot was installed")
 		}
 	})
+}
+
+// forgetTerms makes a stopped node look as if a release candidate had trimmed its log.
+func forgetTerms(t *testing.T, dir string) {
+	removed := false
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.Name() != trimmedTermsFile {
+			return err
+		}
+		removed = true
+		return os.Remove(path)
+	})
+	if err != nil || !removed {
+		t.Fatalf("the terms were not removed: %v", err)
+	}
+}
+
+func TestTestCopyWithoutItsTermsIsRefused(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c, copied := withTestCopy(t, false, func(err error) { t.Errorf("a node gives its state up: %v", err) })
+		forgetTerms(t, copied["om3"])
+		wantRealMetadata(t, c, copied["om3"])
+	})
+}
+
+func TestHonestLeaderWithoutItsTermsIsFollowedOnceItHasAMajority(t *testing.T) {
+	simnet.Run(t, func(t *testing.T) {
+		c, _ := withTestCopy(t, false, func(err error) { t.Errorf("a node gives its state up: %v", err) })
+		c.start("om1", false)
+		c.start("om2", false)
+		var leader *Node
+		for i := range 60 {
+			leader = c.propose(createBucket("real", fmt.Sprint("later-", i)))
+		}
+		for id, n := range c.nodes {
+			c.caughtUp(id, leader)
+			if err := n.Checkpoint(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for id := range c.nodes {
+			c.stop(id)
+			forgetTerms(t, c.dirs[id])
+		}
+		for _, id := range []string{"om1", "om3", "om2"} {
+			c.start(id, false)
+			time.Sleep(30 * time.Second) // simulated
+		}
+		c.caughtUp("om3", c.propose(createVolume("last")))
+	})
+}
+
+// wantRealMetadata starts the group with a copied folder for om3, which wins the election.
+func wantRealMetadata(t *testing.T, c *cluster, copied string) {
+	c.dirs["om3"] = copied
+	for _, id := range []string{"om3", "om1", "om2"} {
+		c.start(id, false)
+		time.Sleep(30 * time.Second) // simulated
+	}
+	c.stop("om3")
+	if !hasVolume(t, c.leader(), "real") {
+		t.Error("the copy has replaced the real metadata")
+	}
 }
