@@ -73,11 +73,9 @@ func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb
 	}
 	s.accept(hb)
 	if !t.nodes.IsCurrent(hb.Node) {
-		_, err := s.node.Change(ctx, ompb.New(&ompb.RegisterNode{Node: hb.Node}))
-		if err != nil {
+		if err := s.registerDatanode(ctx, t, hb); err != nil {
 			return nil, err
 		}
-		t.nodes.SetNode(hb.Node)
 		s.log.Info().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Msg("datanode registered")
 	}
 	response := &dnpb.HeartbeatResponse{ClusterId: t.identity.Cluster, Recovery: t.identity.Recovery,
@@ -190,4 +188,17 @@ func (s *Server) followerHeartbeat(hb *dnpb.Heartbeat, own raftnode.Identity) (*
 
 func (s *Server) isRegistered(node string) (bool, error) {
 	return raftnode.Read(s.node, func(tx *table.Txn) bool { return table.Nodes.Has(tx, []byte(node)) })
+}
+
+// registerDatanode records the sender of a heartbeat in the metadata, and then in the leader's memory.
+func (s *Server) registerDatanode(ctx context.Context, t *leaderState, hb *dnpb.Heartbeat) error {
+	if _, err := s.node.Change(ctx, ompb.New(&ompb.RegisterNode{Node: hb.Node})); err != nil {
+		return err
+	}
+	return s.node.View(func(tx *table.Txn) error {
+		if row := table.Nodes.Get(tx, []byte(hb.Node.Id)); row != nil {
+			t.nodes.SetNode(row)
+		}
+		return nil
+	})
 }

@@ -168,3 +168,14 @@ func trusted(file fs.FileInfo, name string) bool {
 	home, err := os.Stat(filepath.Dir(filepath.Dir(name)))
 	return owner(file) == os.Geteuid() || (err == nil && owner(file) == owner(home))
 }
+
+// EncryptionKeysFile returns EncryptionKeys, or the same file on another disk of the store if only that can be read.
+func (s Store) EncryptionKeysFile() string {
+	for _, neighbor := range append([]string{s.EncryptionKeys}, s.Spares...) {
+		path := filepath.Join(filepath.Dir(neighbor), filepath.Base(s.EncryptionKeys))
+		if _, err := os.ReadFile(path); err == nil {
+			return path
+		}
+	}
+	return s.EncryptionKeys
+}

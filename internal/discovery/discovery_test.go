@@ -86,3 +86,17 @@ func TestKeyIsLostWithAllDisks(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestEncryptionKeysAreFoundAfterTheLossOfTheFirstDisk(t *testing.T) {
+	lost, working := t.TempDir(), t.TempDir()
+	s := Store{EncryptionKeys: filepath.Join(lost, "sse.key"), Spares: []string{filepath.Join(working, "admin.key")}}
+	for _, dir := range []string{working, lost} { // the first disk returns
+		want := filepath.Join(dir, "sse.key")
+		if err := os.WriteFile(want, []byte("keys"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.EncryptionKeysFile(); got != want {
+			t.Errorf("the keys are read from %s, want %s", got, want)
+		}
+	}
+}

@@ -140,7 +140,7 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	keys, err := backup.EncryptionKeys(settings)
 	source := "the configured keys of server-side encryption"
 	if local := localStore(s, om); keys == nil && err == nil && local.EncryptionKeys != "" {
-		source = local.EncryptionKeys
+		source = local.EncryptionKeysFile()
 		keys, err = os.ReadFile(source)
 	}
 	if keys == nil || err != nil {
