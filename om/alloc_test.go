@@ -215,3 +215,14 @@ func TestContainersSurviveARestart(t *testing.T) {
 		return containerInfo(t, s, closing).State == dnpb.ContainerState_CLOSED
 	})
 }
+
+// Repairs recognise a replacement disk by the time of its registration, also before the next election.
+func TestLeaderKnowsWhenADatanodeRegistered(t *testing.T) {
+	cfg, _ := testConfig(t, t.TempDir())
+	s := openServer(t, cfg)
+	defer closeServer(t, s)
+	startNodes(t, s, 1)
+	if n := s.currentTerm().nodes.Get("dn1"); n.GetRegisteredNs() == 0 {
+		t.Errorf("the leader has %v", n)
+	}
+}

@@ -59,7 +59,9 @@ func (f *Facts) allWork() bool { return len(f.working()) == len(f.Datanodes) }
 // bringBack returns the first sentence of the advice for copies that are out of reach, with a space at its end. It
 // returns "" if there is nothing to bring back.
 func (f *Facts) bringBack() string {
-	isOutOfReach := func(n fleet.Status) bool { return n.Health != fleet.Healthy || fleet.AllFailed(n.Disks) }
+	isOutOfReach := func(n fleet.Status) bool {
+		return n.Health != fleet.Healthy || f.Silent[n.ID] || fleet.AllFailed(n.Disks)
+	}
 	if !slices.ContainsFunc(f.Datanodes, isOutOfReach) {
 		return ""
 	}
