@@ -53,6 +53,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Replicas:     s.view.Copies(s.cfg.Blocks.Replication),
 		Least:        s.leastReplicas(),
 		MinFree:      s.cfg.Blocks.MinFree,
+		Room:         s.roomFor(t, nil),
 		Containers:   report.ByHealth,
 		Safety:       mayFail,
 		Judged:       report.LeaderReady,
@@ -101,8 +102,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		}
 	}
 	response := status.Assess(f)
-	room := s.roomFor(t, nil)
-	response.RoomBytes, response.RoomWhenEmptyBytes = room.Free, room.Capacity
+	response.RoomBytes, response.RoomWhenEmptyBytes = f.Room.Free, f.Room.Capacity
 	response.Notes = append(status.Limits(f.Datanodes, f.Gateways), s.keyNotes(t)...)
 	response.Notes = append(response.Notes, status.OutOfService(f)...)
 	response.History = s.growth.Samples(shownSamples)

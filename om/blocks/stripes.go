@@ -37,7 +37,7 @@ func (m *Manager) Room(nodes []fleet.Status, redundancy *ompb.ReplicationConfig)
 	if replication == ompb.ReplicationOne {
 		replicas = 1
 	}
-	return fleet.RoomOn(nodes, scheme, replicas, m.cfg.MinFree)
+	return fleet.RoomOn(nodes, scheme, replicas, m.cfg.MinFree, m.cfg.AcrossMachines)
 }
 
 // NodesPerWrite returns how many datanodes must have room for a write with the default redundancy, if that many work.

@@ -1,9 +1,11 @@
 package fleet
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -26,7 +28,7 @@ func TestRoomOn(t *testing.T) {
 			nodes = append(nodes, Status{ID: strconv.FormatUint(i, 10), Machine: "one", Capacity: 1200,
 				Remaining: c.remaining, Disks: []*dnpb.Disk{{Device: 1 + i%c.fileSystems}}})
 		}
-		if got := RoomOn(nodes, c.scheme, 3, minFree).Free; got != c.wants {
+		if got := RoomOn(nodes, c.scheme, 3, minFree, false).Free; got != c.wants {
 			t.Errorf("%s: room for %d bytes, want %d", name, got, c.wants)
 		}
 	}
@@ -37,5 +39,49 @@ func TestDiskThatDoesNotRespondIsNotFull(t *testing.T) {
 		if got := AllFailed([]*dnpb.Disk{{Failed: true}, {Reason: reason}}); got != want {
 			t.Errorf("with the reason %q, AllFailed is %t", reason, got)
 		}
+	}
+}
+
+// The oracle is the placement itself, which stores objects until they would depend on one machine.
+func TestRoomOnUnequalMachinesIsWhatPlacementCanUse(t *testing.T) {
+	for _, machines := range []string{"abc", "aabbcc", "aabc", "aaaabc", "aaaaaaaabc", "aaaabbc", "abbbbcccc",
+		"aaaaaaaaabcd", "aabbccdd", "aaaabbbbcd", "aaaaaabcdef"} {
+		var nodes []Status
+		var disks []Candidate
+		for i, machine := range machines {
+			n := Status{ID: strconv.Itoa(i), Node: &commonpb.Node{Host: string(machine)}, Capacity: 600, Remaining: 600}
+			nodes, disks = append(nodes, n), append(disks, Candidate{n.ID, DomainOf(n.Node), n.Remaining})
+		}
+		scheme := AutoScheme(disks)
+		promised, stored := RoomOn(nodes, scheme, 3, 0, true).Free, placeUntilFull(disks, scheme)
+		if promised > stored*12/10 || promised < stored*8/10 {
+			t.Errorf("%s: room for %d bytes, but %d fit", machines, promised, stored)
+		}
+		for i := range nodes {
+			nodes[i].Remaining = disks[i].Remaining
+		}
+		if left := RoomOn(nodes, scheme, 3, 0, true).Free; left > 0 {
+			t.Errorf("%s: room for %d bytes in a full store", machines, left)
+		}
+	}
+}
+
+// placeUntilFull takes shards of one byte from the space of the disks, and returns the bytes of data.
+func placeUntilFull(disks []Candidate, wanted ompb.Scheme) (stored uint64) {
+	replicas := ompb.Scheme{Data: 1, Parity: 2}
+	tolerance := ToleranceOf(BestDomains(disks, wanted), wanted.Parity)
+	for {
+		roomy := slices.DeleteFunc(slices.Clone(disks), func(d Candidate) bool { return d.Remaining == 0 })
+		scheme := Widest(roomy, wanted, tolerance)
+		if scheme.Data == 0 {
+			scheme = Widest(roomy, replicas, Tolerance{Machines: 1})
+		}
+		if scheme.Data == 0 {
+			return stored
+		}
+		for _, chosen := range Roomiest(roomy, scheme) {
+			disks[slices.Index(disks, chosen)].Remaining--
+		}
+		stored += uint64(scheme.Data)
 	}
 }

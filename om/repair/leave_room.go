@@ -111,11 +111,11 @@ func overhead(scheme ompb.Scheme, replicas int) float64 {
 }
 
 // readyToConvert returns the conversion targets that can take their part now. A node that is short of room waits until
-// the old replicas and shards on that node have been deleted.
+// the old replicas and shards on that node have been deleted, unless the container is urgent.
 func (p *plan) readyToConvert(c *evaluation.Container, to ompb.Scheme) []fleet.Candidate {
 	bytes := c.ShardBytes(to)
 	return slices.DeleteFunc(p.roomy(p.conversionTargets(c, to), bytes), func(n fleet.Candidate) bool {
-		return p.freeing[n.ID] && !p.leavesRoom(n.ID, bytes)
+		return p.freeing[n.ID] && !p.leavesRoom(n.ID, bytes) && !p.isUrgent(c)
 	})
 }
 

@@ -132,3 +132,21 @@ func TestANewLeaderFinishesAConversionNearTheLimit(t *testing.T) {
 	c.elect()
 	c.settle("none")
 }
+
+func TestSingleCopiesOnAFullDiskDoNotWaitForDeletions(t *testing.T) {
+	c := newCluster(t, "a", 1)
+	c.cfg.DeleteGrace = 5 * time.Minute
+	c.elect()
+	for range 20 {
+		c.write("ONE")
+	}
+	c.fillTo(83)
+	for range 3 {
+		c.addDisk("a")
+	}
+	c.choices[1] = choice{"ONE", rs22}
+	c.pass(12 * time.Minute)
+	if r := c.report().Encoding; r.Encoded.Containers < 12 {
+		t.Errorf("most containers still have one copy: %v", r)
+	}
+}

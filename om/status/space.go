@@ -37,6 +37,12 @@ func (f *Facts) fullAt() int64 {
 }
 
 func space(f *Facts) *ompb.Problem {
+	if f.Room.Uneven && float64(f.Room.Free) <= lowSpace*float64(f.Room.Capacity) {
+		meaning := fmt.Sprintf("There is room for %s of objects. Each object needs space on several machines, "+
+			"and most of the free space is on one. New disks help only in the other machines.",
+			humanize.IBytes(f.Room.Free))
+		return problem("low-space", ompb.Problem_WARNING, "Space is running out", meaning, f.makeRoom(), nil)
+	}
 	capacity, free := f.diskSpace()
 	full := f.fullAt()
 	soon := full != 0 && time.Duration(full-f.Now.UnixNano()) < soonFull

@@ -29,6 +29,7 @@ type Facts struct {
 	Leaving     map[string]bool         // those of them that will not return
 	Left        map[string]bool         // those of them whose decommissioning has finished
 	Silent      map[string]bool         // datanodes that have not answered just now
+	Room        fleet.Room              // for objects with the default redundancy
 	Refusal     error                   // why an upload would get no blocks now
 	Replicas    int                     // copies that new blocks get
 	Least       int                     // copies that a write needs at least
