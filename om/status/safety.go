@@ -42,13 +42,27 @@ func unconfirmedCopies(f *Facts) *ompb.Problem {
 	}
 	meaning := "A write has failed, damage was reported, or the metadata server has not compared the copies yet."
 	action := "Missing copies are made without a command."
-	if len(f.Safety.Silent) > 0 {
+	items := f.Safety.Silent
+	if len(items) > 0 {
 		meaning = "These have not answered the metadata server just now, or cannot use a disk, " +
 			"so their copies do not count."
 		action = f.checkSilent()
+	} else if items = f.disksWithoutFreeSpace(); len(items) > 0 {
+		meaning += " A full disk cannot close its containers, and copies are only compared after that."
+		action += " If the warning stays, free space on these disks."
 	}
 	return problem("copies-in-doubt", ompb.Problem_WARNING, "The store may have too few copies", meaning,
-		askBeforeStopping+action, f.Safety.Silent)
+		askBeforeStopping+action, items)
+}
+
+// disksWithoutFreeSpace describes the disks of the working datanodes that have no space left at all.
+func (f *Facts) disksWithoutFreeSpace() (disks []string) {
+	for _, n := range f.working() {
+		if n.Remaining == 0 {
+			disks = append(disks, workingDisks(n)...)
+		}
+	}
+	return disks
 }
 
 // laggingOMs reports oms that answer, but could not stand in for another one.
