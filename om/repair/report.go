@@ -85,7 +85,8 @@ func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *s
 		nodes: make([]string, 0, len(c.Info.Nodes))}
 	// Repairs skip freed blocks, so a container with only freed blocks stays under-replicated until datanodes have
 	// deleted those blocks.
-	sh.needed = v.Health != evaluation.Empty && (c.Listed || v.Health != evaluation.UnderReplicated)
+	sh.needed = v.Health != evaluation.Empty && (c.Listed || v.Health != evaluation.UnderReplicated) &&
+		!isAbandoned(c)
 	for i, id := range c.Info.Nodes {
 		if v.Health != evaluation.Empty || i >= len(c.Shards) || !c.Shards[i].MayLeave() {
 			sh.nodes = append(sh.nodes, s.datanode(id).ID) // reuse the survey's string to save memory
@@ -105,6 +106,12 @@ func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *s
 		t.addSample(c, v, s.view)
 	}
 	return sh
+}
+
+// isAbandoned reports whether a container without objects stays CLOSING, because all its members are dead.
+func isAbandoned(c *evaluation.Container) bool {
+	lives := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
+	return c.Info.State == dnpb.ContainerState_CLOSING && !c.Listed && !slices.ContainsFunc(c.Members(), lives)
 }
 
 // addSample adds the details of a container that is not healthy.
