@@ -287,7 +287,7 @@ func (s *season) waitsForRoom(p client.Problem) bool {
 	if !followsFromWaiting || time.Now().After(s.excused["datanodes-down"]) {
 		return false
 	}
-	const containerAndReserve = 2 << 20
+	const containerAndReserve = 3 << 20 // 1 MiB each, and the block with which a container exceeds its size
 	nodes, err := s.admin.ListNodes(s.ctx())
 	s.must(err)
 	return len(slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
