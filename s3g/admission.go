@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/s3g/console/api"
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
@@ -20,16 +22,20 @@ func documentMemory(n int64) int64 { return min(100*n, 16*n+listingMemory) }
 // client sends the first bytes, and then waits for the memory of the whole body.
 func (g *gateway) admit(r *request.Request) error {
 	ctx, w := r.Context(), r.Writer
+	response := frontend.Demand{Bytes: responseMemory(r), Streaming: r.Op == "DownloadArchive"}
 	if r.Incoming != nil {
 		n := bodyMemory(r)
 		r.Incoming.SetMemory(w.ReleaseMemory, func(receiving bool) error {
 			if n == 0 {
 				return nil
 			}
-			return g.admission.Admit(ctx, w, n+responseMemory(r), receiving)
+			whole := response
+			whole.Bytes += n
+			whole.Receiving = receiving
+			return g.admission.Admit(ctx, w, whole)
 		})
 	}
-	return g.admission.Admit(ctx, w, responseMemory(r), false)
+	return g.admission.Admit(ctx, w, response)
 }
 
 // bodyMemory returns the memory for the body of r. It is 0 for a large upload, whose memory package client manages.
@@ -54,8 +60,10 @@ func responseMemory(r *request.Request) int64 {
 			return listingMemory * min(max(keys, 0), 1000) / 1000
 		}
 		return listingMemory
-	case "ListMultipartUploads", "ListParts", "DownloadArchive":
+	case "ListMultipartUploads", "ListParts":
 		return listingMemory
+	case "DownloadArchive": // its size is known only after the listing
+		return listingMemory + api.MaxArchiveMemory
 	case "ListBuckets":
 		return client.SmallBody
 	}

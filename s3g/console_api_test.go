@@ -160,12 +160,12 @@ func TestArchiveIsCompleteOrInvalid(t *testing.T) {
 	}
 }
 
-// A download is in the audit log, and its error does not show anonymous callers which keys exist.
+// A download is in the audit log, and its error does not show other users which keys exist.
 func TestArchiveDecisions(t *testing.T) {
 	w := newTown(t)
 	w.ok("alice", "PUT /photos", "")
 	refusal := func() string {
-		_, _, body := w.do("", "POST /photos?ozone-zip", "key=secret")
+		_, _, body := w.do("bob", "POST /photos?ozone-zip", "key=secret")
 		return between(body, "<Code>", "</Message>")
 	}
 	missing := refusal()

@@ -1,6 +1,25 @@
 package s3g
 
-import "net/http"
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+)
 
 // Handler lets tests in simulated time, which can have no listeners, send requests to a server.
 func (s *Server) Handler() http.Handler { return s.gateway }
+
+// ServeWithCharges serves a gateway until the test ends. charged returns the bytes that its requests have been granted.
+func ServeWithCharges(t testing.TB, cfg Config, store Store, log zerolog.Logger) (url string, charged func() int64) {
+	t.Helper()
+	g, err := newGateway(cfg, store, newMetrics(prometheus.NewRegistry()), log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(g)
+	t.Cleanup(server.Close)
+	return server.URL, func() int64 { return g.admission.Stats().Used }
+}

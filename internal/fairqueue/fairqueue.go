@@ -25,6 +25,8 @@ type Class struct {
 	Small bool
 	// Slow separates the work that waits for a client while it holds its grant.
 	Slow bool
+	// Streaming separates the work that holds its grant during a download, which can take hours.
+	Streaming bool
 }
 
 // Background is the user for repairs, backups and replication. No real user can have this name.

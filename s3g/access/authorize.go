@@ -314,7 +314,7 @@ func (a *Control) Decide(r *request.Request, on *request.Resource, n Need) error
 	if err := a.decided(r, q, q.Decide()); err != nil {
 		return err
 	}
-	if r.Incoming != nil {
+	if r.Incoming != nil && !r.BodyEnded {
 		on.Granted = append(on.Granted, a.repetition(n))
 	}
 	return nil

@@ -27,7 +27,6 @@ func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAll
 			return err
 		}
 	}
-	on.Granted = nil // an archive is confirmed many times, and must not repeat more and more
 	if !operationAllowed {
 		return nil
 	}

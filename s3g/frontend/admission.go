@@ -40,13 +40,25 @@ func NewAdmission(cfg Config) *Admission {
 	}
 }
 
-// Admit waits until the request of w may use n bytes, in place of what the request has held so far. The request keeps
-// them until its response begins, and from then on only as many as the response has. The error is SlowDown, see
-// fairqueue.Queue.Admit, or that of ctx. receiving says that the request will wait for the rest of its body.
-func (a *Admission) Admit(ctx context.Context, w *Writer, n int64, receiving bool) (err error) {
+// Demand is the memory that a request waits for.
+type Demand struct {
+	Bytes     int64
+	Receiving bool // the request will wait for the rest of its body
+	Streaming bool // the request will call Writer.KeepMemory
+}
+
+// Admit waits until the request of w may use the memory of d, in place of what the request has held so far. The
+// request keeps the memory until its response begins, and from then on only as many bytes as the response has. The
+// error is SlowDown, see fairqueue.Queue.Admit, or that of ctx.
+func (a *Admission) Admit(ctx context.Context, w *Writer, d Demand) (err error) {
 	w.ReleaseMemory()
-	class := fairqueue.Class{User: client.QueueUser(ctx), Small: n <= client.SmallBody && !receiving, Slow: receiving}
-	if w.memory, err = a.memory.Admit(ctx, class, a.least+n); errors.Is(err, fairqueue.ErrBusy) {
+	class := fairqueue.Class{
+		User:      client.QueueUser(ctx),
+		Small:     d.Bytes <= client.SmallBody && !d.Receiving,
+		Slow:      d.Receiving,
+		Streaming: d.Streaming,
+	}
+	if w.memory, err = a.memory.Admit(ctx, class, a.least+d.Bytes); errors.Is(err, fairqueue.ErrBusy) {
 		return s3err.SlowDown.Wrap(err)
 	}
 	return err

@@ -11,14 +11,14 @@ import (
 func TestARequestThatWaitsInVainGetsSlowDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, first, second := NewAdmission(Config{Memory: 1}), new(Writer), new(Writer)
-		if err := a.Admit(t.Context(), first, 0, false); err != nil {
+		if err := a.Admit(t.Context(), first, Demand{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := a.Admit(t.Context(), second, 0, false); !errors.Is(err, s3err.SlowDown) {
+		if err := a.Admit(t.Context(), second, Demand{}); !errors.Is(err, s3err.SlowDown) {
 			t.Errorf("got %v, want SlowDown", err)
 		}
 		first.ReleaseMemory()
-		if err := a.Admit(t.Context(), second, 0, false); err != nil {
+		if err := a.Admit(t.Context(), second, Demand{}); err != nil {
 			t.Errorf("after the memory came back: %v", err)
 		}
 	})

@@ -23,6 +23,7 @@ type Writer struct {
 	Isolate     bool      // browsers open the response in a sandbox
 
 	memory *fairqueue.Grant // see Admission.Admit
+	kept   int64            // see KeepMemory
 	size   int64            // of the body, 0 if it is unknown
 	head   bool             // the response has no body
 	stream *stream          // of HTTP/2; nil otherwise
@@ -83,6 +84,10 @@ func NewRequestID() string {
 // ReleaseMemory gives back what the request has got from Admission.Admit.
 func (w *Writer) ReleaseMemory() { w.memory.Release() }
 
+// KeepMemory keeps n bytes of the admitted memory until the request ends. It is for a response without a length, which
+// the handler produces while the client reads it. Call it before WriteHeader.
+func (w *Writer) KeepMemory(n int64) { w.kept = n }
+
 // Unwrap implements the interface that http.ResponseController uses.
 func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
@@ -100,7 +105,7 @@ func (w *Writer) WriteHeader(status int) {
 			delete(w.Header(), "Content-Type")
 		}
 		w.size = w.bodySize()
-		w.memory.Shrink(w.size) // the client may be slow to receive the response
+		w.memory.Shrink(w.size + w.kept) // the client may be slow to receive the response
 	}
 	if w.stream != nil { // HTTP/2 has only lower case
 		w.ResponseWriter.WriteHeader(status)

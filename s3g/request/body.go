@@ -73,6 +73,7 @@ func (r *Request) OpenBody(o payload.Options) (*payload.Body, error) {
 	if r.Confirm != nil {
 		r.Incoming.SetCheck(func() error { return r.Revoked(r) })
 		o.Confirm = func() error {
+			r.BodyEnded = true
 			if time.Since(r.Start) < ConfirmAfter {
 				return nil
 			}

@@ -63,6 +63,9 @@ type Request struct {
 	Secret string      // of the caller; "" in open mode
 	Token  string      // of the caller's session; "" for permanent keys
 
+	// BodyEnded means that the whole body has been read, so the client can no longer delay what is decided from now on.
+	// It is only set in secure mode.
+	BodyEnded bool
 	// Confirm decides again whether the caller may make the request. It is nil in open mode.
 	Confirm func(*Request) error
 	// Revoked is like Confirm, but changes nothing and returns only denials.

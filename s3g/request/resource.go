@@ -12,7 +12,8 @@ type Resource struct {
 	Gives  *Gives // what the document of the request gives the object; nil: what the headers say
 	// SomeBuckets reports whether a list of buckets shows only those to which the caller has rights.
 	SomeBuckets bool
-	// Granted has a function for each permission that a request with a body has got. The function decides again.
+	// Granted has a function for each permission that a request has got before the end of its body. The function
+	// decides again.
 	Granted []func(*Request, *Resource) error
 }
 

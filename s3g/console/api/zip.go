@@ -6,6 +6,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -17,8 +18,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// maxArchived is the largest number of objects in a zip archive.
-const maxArchived = 10_000
+const (
+	maxArchived    = 10_000 // objects in a zip archive
+	maxArchiveName = 2048   // bytes; the console names an archive after a folder
+	maxKeyBytes    = 1024   // as on AWS
+
+	// entryMemory is how many bytes archive/zip keeps of each file besides its name, for the directory at the end.
+	entryMemory = 320
+	// writerMemory is how many bytes an archive needs for its buffers, and for the object that is being sent.
+	writerMemory = 128 << 10
+)
+
+// MaxArchiveMemory is how many bytes the largest archive keeps until its end, without its form.
+const MaxArchiveMemory = writerMemory + maxArchived*(maxKeyBytes+entryMemory)
 
 // archive is a download of several objects as one zip file, for the web console.
 type archive struct {
@@ -27,6 +39,7 @@ type archive struct {
 
 	folder string // removed from the names
 	keys   []string
+	memory int64 // bytes for the keys and the directory
 }
 
 // DownloadArchive handles POST ?ozone-zip. The form contains these fields: key and prefix, which can be
@@ -35,7 +48,12 @@ type archive struct {
 // of the objects. If an object cannot be read after the response has begun, the connection breaks.
 // The directory of a zip file is at its end, so no program accepts the truncated file as a complete
 // archive.
+//
+// An archive holds memory for as long as its client likes, so in secure mode anonymous callers get AccessDenied.
 func (c *Service) DownloadArchive(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+	if c.Access.Secure && client.Caller(r.Context()) == "" {
+		return r.Deny("anonymous").With("Anonymous users cannot download archives. Please authenticate.")
+	}
 	doc, err := request.ReadDocument(r, request.MaxXML)
 	if err != nil {
 		return err
@@ -44,27 +62,12 @@ func (c *Service) DownloadArchive(w http.ResponseWriter, r *request.Request, on 
 	if err != nil {
 		return err
 	}
-	prefixes := form["prefix"]
-	if len(prefixes)+len(form["key"]) > maxArchived {
-		return errArchive
+	if len(form.Get("name")) > maxArchiveName {
+		return s3err.InvalidRequest.Withf("The name of an archive can have %d bytes.", maxArchiveName)
 	}
-	a := &archive{folder: form.Get("folder")}
-	for _, key := range form["key"] {
-		o, err := c.archivedObject(r, on, key)
-		if err != nil {
-			return err
-		}
-		if err := a.add(&o); err != nil {
-			return err
-		}
-	}
-	if len(prefixes)+len(form["key"]) == 0 {
-		prefixes = []string{""} // the whole bucket
-	}
-	for _, prefix := range prefixes {
-		if err := c.archiveFolder(r, on, a, prefix); err != nil {
-			return err
-		}
+	a, err := c.planArchive(r, on, form)
+	if err != nil {
+		return err
 	}
 	if form.Has("check") {
 		return request.WriteJSON(w, a)
@@ -72,14 +75,43 @@ func (c *Service) DownloadArchive(w http.ResponseWriter, r *request.Request, on 
 	h := w.Header()
 	h["Content-Type"] = []string{"application/zip"}
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": form.Get("name")}))
+	r.Writer.KeepMemory(writerMemory + a.memory + int64(len(doc))) // the name of the folder is a part of doc
 	w.WriteHeader(http.StatusOK)
 	return c.writeArchive(w, r, on, a)
+}
+
+// planArchive finds the objects that a form names, and fails unless the caller may read all of them.
+func (c *Service) planArchive(r *request.Request, on *request.Resource, form url.Values) (*archive, error) {
+	prefixes := form["prefix"]
+	switch named := len(prefixes) + len(form["key"]); {
+	case named > maxArchived:
+		return nil, errArchive
+	case named == 0:
+		prefixes = []string{""} // the whole bucket
+	}
+	a := &archive{folder: form.Get("folder")}
+	for _, key := range form["key"] {
+		o, err := c.archivedObject(r, on, key)
+		if err != nil {
+			return nil, err
+		}
+		if err := a.add(&o); err != nil {
+			return nil, err
+		}
+	}
+	for _, prefix := range prefixes {
+		if err := c.archiveFolder(r, on, a, prefix); err != nil {
+			return nil, err
+		}
+	}
+	return a, nil
 }
 
 // writeArchive sends the objects. The caller decides how long that takes, and may lose its rights meanwhile.
 func (c *Service) writeArchive(w io.Writer, r *request.Request, on *request.Resource, a *archive) error {
 	out, confirmed := zip.NewWriter(w), r.Start
-	for _, key := range a.keys {
+	for i, key := range a.keys {
+		a.keys[i] = "" // the directory gets a copy, and only one of the two is charged
 		if r.Confirm != nil && time.Since(confirmed) >= request.ConfirmAfter {
 			if err := r.Confirm(r); err != nil {
 				return err
@@ -104,6 +136,7 @@ func (a *archive) add(o *client.Object) error {
 	a.Objects++
 	a.Bytes += o.Size
 	a.keys = append(a.keys, o.Key)
+	a.memory += int64(len(o.Key)) + entryMemory
 	return nil
 }
 
