@@ -143,6 +143,9 @@ func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error
 		if err := callerIn(ctx).checkOwnAccessKeys(tx); err != nil {
 			return err
 		}
+		if err := tx.checkSizes(); err != nil {
+			return err
+		}
 		_, err = d.store.ChangeIAM(ctx, s.version, tx.documents)
 		if errors.Is(err, ozerr.PreconditionFailed) {
 			continue
