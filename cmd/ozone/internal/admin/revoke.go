@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -71,6 +72,8 @@ type revocation struct {
 
 	plan  *theft.Plan // the latest one
 	shown []string    // its steps, and those of earlier plans
+
+	refused []string // what om has refused to disable
 }
 
 func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
@@ -91,7 +94,7 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 	}
 	found, err := r.list(ctx)
 	printFindings(r.s.Out, found)
-	switch err = cmp.Or(err, r.checkHistory()); {
+	switch err = cmp.Or(r.checkRefused(), err, r.checkHistory()); {
 	case dryRun || err != nil:
 		return r.s.Done(err, "Nothing was changed.\n")
 	case len(closable(found)) > 0:
@@ -117,21 +120,36 @@ func (r *revocation) makePlan(ctx context.Context, began time.Time) (err error) 
 	return nil
 }
 
-// disable carries out plans until one is empty, even after the gateways have had the time to notice the changes.
+// disable carries out plans until one changes nothing, even after the gateways have had the time to notice the changes.
 func (r *revocation) disable(ctx context.Context) error {
 	began, hasWaited := time.Now(), false
 	for range maxPasses {
-		if err := r.makePlan(ctx, began); err != nil || (len(r.plan.Steps) == 0 && hasWaited) {
+		err := r.makePlan(ctx, began)
+		if err != nil {
 			return err
 		}
-		if err := r.plan.CarryOut(ctx, r.c.Client); err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
+		r.refused, err = r.plan.CarryOut(ctx, r.c.Client)
+		if err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
 			return err
+		}
+		changedNothing := len(r.refused) == r.plan.Changes()
+		if changedNothing && hasWaited {
+			return nil
 		}
 		// The dates of sessions are whole seconds.
-		hasWaited = len(r.plan.Steps) == 0 && ticks.Sleep(ctx, theft.GatewayLag+time.Second)
+		hasWaited = changedNothing && ticks.Sleep(ctx, theft.GatewayLag+time.Second)
 	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
 		"disable the listed users or change the root password, and repeat the command")
+}
+
+// checkRefused returns an error if om has refused a step. Version 1.0.0 let a thief fill a document to its last byte.
+func (r *revocation) checkRefused() error {
+	if len(r.refused) == 0 {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidRequest, "the thief is not locked out: %s. "+
+		"Delete an access key or an inline policy of each, and repeat the command", strings.Join(r.refused, "; "))
 }
 
 // checkHistory returns an error if the store has forgotten some of what has happened since the theft.

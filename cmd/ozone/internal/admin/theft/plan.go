@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -188,13 +190,28 @@ func encode(entity any) []byte {
 	return content
 }
 
-// CarryOut makes the changes. The error is ozerr.PreconditionFailed if IAM has changed meanwhile, so that the rest
+// CarryOut makes the changes. A document that om refuses does not keep the others from being stored: refused has a
+// sentence for each such document. The error is ozerr.PreconditionFailed if IAM has changed meanwhile, so that the rest
 // needs a new plan.
-func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (err error) {
-	for some := range slices.Chunk(p.documents, documentsPerRequest) {
-		if p.version, err = c.DisableInIAM(ctx, p.version, some); err != nil {
-			return err
+func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string, err error) {
+	batches := slices.Collect(slices.Chunk(p.documents, documentsPerRequest))
+	for len(batches) > 0 {
+		batch := batches[0]
+		batches = batches[1:]
+		version, err := c.DisableInIAM(ctx, p.version, batch)
+		switch {
+		case err == nil:
+			p.version = version
+		case !errors.Is(err, ozerr.InvalidArgument):
+			return refused, err
+		case len(batch) > 1: // om does not say which document it has refused
+			batches = slices.Insert(batches, 0, slices.Collect(slices.Chunk(batch, 1))...)
+		default:
+			refused = append(refused, fmt.Sprintf("%s cannot be disabled (%v)", parse(batch[0]).title(), err))
 		}
 	}
-	return nil
+	return refused, nil
 }
+
+// Changes returns how many users, roles and other documents the plan changes.
+func (p *Plan) Changes() int { return len(p.documents) }
