@@ -359,8 +359,12 @@ func (id *identity) release() error {
 		stop()
 	}
 	var errs []error
-	for _, l := range id.locks {
-		errs = append(errs, l.Close())
+	for _, lock := range id.locks {
+		if file, onDisk := lock.(*os.File); onDisk {
+			errs = append(errs, dirlock.Unlock(file))
+		} else {
+			errs = append(errs, lock.Close())
+		}
 	}
 	return errors.Join(errs...)
 }

@@ -84,7 +84,14 @@ func holder(f *os.File) string {
 // Release releases the lock. Call it only once.
 func (l *Lock) Release() error {
 	l.stop()
-	return l.file.Close()
+	return Unlock(l.file)
+}
+
+// Unlock releases the flock of a file, and closes the file. Closing alone is not enough: a child process that is being
+// started shares all open files until its exec, and would keep the lock for that long.
+func Unlock(file *os.File) error {
+	_ = unix.Flock(int(file.Fd()), unix.LOCK_UN) // if this fails, the lock still ends with the last descriptor
+	return file.Close()
 }
 
 // Check returns an error if the lock file is no longer in its place, as after the loss of its disk.

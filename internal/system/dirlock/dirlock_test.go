@@ -7,7 +7,33 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
+
+// Between its fork and its exec, a child process has a duplicate of every descriptor.
+func TestReleaseDoesNotWaitForAChildProcess(t *testing.T) {
+	dir := t.TempDir()
+	first, err := Acquire(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofChild, err := unix.Dup(int(first.file.Fd()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(ofChild)
+	if err := first.Release(); err != nil {
+		t.Fatal(err)
+	}
+	second, err := Acquire(dir)
+	if err != nil {
+		t.Fatalf("after the release: %v", err)
+	}
+	if err := second.Release(); err != nil {
+		t.Fatal(err)
+	}
+}
 
 func TestOnePerDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
