@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -256,12 +257,20 @@ func send(t *testing.T, h http.Handler, s conformance.Signer, method, path strin
 	return do(t, h, s, method, path+query, body)
 }
 
+// sealed holds the results of seal by secret and body, because each encryption runs Argon2 over 64 MiB.
+var sealed sync.Map
+
 func seal(t *testing.T, s conformance.Signer, body string) string {
 	t.Helper()
+	input := [2]string{s.Secret, body}
+	if document, known := sealed.Load(input); known {
+		return document.(string)
+	}
 	document, err := api.Encrypt(s.Secret, []byte(body))
 	if err != nil {
 		t.Fatal(err)
 	}
+	sealed.Store(input, string(document))
 	return string(document)
 }
 

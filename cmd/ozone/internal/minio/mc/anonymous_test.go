@@ -30,7 +30,7 @@ func newPhotos(t *testing.T) photos {
 	p.must("alias set s " + p.endpoint + " minioadmin secret-password")
 	p.must("mb s/photos")
 	for _, folder := range photoFolders {
-		p.must("pipe s/photos/" + folder + "a")
+		p.client.put("s/photos/"+folder+"a", "")
 	}
 	return p
 }
@@ -95,6 +95,7 @@ func (p photos) setStatements(statements string) {
 
 // After any series of commands, real requests succeed exactly as a folder and its parents were set.
 func TestAnonymousAccessIsAsSet(t *testing.T) {
+	t.Parallel()
 	p, random := newPhotos(t), rand.New(rand.NewPCG(1, 2))
 	letters := map[string]string{"private": "", "download": "lr", "upload": "w", "public": "lrw"}
 	set := map[string]string{}
@@ -136,6 +137,7 @@ func TestAnonymousAccessIsAsSet(t *testing.T) {
 }
 
 func TestAnonymousAccessWrittenByOthers(t *testing.T) {
+	t.Parallel()
 	p := newPhotos(t)
 	const allow = `{"Effect":"Allow","Principal":"*",`
 	const denial = `{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","NotResource":"ARN/in/*"}`

@@ -15,12 +15,14 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
-// put stores an object with this content.
+// put stores an object with this content. It does not use pipe, for which minio-go clears a buffer of 528 MiB.
 func (c client) put(path, content string) {
 	c.Helper()
-	if _, errs, code := c.run(content, "pipe "+path); code != 0 {
-		c.Fatal(errs)
+	file := filepath.Join(c.TempDir(), "content")
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		c.Fatal(err)
 	}
+	c.must("cp " + file + " " + path)
 }
 
 // Old versions can be read, restored and deleted. Only those of the named object are.
