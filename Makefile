@@ -1,6 +1,7 @@
 # make            builds bin/{om,datanode,s3g,ozone}
 # make up         builds, starts compose/ozones3 and waits until S3 answers
-# make test       the gate: the tests that every commit must pass
+# make test       the short tests, in minutes
+# make gate       all that a commit must pass
 # make search     all tests with fresh seeds, for an hour
 # make help       the rest
 
@@ -63,31 +64,36 @@ help: ## this list
 print-%:
 	@echo '$($*)'
 
-### The gate and the search, see docs/internals/testing.md
+### The short tests, the gate and the search, see docs/internals/testing.md
 
 # This is go test, with all failures repeated at the end.
 GOTEST := $(shell command -v gotestsum || echo go run gotest.tools/gotestsum@v1.13.0) --hide-summary skipped \
   --jsonfile bin/test.json --post-run-command 'go run ./internal/testenv/reasons bin/test.json' -- -vet=off -timeout 60m
-# The race detector needs a C compiler.
-RACE := $(if $(CI)$(shell command -v cc),-race)
 export RAPID_SEED ?= 1
+# These packages have only slow tests, or only rules.
+WITHOUT_SHORT_TESTS := /(search|coderules)$$|/integration/(backup|cluster|console|containers|disks|guides|programs)$$
 
-test: rules short conformance end-to-end failed-seeds lint ## the gate; with CI=true, a missing tool is a failure
+# Many tests wait for a timer, so more of them run at once than there are processors. The tests start thousands of
+# stores, and with madvdontneed=0 the kernel need not clear the same pages again for each.
+# The tests of the chart and the workflows wait for the gate, because they need the libraries of Kubernetes.
+test: rules ## the short tests, every S3 case and one pass with a real client, without the race detector
+	@GODEBUG=madvdontneed=0 $(GOTEST) -short -p 4 -parallel 8 \
+	  $$(go list -find ./... | grep -vE -e '$(WITHOUT_SHORT_TESTS)' -e '/release$$')
+	@echo 'Passed: the short tests, every S3 case, and one pass with a real client. "make gate" checks more.'
+
+gate: test race end-to-end failed-seeds lint ## all that a commit must pass; with CI=true, a missing tool is a failure
 	@go run ./internal/testenv/missing
+	@echo 'Passed: the gate.'
 
 rules: ## gofmt, and the rules for imports, documents and tests
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "not gofmt'ed:"; echo "$$out"; exit 1; fi
 	@$(GOTEST) -count=1 -short ./internal/coderules ./integration/search
 
-# The packages state and repair start no goroutines. The other packages that are left out have only slow tests or rules.
-short: ## the short tests, under the race detector
+# The race detector needs a C compiler. The packages state and repair start no goroutines.
+RACE := $(if $(CI)$(shell command -v cc),-race)
+race: ## the short tests under the race detector, with those of the chart and the workflows
 	@CGO_ENABLED=$(if $(RACE),1,0) GORACE=atexit_sleep_ms=0 $(GOTEST) -short $(RACE) -p 3 \
-	  $$(go list ./... | grep -vE -e '/(search|coderules|om/state|om/repair)$$' \
-	    -e '/integration/(backup|cluster|console|containers|disks|guides|programs)$$')
-	@$(GOTEST) -short ./om/state ./om/repair
-
-conformance: ## every S3 case, in open and in secure mode
-	@$(GOTEST) -run Conformance ./s3g
+	  $$(go list -find ./... | grep -vE -e '$(WITHOUT_SHORT_TESTS)' -e '/om/(state|repair)$$')
 
 end-to-end: ## one pass with real clients, the browser and compose
 	@$(GOTEST) -count=1 -p 2 ./integration/console ./integration/guides ./integration/programs ./integration/containers \

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
 // Mode is the security mode of the store under test.
@@ -95,8 +93,7 @@ func Cases() []*Case {
 }
 
 // Run runs every case that applies to tg as a subtest of t named
-// Group/Operation/case. Cases use buckets of their own. With -short, open mode
-// leaves out the cases that also run in secure mode.
+// Group/Operation/case. Cases use buckets of their own.
 func Run(t *testing.T, tg Target) {
 	if tg.Other.AccessKey == "" {
 		tg.Other = User{AccessKey: "other-user", SecretKey: "other-secret"}
@@ -107,9 +104,6 @@ func Run(t *testing.T, tg Target) {
 		t.Run(group, func(t *testing.T) {
 			for _, tc := range cases {
 				if tc.Group() != group || tc.Modes&tg.mode() == 0 || tc.Needs&^tg.Has != 0 {
-					continue
-				}
-				if testenv.Quick() && tg.mode() == Open && tc.Modes&Secure != 0 {
 					continue
 				}
 				t.Run(strings.TrimPrefix(tc.Name, group+"/"), func(t *testing.T) {
