@@ -110,7 +110,7 @@ func TestConsoleIsolation(t *testing.T) {
 		{"GET /bucket/page", "", 412, true, []string{"If-Match", `"x"`}},
 		{"GET /bucket/absent", "", 404, true, nil},
 		{"GET /bucket", "", 200, true, nil},
-		{"POST /bucket?ozone-zip", "key=page", 200, true, []string{"Content-Type", form}},
+		{"POST /bucket?ozone-zip", "key=page", 403, true, []string{"Content-Type", form}},
 		{"POST /", "Action=ListUsers&Version=2010-05-08", 403, true, []string{"Content-Type", form}},
 		{"GET /bucket/list", "", 200, true, nil},
 		{"GET /bucket/parameter", "", 200, true, nil},
@@ -127,6 +127,14 @@ func TestConsoleIsolation(t *testing.T) {
 		if status != c.status || strings.HasPrefix(policy, "sandbox ") != c.sandbox || strings.Contains(policy, "allow-same-origin") {
 			t.Errorf("%s %v: %d %v %.200s", c.op, c.header, status, h, body)
 		}
+	}
+	archive, err := http.DefaultClient.Do(w.signers["alice"].request(w, "POST", w.url+"/bucket?ozone-zip", "key=page", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Body.Close()
+	if policy := archive.Header.Get("Content-Security-Policy"); archive.StatusCode != 200 || !strings.HasPrefix(policy, "sandbox ") {
+		t.Errorf("a signed archive has the status %d and the policy %q, want 200 and a sandbox", archive.StatusCode, policy)
 	}
 	_, url := serve(t, func(c *s3g.Config) { c.Secure, c.Console = true, false })
 	status, h, _ := ask(t, "GET", url+"/", "", "User-Agent", "Mozilla/5.0", "Accept", "text/html")
