@@ -116,7 +116,7 @@ type UndoOptions struct {
 	ExpectedOwner string
 	// AcceptIncomplete lets the undo restore what is left, even if some versions of the state At may be gone.
 	AcceptIncomplete bool
-	LockFiles        bool // also bring back lock files
+	LockFiles        bool // also bring back lock files and Hadoop's _temporary/
 	// Exact also deletes the keys that were created after At, and cuts off appends. If versions of
 	// that state were evicted or purged, it deletes only what By has uploaded. An exact undo is
 	// refused if At is outside the undo window.

@@ -9,6 +9,7 @@ type Kind string
 // The kinds of warnings. Text explains them. The last four concern the whole bucket, and name no key.
 const (
 	LockFile       Kind = "lock-file"
+	JobFile        Kind = "job-file"
 	Newer          Kind = "newer"
 	ShortLived     Kind = "short-lived"
 	Filled         Kind = "filled"
@@ -35,6 +36,8 @@ func (k Kind) Text(by string) string {
 	switch k {
 	case LockFile:
 		return "Left out as lock files"
+	case JobFile:
+		return "Left out as temporary files of Hadoop or Spark, which the next job would add to its table"
 	case Newer:
 		return "Left as they are, because they were both created and overwritten in the period"
 	case ShortLived:

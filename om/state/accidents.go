@@ -56,7 +56,7 @@ func FindAccidents(tx *table.Txn, bucket uint64, list *ompb.AccidentList, select
 		case selects != nil && !selects(r, index):
 		case rm.erasesMarker(tx):
 			addToSeries(list, rm)
-		case !r.Unlisted && !r.Retagged && !rm.releasesLock(tx) && !rm.fillsNewFile(tx):
+		case !r.Unlisted && !r.Retagged && !rm.cleansUp(tx) && !rm.fillsNewFile(tx):
 			addToSeries(list, rm)
 			if each != nil {
 				each(r, index, rm.row())
@@ -84,10 +84,10 @@ func (r removal) erasesMarker(tx *table.Txn) bool {
 		table.Past.Head(tx, r.row()).GetDeleteMarker()
 }
 
-// releasesLock reports whether a removal is the deletion of a lock file by the program that has held it.
-func (r removal) releasesLock(tx *table.Txn) bool {
-	return !r.Overwritten && undoplan.IsLockFile(r.Key, r.Size) &&
-		undoplan.ReleasesLock(r.Removal, table.Past.Head(tx, r.row()))
+// cleansUp reports whether a removal is the deletion of a work file by the program that has written it.
+func (r removal) cleansUp(tx *table.Txn) bool {
+	return !r.Overwritten && undoplan.IsWorkFile(r.Key, r.Size) &&
+		undoplan.IsCleanup(r.Removal, table.Past.Head(tx, r.row()))
 }
 
 func (r removal) fillsNewFile(tx *table.Txn) bool {

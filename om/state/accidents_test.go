@@ -407,3 +407,13 @@ func TestQuickOverwritesAndDeletionsAreOneLine(t *testing.T) {
 		t.Errorf("%q", described)
 	}
 }
+
+// Hadoop's default committer moves each file twice within _temporary/.
+func TestCleanupOfAJobIsNoAccident(t *testing.T) {
+	m := undoMachine(t)
+	m.must(by("spark", commit("bkt", "t/_temporary/0/task_1/part", nil, block(1, 1))))
+	m.must(by("spark", commit("bkt", "t/_temporary/0/task_2/part", nil, block(2, 2))))
+	m.must(by("spark", remove("bkt", "t/_temporary/0/task_1/part")))
+	m.must(by("thief", remove("bkt", "t/_temporary/0/task_2/part")))
+	m.wantAccidents("", "thief deleted t/_temporary/0/task_2/part (2 B)")
+}

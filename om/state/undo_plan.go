@@ -29,7 +29,7 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 	u := &undoPage{c: c, r: r, bucket: b, source: b, limit: newPageLimit(r.Limit), plan: &ompb.UndoPlan{}}
 	u.Undo = undoplan.Undo{
 		Purpose: purposeOf(r), Until: present, Began: c.newestIndex(), By: r.By,
-		LockFiles: r.LockFiles || r.SingleKey, DeletedID: r.DeletedId, Versioned: b.Versioning != "",
+		WorkFiles: r.LockFiles || r.SingleKey, DeletedID: r.DeletedId, Versioned: b.Versioning != "",
 		ToSnapshot: r.At.GetSnapshot() != "",
 	}
 	if err := u.resolve(); err != nil {

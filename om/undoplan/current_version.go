@@ -31,9 +31,8 @@ func (p *planner) wouldChange() bool {
 	if want.Version == nil {
 		return p.Purpose == MakeExact && p.Current != nil
 	}
-	isReleasedLock := want.Removal != nil && IsLockFile(p.Name, want.Version.Size) &&
-		ReleasesLock(want.Removal, want.Version)
-	return !isReleasedLock && p.returnTo(want, p.to) != nil
+	_, staysAway := p.removedWorkFile(want.Removal, want.Version)
+	return !staysAway && p.returnTo(want, p.to) != nil
 }
 
 // bringBack restores the version that the key had. A key that was created later and is deleted gets its last version.

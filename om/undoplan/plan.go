@@ -40,7 +40,7 @@ type Undo struct {
 	By      string // only this user's changes; "": those of all users
 
 	ToSnapshot bool   // At is that of a snapshot, whose objects come back even if they were about to be filled
-	LockFiles  bool   // lock files come back too
+	WorkFiles  bool   // work files come back too, see work_files.go
 	DeletedID  uint64 // the past is that of this deleted bucket; 0: of the bucket itself
 	DeletedBy  string // who has deleted the bucket that is refilled
 
@@ -89,9 +89,10 @@ func Plan(u Undo, key Key, from Cursor) Decision {
 		p.holdBackSuperseded()
 	}
 	steps := p.steps(current, from)
-	if p.restoresLock(current) {
-		p.warn(undowarning.LockFile)
-		current, steps = nil, func(func(Cursor, *ompb.UndoStep) bool) {}
+	if warning := p.leavesOut(current); warning != "" {
+		p.warn(warning)
+		current = nil
+		steps = onlyDeletions(p.steps(nil, from))
 	}
 	p.addWarnings(current)
 	return Decision{Steps: steps, Warnings: p.warnings, Incomplete: p.Incomplete}

@@ -114,9 +114,8 @@ func (p *planner) isSelectedRemoval(e event) bool {
 	if e.kind != removed || e.byUndo || !p.names(e.actor) || e.index > p.Until {
 		return false
 	}
-	r, v := e.period.Removal, e.period.Version
-	releasesLock := IsLockFile(p.Name, v.GetSize()) && ReleasesLock(r, v)
-	return !releasesLock && !e.period.isUnfilled()
+	_, staysAway := p.removedWorkFile(e.period.Removal, e.period.Version)
+	return !staysAway && !e.period.isUnfilled()
 }
 
 // isShared reports whether both Undo.By and another user have changed the key, which then keeps the other user's

@@ -172,7 +172,7 @@ async function chooser(s3, bucket, prefix) {
 export async function undoDialog(app, bucket, prefix, given) {
   const choices = given ? { read: () => ({ prefix, ...given }) } : await chooser(app.s3, bucket, prefix);
   const [exact, all] = [given?.exact, given?.all].map(checked => h('input', { type: 'checkbox', checked: !!checked }));
-  const allChoice = choice(all, 'Also bring back lock files'), found = h('div', { class: 'collection', role: 'status' });
+  const allChoice = choice(all, 'Also bring back lock files and temporary files of jobs'), found = h('div', { class: 'collection', role: 'status' });
   const trusted = h('input', { type: 'checkbox', onchange: event => event.stopPropagation() }); // the preview stays
   const trustChoice = choice(trusted, 'I trust the present settings of this bucket');
   const options = () => ({ ...choices.read(), exact: exact.checked, all: all.checked });
@@ -196,7 +196,7 @@ export async function undoDialog(app, bucket, prefix, given) {
     found.replaceChildren(h('p', { class: 'dim' }, 'Looking for changes…'));
     const result = await preview(app.s3, bucket, { ...options(), signal }).catch(error => ({ error }));
     if (signal.aborted) return;
-    allChoice.hidden = !result.warnings?.has('lock-file') && !(all.checked && !given?.all);
+    allChoice.hidden = !['lock-file', 'job-file'].some(kind => result.warnings?.has(kind)) && !(all.checked && !given?.all);
     trustChoice.hidden = !(given?.deleted && result.otherSettings);
     shown = result.error ? { elements: [problem(result.error)] } : previewList(result, any => { button.disabled = !any; });
     found.replaceChildren(...shown.elements);

@@ -82,7 +82,7 @@ func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f.StringVarP(&u.options.Prefix, "prefix", "p", "", "only keys that begin with this `prefix`")
 	f.StringVar(&u.options.By, "by", "", "only what this `user` has changed")
 	f.BoolVar(&u.options.Exact, "exact", false, "also delete keys created in the period, and cut off appends")
-	f.BoolVar(&u.options.LockFiles, "all", false, "also bring back lock files")
+	f.BoolVar(&u.options.LockFiles, "all", false, "also bring back lock files and Hadoop's _temporary/")
 	f.BoolVar(&u.settings, "settings", false, "also revert the bucket's settings, such as its policy")
 	f.BoolVar(&u.keepSettings, "keep-settings", false, "accept the other settings of a bucket that was created again")
 	cmd.MarkFlagsMutuallyExclusive("settings", "keep-settings")

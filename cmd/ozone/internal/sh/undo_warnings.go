@@ -26,8 +26,8 @@ func (u *undo) printWarnings(warnings undowarning.List) {
 // advice returns the text that follows a warning on the command line, or "".
 func (u *undo) advice(w undowarning.Warning) string {
 	switch w.Kind {
-	case undowarning.LockFile:
-		return u.adviceForLockFiles()
+	case undowarning.LockFile, undowarning.JobFile:
+		return u.adviceForWorkFiles()
 	case undowarning.Shared:
 		return " Use --at without --by for that."
 	case undowarning.OfOthers:
@@ -80,8 +80,8 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	return "\nTo revert the later changes too: " + withPreview.commandLine(ofAll) + caution
 }
 
-// adviceForLockFiles names a command for those who cannot simply repeat theirs with --all, as after an undelete.
-func (u *undo) adviceForLockFiles() string {
+// adviceForWorkFiles names a command for those who cannot simply repeat theirs with --all, as after an undelete.
+func (u *undo) adviceForWorkFiles() string {
 	switch {
 	case u.options.DeletedID != 0:
 		return fmt.Sprintf(` To bring them back, choose the line of the deleted bucket in "ozone undo %s --all".`,
