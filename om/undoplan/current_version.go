@@ -38,7 +38,9 @@ func (p *planner) wouldChange() bool {
 // bringBack restores the version that the key had. A key that was created later and is deleted gets its last version.
 func (p *planner) bringBack() *ompb.UndoStep {
 	if empty := p.periodAt(p.to); empty.isUnfilled() && !p.ToSnapshot {
-		p.warn(undowarning.Filled)
+		if p.periodAfter(empty.End.Index).Version.GetSize() > 0 { // pyarrow writes its folder markers several times
+			p.warn(undowarning.Filled)
+		}
 		p.to = empty.End.Index
 	}
 	switch want := p.periodAt(p.to); {
