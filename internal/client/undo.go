@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -135,6 +136,9 @@ type UndoPlan struct {
 	Steps    []UndoStep
 	Next     []byte // empty on the last page
 	Warnings undowarning.List
+	// Folders are those in which the whole undo restores objects. Only the last page has them, and only if the undo
+	// can keep newer objects.
+	Folders []undowarning.Folder
 	// Began is when the first page was planned. As UndoOptions.Until, it limits an undo to what its preview has shown.
 	Began Moment
 }
@@ -169,9 +173,13 @@ func (s *UndoStep) Change() string {
 
 // PlanUndo returns a page of what an undo would bring back. It changes nothing; Restore carries the steps out.
 func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (UndoPlan, error) {
+	token, err := parseUndoToken(o)
+	if err != nil {
+		return UndoPlan{}, err
+	}
 	op := &ompb.PlanUndo{
 		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, At: momentTo(o.At), Until: momentTo(o.Until),
-		Prefix: o.Prefix, By: o.By, After: o.After, Limit: limit32(o.Limit), AcceptIncomplete: o.AcceptIncomplete,
+		Prefix: o.Prefix, By: o.By, After: token.Page, Limit: limit32(o.Limit), AcceptIncomplete: o.AcceptIncomplete,
 		LockFiles: o.LockFiles, Exact: o.Exact, DeletedId: o.DeletedID, LastVersions: o.At.Emptied,
 		DeletedBy: o.DeletedBy, SingleKey: o.SingleKey,
 	}
@@ -179,21 +187,38 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 	if err != nil {
 		return UndoPlan{}, err
 	}
-	plan := resp.GetUndoPlan()
-	steps := mapSlice(plan.GetSteps(), func(s *ompb.UndoStep) UndoStep {
-		step := UndoStep{
-			Version: keyFrom(s.GetVersion()), Replaces: s.GetReplaces(),
-			Noncurrent: s.GetRestore().GetNoncurrent() || s.GetRestore().GetCopyOrder() != nil,
-			Deletes:    s.GetRestore().GetDelete(), Changed: fromNS(s.GetRemovedNs()), ChangedBy: s.GetRemovedBy(),
-			Refusal: ozerr.FromProto(s.GetRefusal()), restore: s.GetRestore(), byAdministrator: o.ByAdministrator,
-			otherwise: s.GetOtherwise(),
+	page := resp.GetUndoPlan()
+	plan := UndoPlan{Began: Moment{Index: page.GetBeganIndex()}}
+	for _, s := range page.GetSteps() {
+		step := undoStepFrom(s, o.ByAdministrator)
+		plan.Steps = append(plan.Steps, step)
+		if step.restoresFolder() {
+			token.addFolder(o.Prefix, step.Version.Key)
 		}
-		step.Version.Key, step.Resends = s.GetRestore().GetKey(), s.GetRestore().GetResend()
-		return step
-	})
-	warnings, err := c.undoWarnings(ctx, ref, o, plan)
-	began := Moment{Index: plan.GetBeganIndex()}
-	return UndoPlan{Steps: steps, Next: plan.GetNext(), Warnings: warnings, Began: began}, err
+	}
+	if plan.Warnings, err = c.undoWarnings(ctx, ref, o, page); err != nil {
+		return UndoPlan{}, err
+	}
+	token.Page = page.GetNext()
+	if len(token.Page) > 0 {
+		plan.Next, err = json.Marshal(token)
+	} else if o.canMixStates() {
+		plan.Folders, err = c.describeFolders(ctx, op, plan.Began.Index, token.Folders)
+	}
+	return plan, err
+}
+
+func undoStepFrom(s *ompb.UndoStep, byAdministrator bool) UndoStep {
+	restore := s.GetRestore()
+	step := UndoStep{
+		Version: keyFrom(s.GetVersion()), Replaces: s.GetReplaces(),
+		Noncurrent: restore.GetNoncurrent() || restore.GetCopyOrder() != nil,
+		Deletes:    restore.GetDelete(), Resends: restore.GetResend(),
+		Changed: fromNS(s.GetRemovedNs()), ChangedBy: s.GetRemovedBy(), Refusal: ozerr.FromProto(s.GetRefusal()),
+		restore: restore, otherwise: s.GetOtherwise(), byAdministrator: byAdministrator,
+	}
+	step.Version.Key = restore.GetKey()
+	return step
 }
 
 // Restored is the result of Restore.

@@ -147,6 +147,6 @@ func extended(a, later *ompb.Accident) *ompb.Accident {
 	a.Deleted += later.Deleted
 	a.Overwritten += later.Overwritten
 	a.Bytes += later.Bytes
-	a.Prefix = commonFolder(a.Prefix, later.Prefix)
+	a.Prefix = ompb.CommonFolder(a.Prefix, later.Prefix)
 	return a
 }

@@ -94,17 +94,6 @@ func (r removal) fillsNewFile(tx *table.Txn) bool {
 	return r.Overwritten && r.Size == 0 && undoplan.FillsNewFile(r.Removal, table.Past.Head(tx, r.row()))
 }
 
-// commonFolder returns the longest prefix of both keys that ends with a slash, or "".
-func commonFolder(a, b string) string {
-	for {
-		a = a[:strings.LastIndexByte(a, '/')+1]
-		if strings.HasPrefix(b, a) {
-			return a
-		}
-		a = a[:len(a)-1]
-	}
-}
-
 // forgetSmallAccidents drops the smallest accidents until keep remain. The latest ones are exempt.
 func forgetSmallAccidents(list *ompb.AccidentList, keep int) {
 	for len(list.Accidents) > keep {

@@ -28,7 +28,7 @@ type undoPage struct {
 func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, error) {
 	u := &undoPage{c: c, r: r, bucket: b, source: b, limit: newPageLimit(r.Limit), plan: &ompb.UndoPlan{}}
 	u.Undo = undoplan.Undo{
-		Purpose: purposeOf(r), Until: present, Began: c.newestIndex(), By: r.By,
+		Purpose: purposeOf(r), Until: present, Began: cmp.Or(r.CountNewer, c.newestIndex()), By: r.By,
 		WorkFiles: r.LockFiles || r.SingleKey, DeletedID: r.DeletedId, Versioned: b.Versioning != "",
 		ToSnapshot: r.At.GetSnapshot() != "",
 	}
@@ -111,7 +111,7 @@ func (u *undoPage) lacksNewObjects() bool {
 }
 
 // addKeys fills the page, beginning with a step of the key first. It looks at the keys that have past versions, and for
-// an exact undo at all others too.
+// an exact undo or a count at all others too.
 func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 	past := table.Past.Iter(u.c.tx, table.NamePrefix(u.source.Id, u.r.Prefix))
 	defer past.Close()
@@ -119,7 +119,7 @@ func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 	defer versions.close()
 	// A page that ended within a key continues with all rows of that key.
 	inPast := past.Seek(table.NamePrefix(u.source.Id, first))
-	if u.r.Exact {
+	if u.r.Exact || u.r.CountNewer != 0 {
 		versions.seekKey(first)
 	}
 	for examined := 0; (inPast || versions.key() != "") && u.plan.Next == nil; examined++ {
@@ -149,17 +149,34 @@ func (u *undoPage) addKeys(first string, from undoplan.Cursor) {
 				examined++
 			}
 		}
-		if len(key.Removed) > 0 || u.r.Exact {
+		if u.r.CountNewer != 0 {
+			u.countKey(key)
+		} else if len(key.Removed) > 0 || u.r.Exact {
 			u.addKey(key, from)
 		}
 	}
 }
 
-// addKey adds the steps of a key for which the page has room. The page with the key's first step gets its warnings.
-func (u *undoPage) addKey(key undoplan.Key, from undoplan.Cursor) {
+// decide returns the planner's decision about a key, and the key's current version or nil.
+func (u *undoPage) decide(key undoplan.Key, from undoplan.Cursor) (undoplan.Decision, *ompb.KeyInfo) {
 	key.Current = withoutBody(latest(table.Keys.Brief(u.c.tx, table.ObjectKey(u.bucket.Id, key.Name))))
 	key.Details = &undoKey{undoPage: u, name: key.Name}
-	decision := undoplan.Plan(u.Undo, key, from)
+	return undoplan.Plan(u.Undo, key, from), key.Current
+}
+
+// countKey counts a key that keeps a newer object.
+func (u *undoPage) countKey(key undoplan.Key) {
+	if decision, _ := u.decide(key, undoplan.Cursor{}); decision.KeepsNewer {
+		u.plan.Newer++
+		u.plan.FirstNewer = cmp.Or(u.plan.FirstNewer, key.Name)
+	}
+	for range key.Stored { // moves the walk to the next key, unless the planner has done so
+	}
+}
+
+// addKey adds the steps of a key for which the page has room. The page with the key's first step gets its warnings.
+func (u *undoPage) addKey(key undoplan.Key, from undoplan.Cursor) {
+	decision, current := u.decide(key, from)
 	u.plan.Incomplete = u.plan.Incomplete || decision.Incomplete
 	if from == (undoplan.Cursor{}) {
 		for _, kind := range decision.Warnings {
@@ -175,7 +192,7 @@ func (u *undoPage) addKey(key undoplan.Key, from undoplan.Cursor) {
 			step.Restore.CopyOrder = orderOf(step.Version).bytes()
 			step.Refusal = errorResponse(u.c.checkKept(u.bucket, step.Version, present))
 		case !u.Versioned:
-			step.Refusal = errorResponse(u.c.checkKept(u.bucket, key.Current, present))
+			step.Refusal = errorResponse(u.c.checkKept(u.bucket, current, present))
 		}
 		step.RemovedBy = ompb.UserName(step.RemovedBy)
 		u.plan.Steps = append(u.plan.Steps, step)

@@ -22,6 +22,7 @@ import (
 //	at, until                     set these points in time of the undo to the present
 //	evict                         drops the whole history, as for lack of space
 //	undo [exact] [all] [merge] [from-deleted] [from-start] [from-until] [to-now] [by=USER] [last=KEY]
+//	newer [OPTIONS OF UNDO]       counts the newer objects that this undo keeps, before and after carrying it out
 //
 // An undo prints all versions afterwards, with noncurrent ones in brackets, and then its warnings.
 func TestUndoScenarios(t *testing.T) {
@@ -57,6 +58,11 @@ func (s *undoScenario) run(command, arguments string) string {
 		s.thin("bkt", 1)
 	case "undo":
 		return s.runUndo(s.undoRequest(words))
+	case "newer":
+		began := s.index
+		before := s.countNewer(s.undoRequest(words), began)
+		s.runUndo(s.undoRequest(words))
+		return fmt.Sprintf("%s, then %s", before, s.countNewer(s.undoRequest(words), began))
 	default:
 		user := strings.Replace(command, "lifecycle", ompb.LifecycleActor, 1)
 		return s.do(by(user, s.change(user, words[0], words[1:]))).GetError().GetCode()
@@ -127,6 +133,12 @@ func (s *undoScenario) undoRequest(options []string) *ompb.PlanUndo {
 		}
 	}
 	return r
+}
+
+func (s *undoScenario) countNewer(r *ompb.PlanUndo, began uint64) string {
+	r.CountNewer = began
+	plan := s.plan(r)
+	return strings.TrimSpace(fmt.Sprint(plan.Newer, " ", plan.FirstNewer))
 }
 
 func (s *undoScenario) runUndo(r *ompb.PlanUndo) string {

@@ -62,6 +62,7 @@ type Decision struct {
 	Steps      iter.Seq2[Cursor, *ompb.UndoStep]
 	Warnings   []undowarning.Kind
 	Incomplete bool // the version to which the key should return may be gone
+	KeepsNewer bool // the key keeps an object that it did not have at Undo.At
 }
 
 // planner holds the arguments and the intermediate results of one call of Plan.
@@ -95,7 +96,7 @@ func Plan(u Undo, key Key, from Cursor) Decision {
 		steps = onlyDeletions(p.steps(nil, from))
 	}
 	p.addWarnings(current)
-	return Decision{Steps: steps, Warnings: p.warnings, Incomplete: p.Incomplete}
+	return Decision{Steps: steps, Warnings: p.warnings, Incomplete: p.Incomplete, KeepsNewer: p.keepsNewer(current)}
 }
 
 // steps yields the step for the current version, which may be nil, then the removals of copies, and then the steps for

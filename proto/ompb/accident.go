@@ -3,6 +3,7 @@ package ompb
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"path"
 
 	"github.com/dustin/go-humanize"
@@ -39,4 +40,15 @@ func (a *Accident) Describe() string {
 		text += " in " + a.Prefix
 	}
 	return text
+}
+
+// CommonFolder returns the longest prefix of both keys that ends with a slash, or "".
+func CommonFolder(a, b string) string {
+	for {
+		a = a[:strings.LastIndexByte(a, '/')+1]
+		if strings.HasPrefix(b, a) {
+			return a
+		}
+		a = a[:len(a)-1]
+	}
 }

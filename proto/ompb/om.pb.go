@@ -17891,7 +17891,7 @@ type PlanUndo struct {
 	Limit            uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`                                                 // 0: 1000, the maximum
 	AcceptIncomplete bool   `protobuf:"varint,340,opt,name=accept_incomplete,json=acceptIncomplete,proto3" json:"accept_incomplete,omitempty"` // see UndoPlan.incomplete; false: such a state is HISTORY_EXPIRED
 	Until            *At    `protobuf:"bytes,470,opt,name=until,proto3" json:"until,omitempty"`                                                // keys that have changed since this state stay as they are; unset: the present
-	LockFiles        bool   `protobuf:"varint,471,opt,name=lock_files,json=lockFiles,proto3" json:"lock_files,omitempty"`                      // also bring back lock files
+	LockFiles        bool   `protobuf:"varint,471,opt,name=lock_files,json=lockFiles,proto3" json:"lock_files,omitempty"`                      // also bring back lock files and Hadoop's _temporary/
 	// Make the keys equal to those of the state: also delete those that were created since, and cut off
 	// appends. If versions of the state were evicted or purged, only the uploads of `by` are deleted.
 	// A state that has left the undo window is HISTORY_EXPIRED.
@@ -17901,9 +17901,11 @@ type PlanUndo struct {
 	DeletedId uint64 `protobuf:"varint,473,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`
 	// Only missing keys get a version, the last that they had. With HistoryInfo.emptied_index as `at`, this
 	// brings back the objects of a deleted bucket.
-	LastVersions  bool   `protobuf:"varint,474,opt,name=last_versions,json=lastVersions,proto3" json:"last_versions,omitempty"`
-	DeletedBy     string `protobuf:"bytes,8,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`   // who had deleted the bucket that last_versions fills again; only for a warning
-	SingleKey     bool   `protobuf:"varint,10,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"` // `prefix` is a whole key, and selects no longer ones
+	LastVersions bool   `protobuf:"varint,474,opt,name=last_versions,json=lastVersions,proto3" json:"last_versions,omitempty"`
+	DeletedBy    string `protobuf:"bytes,8,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`   // who had deleted the bucket that last_versions fills again; only for a warning
+	SingleKey    bool   `protobuf:"varint,10,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"` // `prefix` is a whole key, and selects no longer ones
+	// In place of steps and warnings, return UndoPlan.newer. The value is UndoPlan.began_index of the undo.
+	CountNewer    uint64 `protobuf:"varint,11,opt,name=count_newer,json=countNewer,proto3" json:"count_newer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18043,6 +18045,13 @@ func (x *PlanUndo) GetSingleKey() bool {
 	return false
 }
 
+func (x *PlanUndo) GetCountNewer() uint64 {
+	if x != nil {
+		return x.CountNewer
+	}
+	return 0
+}
+
 type UndoPlan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Steps         []*UndoStep            `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`                                       // may be empty although more pages follow
@@ -18054,6 +18063,8 @@ type UndoPlan struct {
 	AtIndex       uint64                 `protobuf:"varint,810,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                 // the raft indexes of PlanUndo.at and PlanUndo.until
 	UntilIndex    uint64                 `protobuf:"varint,811,opt,name=until_index,json=untilIndex,proto3" json:"until_index,omitempty"`
 	BeganIndex    uint64                 `protobuf:"varint,7,opt,name=began_index,json=beganIndex,proto3" json:"began_index,omitempty"` // the raft index at which the first page was planned
+	Newer         uint64                 `protobuf:"varint,8,opt,name=newer,proto3" json:"newer,omitempty"`                             // objects of this page that the undo keeps, although the state `at` does not have them
+	FirstNewer    string                 `protobuf:"bytes,9,opt,name=first_newer,json=firstNewer,proto3" json:"first_newer,omitempty"`  // the key of the first of these
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18149,6 +18160,20 @@ func (x *UndoPlan) GetBeganIndex() uint64 {
 		return x.BeganIndex
 	}
 	return 0
+}
+
+func (x *UndoPlan) GetNewer() uint64 {
+	if x != nil {
+		return x.Newer
+	}
+	return 0
+}
+
+func (x *UndoPlan) GetFirstNewer() string {
+	if x != nil {
+		return x.FirstNewer
+	}
+	return ""
 }
 
 // UndoWarning is a warning of the package undowarning.
@@ -24375,7 +24400,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tUndoPlace\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12(\n" +
 	"\x10before_last_loss\x18\x02 \x01(\x04R\x0ebeforeLastLoss\x12\x12\n" +
-	"\x04next\x18\x03 \x01(\fR\x04next\"\xde\x03\n" +
+	"\x04next\x18\x03 \x01(\fR\x04next\"\xff\x03\n" +
 	"\bPlanUndo\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x1c\n" +
@@ -24396,8 +24421,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_by\x18\b \x01(\tR\tdeletedBy\x12\x1d\n" +
 	"\n" +
 	"single_key\x18\n" +
-	" \x01(\bR\tsingleKeyJ\x04\b\t\x10\n" +
-	"\"\xed\x02\n" +
+	" \x01(\bR\tsingleKey\x12\x1f\n" +
+	"\vcount_newer\x18\v \x01(\x04R\n" +
+	"countNewerJ\x04\b\t\x10\n" +
+	"\"\xa4\x03\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -24411,7 +24438,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vuntil_index\x18\xab\x06 \x01(\x04R\n" +
 	"untilIndex\x12\x1f\n" +
 	"\vbegan_index\x18\a \x01(\x04R\n" +
-	"beganIndexJ\x04\b\x03\x10\x04J\x06\b\xd6\x03\x10\xd7\x03J\x06\b\xd7\x03\x10\xd8\x03J\x06\b\xec\x04\x10\xed\x04J\x06\b\xed\x04\x10\xee\x04\"M\n" +
+	"beganIndex\x12\x14\n" +
+	"\x05newer\x18\b \x01(\x04R\x05newer\x12\x1f\n" +
+	"\vfirst_newer\x18\t \x01(\tR\n" +
+	"firstNewerJ\x04\b\x03\x10\x04J\x06\b\xd6\x03\x10\xd7\x03J\x06\b\xd7\x03\x10\xd8\x03J\x06\b\xec\x04\x10\xed\x04J\x06\b\xed\x04\x10\xee\x04\"M\n" +
 	"\vUndoWarning\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x14\n" +

@@ -62,6 +62,7 @@ type undoPage struct {
 	Before, After, By string // an exact undo of this user's changes between these moments takes this page back
 	Began             string // of a preview: the parameter "until" that limits the undo to the changes shown
 	Warnings          []warning
+	Folders           []folder // on the last page
 	bucketChanges
 }
 
@@ -92,6 +93,7 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 	page := undoPage{
 		Changes: make([]change, len(plan.Steps)), Next: base64.RawURLEncoding.EncodeToString(plan.Next),
 		Warnings: s.wordWarnings(r, on, plan.Warnings, o.By), Began: plan.Began.String(),
+		Folders: wordFolders(plan.Folders),
 	}
 	if page.bucketChanges, err = s.findBucketChanges(r, o); err != nil {
 		return err

@@ -22,3 +22,17 @@ func (s *Service) wordWarnings(r *request.Request, on *request.Resource, list un
 	}
 	return worded
 }
+
+// folder is a folder in which an undo restores objects.
+type folder struct {
+	Name    string
+	Warning string // about the newer objects that stay there; "": there are none
+}
+
+func wordFolders(folders []undowarning.Folder) []folder {
+	worded := []folder{}
+	for _, f := range folders {
+		worded = append(worded, folder{f.Name, f.Text()})
+	}
+	return worded
+}

@@ -148,11 +148,11 @@ export const close = () => box.replaceChildren();
 /** Returns the element that is not covered: the dialog that was opened last, or the page. */
 const top = () => Array.from(document.querySelectorAll('dialog[open]')).at(-1) ?? document.body;
 
-/** Shows a message until the user closes it or the next one appears. action has a label and run. */
-export function notify(message, action) {
+/** Shows a message until the user closes it or the next one appears. Each action has a label and run. */
+export function notify(message, ...actions) {
   top().append(box);
   box.replaceChildren(h('div', { class: 'notice' }, h('span', {}, message),
-    action && h('button', { type: 'button', onclick: () => { close(); action.run(); } }, action.label),
+    actions.filter(Boolean).map(action => h('button', { type: 'button', onclick: () => { close(); action.run(); } }, action.label)),
     iconButton('close', 'Close the message', close)));
 }
 

@@ -1,6 +1,6 @@
 // Undoing deletions and overwrites, and bringing back deleted buckets.
 
-import { ask, choice, count, field, guard, h, icon, notify, problem, select, shortName, size, time } from './dom.js';
+import { ask, choice, count, field, guard, h, icon, notify, problem, radios, select, shortName, size, time } from './dom.js';
 
 /** Returns what a bucket keeps of its past, or null if the user may not know that. */
 export const historyOf = (s3, bucket) => s3.json({ bucket, query: { 'ozone-history': '' } }).catch(() => null);
@@ -70,29 +70,39 @@ function addWarnings(warnings, page, options) {
     const earlier = warnings.get(w.Kind);
     warnings.set(w.Kind, earlier ? { ...earlier, Count: earlier.Count + w.Count } : w);
   }
-  bucketChanges(page, options).forEach(Text => warnings.set(Text, { Text }));
+  const mixed = page.Folders.filter(f => f.Warning).map(f => `${f.Warning}. A table with both old and new files has wrong rows`);
+  [...bucketChanges(page, options), ...mixed].forEach(Text => warnings.set(Text, { Text }));
 }
 
 /** Returns the sentences of such a map. */
 const sentences = warnings => [...warnings.values()].map(({ Text, Count, First }) =>
   `${Text}${Count ? `: ${First}` : ''}${Count > 1 ? ` and ${count(Count - 1, 'other')}` : ''}.`);
 
+const returnLabel = folder => `Return ${folder || 'the whole bucket'} to how it was`;
+
 /** Carries out an undo and says what has happened. */
 async function undo(app, bucket, options, progress) {
   const failed = [], back = { prefix: options.prefix, exact: true, text: 'the last undo' };
   let restored = 0, deleted = 0;
   const warnings = new Map();
+  let mixed = [];
   for await (const page of pages(app.s3, bucket, options)) {
     const { Changes: changes, Before, After, By } = page;
     addWarnings(warnings, page, options);
+    if (!options.deleted) mixed = page.Folders.filter(f => f.Warning);
     failed.push(...changes.filter(c => c.Error));
     deleted += changes.filter(c => !c.Error && c.Change === 'created').length;
     restored += changes.filter(c => !c.Error && c.Change !== 'created').length;
     [back.at, back.until, back.by] = [back.at || Before, After || back.until, By || back.by];
     progress(`${count(restored, 'object')} restored…`);
   }
+  const reverse = back.at && { label: 'Undo', run: () => undoDialog(app, bucket, options.prefix, back) };
+  const returns = mixed.map(({ Name }) => ({
+    label: `${returnLabel(Name)}…`,
+    run: () => undoDialog(app, bucket, Name, { at: options.at, exact: true, text: `all later changes in ${bucket}/${Name}, whoever made them` }),
+  }));
   notify([`${count(restored, 'object')} restored.`, deleted && `${count(deleted, 'newer object')} deleted.`, skipped(failed), ...sentences(warnings)].filter(Boolean).join(' '),
-    back.at && { label: 'Undo', run: () => undoDialog(app, bucket, options.prefix, back) });
+    ...returns, reverse);
 }
 
 const previewed = 20_000, named = 200; // objects
@@ -103,6 +113,7 @@ async function preview(s3, bucket, options) {
   for await (const page of pages(s3, bucket, { ...options, preview: true })) {
     found.changes.push(...page.Changes);
     found.until = options.until || page.Began; // what is written while the user decides must stay
+    found.folders = page.Folders;
     found.otherSettings ||= !!page.Settings;
     addWarnings(found.warnings, page, options);
     if ((found.more = !!page.Next) && found.changes.length >= previewed) break;
@@ -152,15 +163,15 @@ async function chooser(s3, bucket, prefix) {
   const since = select([...kept, ...(past?.Snapshots ?? []).map(s => [s.Name, `Snapshot ${s.Name}`]).reverse(), ['', 'Another time']]);
   const exact = h('input', { type: 'datetime-local', step: '1', value: localValue(now), max: localValue(now) });
   const sinceField = field('Since', since), exactField = field('Time', exact);
-  const radios = [...accidents, null].map((_, i) => h('input', { type: 'radio', name: 'accident', checked: i === 0 }));
+  const buttons = [...accidents, null].map((_, i) => h('input', { type: 'radio', name: 'accident', checked: i === 0 }));
   return {
     elements: [
-      accidents.length > 0 && h('ul', { class: 'names choices' }, accidents.map((a, i) => h('li', {}, choice(radios[i], a.text, time(a.began, 'medium')))),
-        h('li', {}, choice(radios.at(-1), 'All changes since a time'))),
+      accidents.length > 0 && h('ul', { class: 'names choices' }, accidents.map((a, i) => h('li', {}, choice(buttons[i], a.text, time(a.began, 'medium')))),
+        h('li', {}, choice(buttons.at(-1), 'All changes since a time'))),
       sinceField, exactField,
     ],
     read() {
-      const accident = accidents[radios.findIndex(r => r.checked)];
+      const accident = accidents[buttons.findIndex(r => r.checked)];
       sinceField.hidden = !!accident;
       exactField.hidden = !!accident || !!since.value;
       return accident ?? { prefix, at: since.value || (exact.value && momentOf(Date.parse(exact.value))) };
@@ -168,28 +179,56 @@ async function chooser(s3, bucket, prefix) {
   };
 }
 
+/** Returns the choice between bringing objects back and returning a folder to how it was. */
+function purposeChooser() {
+  const element = h('div', { class: 'purpose' });
+  let group, folders = [];
+  return {
+    element,
+    /** Offers to return each of these folders, and chooses to bring objects back. */
+    offer(names) {
+      if (group && names.join('\n') === folders.join('\n') && !group.read()) return; // the focus stays
+      folders = names;
+      group = radios('What to undo', [['', 'Bring back what was deleted or replaced', 'Newer objects stay.'],
+        ...names.map((name, i) => [String(i), returnLabel(name), 'Also deletes newer objects and takes back all later changes, whoever made them. Choose this for a table.'])], '');
+      element.replaceChildren(group.element);
+    },
+    /** Returns the options of the undo that the choice overrides. */
+    read: () => group?.read() ? { exact: true, prefix: folders[group.read()], until: '', by: '' } : {},
+  };
+}
+
+/** Returns the folders that the user may want to return, after a preview has found the restored ones. */
+function foldersToOffer({ prefix, until }, restored = []) {
+  const isOneMistake = until && restored.length > 0; // the user has not asked for the rest of the open folder
+  return isOneMistake ? restored.map(f => f.Name) : [...new Set([...restored.filter(f => f.Warning).map(f => f.Name), prefix])];
+}
+
 /** Opens the dialog that undoes changes in a folder. given has the options of the undo; without it, the user chooses them. */
 export async function undoDialog(app, bucket, prefix, given) {
   const choices = given ? { read: () => ({ prefix, ...given }) } : await chooser(app.s3, bucket, prefix);
-  const [exact, all] = [given?.exact, given?.all].map(checked => h('input', { type: 'checkbox', checked: !!checked }));
+  const all = h('input', { type: 'checkbox', checked: !!given?.all });
+  const purpose = purposeChooser(), hasPurposes = !given?.deleted && !given?.exact;
   const allChoice = choice(all, 'Also bring back lock files and temporary files of jobs'), found = h('div', { class: 'collection', role: 'status' });
   const trusted = h('input', { type: 'checkbox', onchange: event => event.stopPropagation() }); // the preview stays
   const trustChoice = choice(trusted, 'I trust the present settings of this bucket');
-  const options = () => ({ ...choices.read(), exact: exact.checked, all: all.checked });
+  const options = () => ({ ...choices.read(), ...purpose.read(), all: all.checked });
   let reading, shown;
   const dialog = ask({
     title: 'Undo changes', action: 'Restore', wide: true,
     content: [
       h('p', {}, given?.text ? `This undoes: ${given.text}.` : ['Objects in ', h('bdi', {}, `${bucket}/${prefix}`), ' that were deleted or replaced ',
         !given ? '' : isTime(given.at) ? ['since ', time(given.at, 'medium'), ' '] : `since the snapshot ${given.at} `, 'come back.']),
-      choices.elements, !given?.deleted && !given?.exact && choice(exact, 'Also delete objects that were created in that period, and cut off appends'), allChoice, found, trustChoice,
+      choices.elements, hasPurposes && purpose.element, allChoice, found, trustChoice,
     ],
     async submit(progress) {
       await undo(app, bucket, { ...options(), until: shown.until, trusted: trusted.checked, selection: shown.selection() }, progress);
       app.folder ? app.refresh() : app.go({ bucket, prefix });
     },
   });
-  const update = async () => {
+  const update = async event => {
+    const keepsChanges = event && (purpose.element.contains(event.target) || event.target === all);
+    if (!keepsChanges) purpose.offer([prefix]); // other changes may be in other folders
     reading?.abort();
     const { signal } = reading = new AbortController(), button = dialog.querySelector('.primary');
     button.disabled = true;
@@ -197,11 +236,12 @@ export async function undoDialog(app, bucket, prefix, given) {
     const result = await preview(app.s3, bucket, { ...options(), signal }).catch(error => ({ error }));
     if (signal.aborted) return;
     allChoice.hidden = !['lock-file', 'job-file'].some(kind => result.warnings?.has(kind)) && !(all.checked && !given?.all);
+    if (!options().exact) purpose.offer(foldersToOffer(options(), result.folders));
     trustChoice.hidden = !(given?.deleted && result.otherSettings);
     shown = result.error ? { elements: [problem(result.error)] } : previewList(result, any => { button.disabled = !any; });
     found.replaceChildren(...shown.elements);
     const { by, earlier } = options();
-    if (earlier) found.append(h('p', { class: 'dim' }, `Earlier changes by ${by} stay. To include them, also undo the whole series that began `, time(earlier, 'medium'), '.'));
+    if (earlier && by) found.append(h('p', { class: 'dim' }, `Earlier changes by ${by} stay. To include them, also undo the whole series that began `, time(earlier, 'medium'), '.'));
   };
   allChoice.hidden = trustChoice.hidden = true;
   dialog.addEventListener('change', update);

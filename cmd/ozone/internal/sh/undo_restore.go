@@ -33,6 +33,7 @@ type outcome struct {
 	by               string        // whom the history names for them
 
 	warnings     undowarning.List
+	folders      []undowarning.Folder
 	staleTargets []string
 
 	settings       uint64 // that were taken back
@@ -83,6 +84,7 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 		}
 		o.After, result.began = plan.Next, plan.Began
 		result.warnings.Add(plan.Warnings...)
+		result.folders = plan.Folders
 		running.Go(func() error { return f(result, plan.Steps) })
 	}
 	if result.err = running.Wait(); result.err == nil {
@@ -153,6 +155,7 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 			h.Expires.Format(time.RFC3339))
 	}
 	u.printWarnings(o.warnings)
+	u.printNewerObjects(o.folders)
 	if !found && !o.warnings.Has(undowarning.Taken) {
 		o.err = u.hint(ctx)
 	} else if o.err == nil && (o.preview || u.yes || !u.asks) { // the user sees it only once

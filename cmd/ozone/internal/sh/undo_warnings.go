@@ -23,6 +23,29 @@ func (u *undo) printWarnings(warnings undowarning.List) {
 	}
 }
 
+// printNewerObjects warns of the folders that mix restored and newer objects, and names a command for each.
+func (u *undo) printNewerObjects(folders []undowarning.Folder) {
+	for _, folder := range folders {
+		if folder.Text() == "" {
+			continue
+		}
+		fmt.Fprintf(u.s.Out, "%s. A table with both old and new files has wrong rows.\n", cli.OneLine(folder.Text()))
+		if u.options.DeletedID != 0 { // an undo from a deleted bucket cannot be exact
+			fmt.Fprintf(u.s.Out, "To get the earlier objects alone, in another bucket: %s\n", u.undeleteCommand())
+			continue
+		}
+		exact := client.UndoOptions{At: u.options.At, Prefix: folder.Name, Exact: true}
+		fmt.Fprintf(u.s.Out, "To return %s to how it was, without the newer objects of any user: %s\n",
+			cli.OneLine(folder.Title()), u.commandWithPreview(exact))
+	}
+}
+
+// commandWithPreview returns the command for another undo of the bucket's objects, which asks before it acts.
+func (u *undo) commandWithPreview(o client.UndoOptions) string {
+	other := undo{s: u.s, command: "ozone undo", place: u.place, bucket: u.bucket}
+	return other.commandLine(o)
+}
+
 // advice returns the text that follows a warning on the command line, or "".
 func (u *undo) advice(w undowarning.Warning) string {
 	switch w.Kind {
@@ -76,8 +99,7 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	if w.Count == 1 && cli.OneLine(w.First) == w.First {
 		ofAll.Prefix, ofAll.SingleKey, caution = w.First, true, ""
 	}
-	withPreview := undo{s: u.s, command: "ozone undo", place: u.place, bucket: u.bucket}
-	return "\nTo revert the later changes too: " + withPreview.commandLine(ofAll) + caution
+	return "\nTo revert the later changes too: " + u.commandWithPreview(ofAll) + caution
 }
 
 // adviceForWorkFiles names a command for those who cannot simply repeat theirs with --all, as after an undelete.

@@ -1,0 +1,156 @@
+// The files of a table belong together. If an undo restores old files beside newer ones, readers get wrong rows without
+// an error. So the last page of a plan counts the newer objects in the folders that the undo restores.
+
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/undowarning"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// maxFolders is the number of restored folders above which the whole selection of the undo stands for them.
+	maxFolders = 5
+	// maxCountedPages keeps a huge folder from delaying an undo by more than seconds. A page has about 10,000 objects.
+	maxCountedPages = 100
+)
+
+// undoToken is the content of UndoPlan.Next.
+type undoToken struct {
+	Page    []byte   // om's token
+	Folders []string // that the earlier pages restore, see addFolder
+}
+
+// parseUndoToken reads UndoOptions.After. The token may come from an S3 user, who may see nothing outside the prefix.
+func parseUndoToken(o UndoOptions) (token undoToken, err error) {
+	if len(o.After) == 0 {
+		return token, nil
+	}
+	err = json.Unmarshal(o.After, &token)
+	isOutside := func(folder string) bool { return !strings.HasPrefix(folder, o.Prefix) }
+	if err != nil || len(token.Folders) > maxFolders || slices.ContainsFunc(token.Folders, isOutside) {
+		return token, ozerr.New(ozerr.InvalidArgument, "the token is not that of the previous page of this undo")
+	}
+	return token, nil
+}
+
+// addFolder notes a restored key of an undo with a prefix. If the prefix is a folder, it is the only one. Otherwise
+// each top-level folder of the bucket is represented by its deepest folder that has all its restored keys.
+func (t *undoToken) addFolder(prefix, key string) {
+	folder := folderOf(key)
+	last := len(t.Folders) - 1 // the keys are sorted
+	switch {
+	case strings.HasSuffix(prefix, "/") || len(folder) <= len(prefix):
+		t.Folders = []string{prefix}
+	case last >= 0 && t.Folders[last] == prefix:
+	case last >= 0 && len(ompb.CommonFolder(t.Folders[last], folder)) > len(folderOf(prefix)):
+		t.Folders[last] = ompb.CommonFolder(t.Folders[last], folder)
+	case len(t.Folders) == maxFolders:
+		t.Folders = []string{prefix}
+	default:
+		t.Folders = append(t.Folders, folder)
+	}
+}
+
+// restoresFolder reports whether a step changes what a reader of its key's folder gets. The marker of a folder does not
+// count if it exists anyway: pyarrow rewrites the markers of all folders above a table.
+func (s *UndoStep) restoresFolder() bool {
+	replacesMarker := s.Replaces && strings.HasSuffix(s.Version.Key, "/")
+	return !s.Deletes && !s.Noncurrent && !replacesMarker
+}
+
+// folderOf returns a key up to its last slash, or "".
+func folderOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
+
+// canMixStates reports whether an undo can leave the files of a folder in different states.
+func (o UndoOptions) canMixStates() bool {
+	revertsEverything := o.Exact && o.Until.IsZero() && o.By == ""
+	fillsEmptyBucket := o.DeletedBy != "" && o.DeletedID == 0
+	return !o.SingleKey && !revertsEverything && !fillsEmptyBucket
+}
+
+// describeFolders counts the newer objects in the restored folders. op is a request for a page of the undo's plan, which
+// began at a raft index. An enclosing folder is added if it has further newer objects, see enclosingFolder.
+func (c *Client) describeFolders(ctx context.Context, op *ompb.PlanUndo, began uint64,
+	restored []string) (folders []undowarning.Folder, err error) {
+	for _, name := range restored {
+		folder, err := c.countNewer(ctx, op, began, name)
+		if err != nil {
+			return nil, err
+		}
+		folders = append(folders, folder)
+		outerName, err := c.enclosingFolder(ctx, op, name)
+		if err != nil {
+			return nil, err
+		}
+		if outerName == name {
+			continue
+		}
+		outer, err := c.countNewer(ctx, op, began, outerName)
+		if err != nil {
+			return nil, err
+		}
+		if outer.Newer > folder.Newer {
+			folders = append(folders, outer)
+		}
+	}
+	return folders, nil
+}
+
+// enclosingFolder returns the outermost folder that had no subfolders beside the path to a restored folder, at the
+// undo's point in time. That finds a table whose only partition was replaced by one with another name. The result
+// is within the undo's prefix, and is the whole bucket only if the restored folder is.
+func (c *Client) enclosingFolder(ctx context.Context, op *ompb.PlanUndo, folder string) (string, error) {
+	for {
+		parent := folderOf(strings.TrimSuffix(folder, "/"))
+		if parent == "" || len(parent) < len(op.Prefix) || op.DeletedId != 0 {
+			return folder, nil
+		}
+		resp, err := c.submit(ctx, ompb.New(&ompb.ListKeys{
+			Ref: op.Ref, ExpectedOwner: op.ExpectedOwner, At: op.At, Prefix: parent, Delimiter: "/",
+		}))
+		if err != nil && !errors.Is(err, ozerr.HistoryExpired) { // without the history, the parent may be the table
+			return "", err
+		}
+		isSibling := func(name string) bool { return name != folder }
+		if slices.ContainsFunc(resp.GetKeys().GetCommonPrefixes(), isSibling) {
+			return folder, nil
+		}
+		folder = parent
+	}
+}
+
+// countNewer counts the newer objects that an undo keeps in a folder.
+func (c *Client) countNewer(ctx context.Context, undo *ompb.PlanUndo, began uint64,
+	name string) (undowarning.Folder, error) {
+	folder := undowarning.Folder{Name: name}
+	op := proto.CloneOf(undo)
+	op.Prefix = name
+	op.After = nil
+	op.CountNewer = began
+	for range maxCountedPages {
+		resp, err := c.submit(ctx, ompb.New(op))
+		if err != nil {
+			return folder, err
+		}
+		page := resp.GetUndoPlan()
+		folder.Newer += page.GetNewer()
+		folder.First = cmp.Or(folder.First, page.GetFirstNewer())
+		op.After = page.GetNext()
+		if len(op.After) == 0 {
+			return folder, nil
+		}
+	}
+	folder.Unfinished = true
+	return folder, nil
+}

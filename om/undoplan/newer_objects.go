@@ -1,0 +1,28 @@
+package undoplan
+
+import (
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// keepsNewer reports whether the key keeps an object that it did not have at the undo's point in time. current is the
+// step for the current version, or nil. The answer is the same before and after the undo has carried out its steps.
+func (p *planner) keepsNewer(current *ompb.UndoStep) bool {
+	v := p.Current
+	if v == nil || current != nil {
+		return false
+	}
+	wasJustRestored := v.ByUndo && v.CurrentSince > p.Began
+	isFolderMarker := v.Size == 0 && strings.HasSuffix(p.Name, "/")
+	return !wasJustRestored && !isFolderMarker && !p.existed(v)
+}
+
+// existed reports whether the key had an object at the undo's point in time. An append makes no new object.
+func (p *planner) existed(v *ompb.KeyInfo) bool {
+	then := p.periodAt(p.Existed)
+	if then.Version == nil {
+		return false
+	}
+	return v.SameVersion(then.Version) || v.SameObject(p.restoreStep(then, p.Existed).Version)
+}
