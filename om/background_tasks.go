@@ -45,6 +45,7 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 		},
 		{Name: "count uses of keys", Lane: "keys", Batch: s.inTerm(s.countKeyUses), Long: true},
 		{Name: "keep history", Lane: rows, Batch: s.history.Batch},
+		{Name: "measure shared history", Lane: rows, Batch: s.history.MeasureSharing, Long: true},
 		{Name: "trim events", Lane: rows, Batch: s.inTerm(s.trimEvents), Every: s.cfg.Blocks.DeleteInterval},
 		{
 			Name: "abort expired uploads", Lane: rules, Batch: s.byDate(s.lifecycle.AbortExpiredUploads),

@@ -26,6 +26,19 @@ func (s *Server) addReported(tx *table.Txn, resp *ompb.Response) {
 		s.addContainers(tx, r.Containers.Containers, false)
 	case *ompb.Response_Container:
 		s.addContainers(tx, []*ompb.ContainerInfo{r.Container}, true)
+	case *ompb.Response_Bucket:
+		s.subtractSharedHistory(r.Bucket)
+	case *ompb.Response_Buckets:
+		s.subtractSharedHistory(r.Buckets.Buckets...)
+	}
+}
+
+// subtractSharedHistory corrects the sizes of the histories, of which the state machine knows only the sum.
+func (s *Server) subtractSharedHistory(buckets ...*ompb.BucketInfo) {
+	for _, b := range buckets {
+		if h := b.GetHistory(); h != nil {
+			h.Bytes = s.history.OwnBytes(b.Id, h.Bytes)
+		}
 	}
 }
 

@@ -9,7 +9,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/status"
+	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/usage"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // measuringRest is how many times as long as a measurement has taken its result is used. So neither polls of the status
@@ -28,7 +30,9 @@ func (s *Server) measureUse(t *leaderState) (status.Space, error) {
 	t.used.mu.Lock()
 	defer t.used.mu.Unlock()
 	if began := time.Now(); !began.Before(t.used.until) {
-		buckets, err := raftnode.Read(s.node, usage.BucketSizes)
+		buckets, err := raftnode.Read(s.node, func(tx *table.Txn) []*ompb.BucketSpace {
+			return usage.BucketSizes(tx, s.history.OwnBytes)
+		})
 		if err != nil {
 			return status.Space{}, err
 		}

@@ -52,7 +52,7 @@ type Clock interface {
 	Good() bool // while it is false, nothing is deleted because of its date
 }
 
-// Service does the background work. Configure, Shortage, Held and PastBytes are safe for concurrent use.
+// Service does the background work. Configure, Shortage, Held, OwnBytes and PastBytes are safe for concurrent use.
 type Service struct {
 	cfg     Config
 	log     zerolog.Logger
@@ -69,6 +69,9 @@ type Service struct {
 	gaveWay  atomic.Pointer[time.Time] // see GivingWay
 	held     atomic.Pointer[[]string]  // see Held
 	past     atomic.Pointer[uint64]    // see PastBytes
+
+	sharing sharing
+	shared  atomic.Pointer[map[uint64]uint64] // the result of the last complete measurement, see OwnBytes
 
 	watched     map[uint64]*watched      // by bucket
 	massChanges atomic.Pointer[[]string] // see MassChanges
@@ -153,7 +156,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	a.paused = s.room().MetadataFull || a.restored
-	if bytes := uint64(s.metrics.count(a.buckets)); len(a.buckets) >= bucketsPerStep {
+	if bytes := uint64(s.metrics.count(a.buckets, s.OwnBytes)); len(a.buckets) >= bucketsPerStep {
 		s.past.Store(&bytes)
 	} else {
 		s.past.Store(nil)
@@ -190,13 +193,13 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	return more, errors.Join(errs...)
 }
 
-// PastBytes returns the size of all past versions. If there are many buckets, the value is cached from the last round.
+// PastBytes returns the OwnBytes of all histories. If there are many buckets, the value is cached from the last round.
 func (s *Service) PastBytes(tx *table.Txn) (sum uint64) {
 	if counted := s.past.Load(); counted != nil {
 		return *counted
 	}
-	for _, h := range table.Histories.Scan(tx, nil, nil) {
-		sum += h.Bytes
+	for row, h := range table.Histories.Scan(tx, nil, nil) {
+		sum += s.OwnBytes(binary.BigEndian.Uint64(row), h.Bytes)
 	}
 	return sum
 }

@@ -16,7 +16,7 @@ func newMetrics(r prometheus.Registerer, node Log) *metrics {
 	}
 	m := &metrics{
 		objects:   gauge("ozone_om_history_objects", "Soft-deleted objects that undo windows and snapshots keep."),
-		bytes:     gauge("ozone_om_history_bytes", "Sizes of the soft-deleted objects, without replicas."),
+		bytes:     gauge("ozone_om_history_bytes", "Bytes that only soft-deleted objects have, without replicas."),
 		snapshots: gauge("ozone_om_history_snapshots", "Snapshots of buckets."),
 		forks:     gauge("ozone_om_history_copying_forks", "Forks whose keys are still being copied."),
 		massChanges: gauge("ozone_om_history_mass_changes",
@@ -30,10 +30,12 @@ func newMetrics(r prometheus.Registerer, node Log) *metrics {
 	return m
 }
 
-func (m *metrics) count(buckets []bucket) (bytes float64) {
+func (m *metrics) count(buckets []bucket, ownBytes func(bucket, total uint64) uint64) (bytes float64) {
 	var objects, snapshots, forks float64
 	for _, b := range buckets {
-		objects, bytes, snapshots = objects+float64(b.Objects), bytes+float64(b.Bytes), snapshots+float64(b.Snapshots)
+		objects += float64(b.Objects)
+		bytes += float64(ownBytes(b.id, b.Bytes))
+		snapshots += float64(b.Snapshots)
 		if b.Copying {
 			forks++
 		}

@@ -10,8 +10,8 @@ import (
 )
 
 // BucketSizes returns what each bucket keeps, in no order, and leaves out the empty ones. It reads all buckets, and the
-// parts of all unfinished uploads.
-func BucketSizes(tx *table.Txn) (sizes []*ompb.BucketSpace) {
+// parts of all unfinished uploads. ownBytes takes the shared bytes out of the size of a bucket's history.
+func BucketSizes(tx *table.Txn, ownBytes func(bucket, total uint64) uint64) (sizes []*ompb.BucketSpace) {
 	uploads := map[uint64]uint64{}
 	for key := range table.Uploads.Scan(tx, nil, nil) {
 		for _, part := range table.Parts.Scan(tx, key[len(key)-table.UploadIDSize:], nil) {
@@ -23,8 +23,8 @@ func BucketSizes(tx *table.Txn) (sizes []*ompb.BucketSpace) {
 		if used+history.GetBytes() > 0 {
 			sizes = append(sizes, &ompb.BucketSpace{
 				Path:    "/" + bucketname.PathVolume(b.Volume, b.S3) + "/" + b.S3Name(),
-				Objects: used - min(used, uploads[id]), History: history.GetBytes(), Uploads: uploads[id],
-				Deleted: history.GetDeleted() != nil,
+				Objects: used - min(used, uploads[id]), History: ownBytes(id, history.GetBytes()),
+				Uploads: uploads[id], Deleted: history.GetDeleted() != nil,
 			})
 		}
 	}
