@@ -5,9 +5,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
@@ -58,18 +60,46 @@ func (p imagePrograms) runSetup(t *testing.T, values, endpoint string, secrets m
 			t.Fatal(err)
 		}
 	}
-	job := c.pods[slices.IndexFunc(c.pods, func(p pods) bool { return p.name == "store-setup" })].template.Spec.Containers[0]
+	job := c.named(t, "store-setup-HASH").template.Spec.Containers[0]
 	if got := strings.Join(job.Command, " "); got != "sh /script/setup.sh http://store-s3 /script /tmp" {
 		t.Errorf("the job runs %s", got)
 	}
-	var env []string
-	for _, e := range job.Env {
+	env := secretVariables(job, secrets)
+	if out := p.runShell(t, c.script.Data["setup.sh"], env, endpoint, dir, t.TempDir()); strings.Contains(out, secrets["app/password"]) {
+		t.Errorf("the job's log has a secret key:\n%s", out)
+	}
+}
+
+// secretVariables returns the variables that a container gets from secrets, which has the values by SECRET/KEY.
+func secretVariables(container corev1.Container, secrets map[string]string) (env []string) {
+	for _, e := range container.Env {
 		if from := e.ValueFrom; from != nil && from.SecretKeyRef != nil {
 			env = append(env, e.Name+"="+secrets[from.SecretKeyRef.Name+"/"+from.SecretKeyRef.Key])
 		}
 	}
-	if out := p.runShell(t, c.script.Data["setup.sh"], env, endpoint, dir, t.TempDir()); strings.Contains(out, secrets["app/password"]) {
-		t.Errorf("the job's log has a secret key:\n%s", out)
+	return env
+}
+
+// Helm would run a hook only when a parent chart's application is ready, which may need the buckets. And it would wait
+// for the hook during a recovery. An ordinary job must get a new name for new values, or it would not run again.
+func TestSetupJobIsNoHook(t *testing.T) {
+	testenv.Slow(t)
+	jobName := func(values string) string {
+		text, err := template(t, `keys.secret="given" `+values, "ozone", "helm", "--no-hooks")
+		check(t, err)
+		return regexp.MustCompile(`ozone-setup-[0-9a-f]{8}`).FindString(text)
+	}
+	first := jobName(setupValues)
+	if first == "" {
+		t.Fatal("without hooks, the chart has no job")
+	}
+	if again := jobName(setupValues); again != first {
+		t.Errorf("the same values give the job %s, want %s", again, first)
+	}
+	for _, change := range []string{`buckets=[{"name":"other"}]`, `policies={"p":{"Statement":[]}}`, `image.tag="x"`} {
+		if jobName(setupValues+" "+change) == first {
+			t.Errorf("%s keeps the job %s", change, first)
+		}
 	}
 }
 

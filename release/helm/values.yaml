@@ -13,7 +13,7 @@ restore:
   enabled: false
   options: [] # of "ozone backup restore", such as [--at, "2026-12-24 18:00"]; times are in UTC
 
-# Buckets that each installation and upgrade creates, such as {name: photos, versioning: true}. What you remove
+# Buckets that a job creates at each installation and upgrade, such as {name: photos, versioning: true}. What you remove
 # from buckets, policies or users stays in the store.
 buckets: []
 

@@ -28,6 +28,12 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
+{{/* The address of S3 for the chart's own clients. */}}
+{{- define "ozone.endpoint" -}}
+{{- $https := and (include "ozone.certificate" .) (not .Values.ingress.enabled) }}
+{{- printf "%s://%s-s3" (ternary "https" "http" (not (empty $https))) (include "ozone.fullname" .) }}
+{{- end }}
+
 {{/* The name of the secret with the keys. */}}
 {{- define "ozone.keys" -}}
 {{ .Values.keys.secret | default (printf "%s-keys" (include "ozone.fullname" .)) }}

@@ -121,6 +121,8 @@ spec:
         {{- end }}
         {{- if .server.script }}
         - {name: script, mountPath: /script, readOnly: true}
+        {{- end }}
+        {{- if .server.tmp }}
         - {name: tmp, mountPath: /tmp}
         {{- end }}
         {{- if .server.tls }}
@@ -159,6 +161,8 @@ spec:
     {{- end }}
     {{- with .server.script }}
     - {name: script, configMap: {name: {{ . }}}}
+    {{- end }}
+    {{- if .server.tmp }}
     - {name: tmp, emptyDir: {medium: Memory}}
     {{- end }}
     {{- with .server.tls }}

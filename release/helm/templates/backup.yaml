@@ -23,8 +23,8 @@ spec:
 ---
 {{- $bind := dict "like" "om" "claims" $server.claims "command" (list "ls" "/backups") }}
 {{- $pod := include "ozone.pod" (merge (dict "kind" "backup" "server" $bind) .) }}
-# Most storage classes create a volume only for a pod, and `helm install --wait` waits for the volume before it runs
-# hooks. The pod of a job cannot be changed, so another pod gets another name.
+# Most storage classes create a volume only for a pod, and `helm install --wait` waits for the volume.
+# The pod of a job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,12 +1,11 @@
 {{- if and (or .Values.buckets .Values.users .Values.policies) (not .Values.om.repair) }}
 {{- $name := printf "%s-setup" (include "ozone.fullname" .) }}
-{{- $https := and (include "ozone.certificate" .) (not .Values.ingress.enabled) }}
-{{- $endpoint := printf "%s://%s-s3" (ternary "https" "http" (not (empty $https))) (include "ozone.fullname" .) }}
+{{- $endpoint := include "ozone.endpoint" . }}
 {{- $secrets := dict }}
 {{- range $i, $user := .Values.users }}
 {{- $_ := set $secrets (printf "SECRET_KEY_%d" $i) $user.secretKeyRef }}
 {{- end }}
-{{- $server := dict "like" (ternary "server" "gateway" .Values.server.enabled) "script" $name "secrets" $secrets }}
+{{- $server := dict "like" (ternary "server" "gateway" .Values.server.enabled) "script" $name "tmp" true "secrets" $secrets }}
 {{- $_ := set $server "command" (list "sh" "/script/setup.sh" $endpoint "/script" "/tmp") }}
 {{- $_ := set $server "env" (dict "ROOT_ACCESS_KEY" "access-key" "ROOT_SECRET_KEY" "secret-key") }}
 {{- $context := merge (dict "kind" "setup" "server" $server) . }}
@@ -38,7 +37,8 @@ data:
       fi
     }
 
-    MC_HOST_store=$endpoint client ready store
+    # The store may be away for long, as during a recovery of the metadata.
+    until MC_HOST_store=$endpoint client ready store; do sleep 5; done
     printf '%s\n' "$ROOT_ACCESS_KEY" "$ROOT_SECRET_KEY" | client alias set store "$endpoint"
     {{- range .Values.buckets }}
     client mb --ignore-existing store/{{ .name }}
@@ -56,16 +56,17 @@ data:
     {{- end }}
     {{- end }}
 ---
+{{- $pod := include "ozone.pod" $context }}
+{{- $inputs := list $pod .Values.buckets .Values.policies .Values.users .Release.Revision }}
+# This is no hook: Helm would run a hook only when the applications that need the buckets are ready, and would wait for
+# it while the store is down. A job cannot be changed and runs once, so each revision of the release has another name.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}
+  name: {{ $name }}-{{ toJson $inputs | sha256sum | trunc 8 }}
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "ozone.labels" $context | nindent 4 }}
-  annotations:
-    helm.sh/hook: post-install,post-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
-  template: {{- include "ozone.pod" $context | nindent 4 }}
+  template: {{- $pod | nindent 4 }}
       restartPolicy: Never
 {{- end }}
