@@ -61,6 +61,8 @@ type chart struct {
 	script   corev1.ConfigMap
 	identity corev1.ConfigMap
 	others   []string
+
+	generated corev1.Secret
 }
 
 // pods is what the workloads have in common.
@@ -113,7 +115,8 @@ func (c *chart) add(t *testing.T, kind metav1.TypeMeta, text []byte) {
 	case "v1 Secret":
 		var s corev1.Secret
 		decode(&s)
-		c.secrets[s.Name] = slices.Sorted(maps.Keys(s.StringData))
+		c.secrets[s.Name] = slices.Sorted(maps.Keys(s.Data))
+		c.generated = s
 	case "v1 PersistentVolumeClaim":
 		var p corev1.PersistentVolumeClaim
 		decode(&p)

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -144,6 +145,21 @@ func TestKeysAreGeneratedOnce(t *testing.T) {
 	}
 	if _, found := n.with("Secret", name, `"data":{}`).withVolume("app-ozone", "om").render(t, "").secrets[name]; found {
 		t.Error("an upgrade writes the keys")
+	}
+}
+
+func TestFirstUpgradeWithGeneratedKeysRestartsNothing(t *testing.T) {
+	testenv.Slow(t)
+	for _, values := range []string{`server.enabled=true`, `server.enabled=false`} {
+		installed := namespace{}.render(t, values)
+		entries, err := json.Marshal(installed.generated.Data)
+		check(t, err)
+		upgraded := namespace{}.with("Secret", installed.generated.Name, `"data":`+string(entries)).render(t, values)
+		for _, p := range upgraded.pods {
+			if old := installed.named(t, p.name); p.template.String() != old.template.String() {
+				t.Errorf("%s has the annotations %v, want %v", p.name, p.template.Annotations, old.template.Annotations)
+			}
+		}
 	}
 }
 

@@ -53,9 +53,27 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Release.Name }}-{{ .Chart.Name | lower }}-identity
 {{- end }}
 
+{{/* The entries of the secret with the keys, in base64, as JSON. If the chart has to generate the keys, every caller
+     gets the same ones: pods of the first revision must have the checksum that an upgrade will find. */}}
+{{- define "ozone.keyEntries" -}}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace (include "ozone.keys" .) }}
+{{- if or $secret .Values.keys.secret }}
+{{- toJson ($secret.data | default dict) }}
+{{- else }}
+{{- if not .Values.keys.generated }}
+{{- $new := dict "access-key" (b64enc "admin") "secret-key" (randAlphaNum 40 | b64enc) }}
+{{- $_ := set $new "admin.key" (randAlphaNum 64 | sha256sum | b64enc) }}
+{{- $_ := set $new "secret.key" (randAlphaNum 64 | sha256sum | b64enc) }}
+{{- $_ := set $new "sse-keys" (printf "k1:%s" (randBytes 32) | b64enc) }}
+{{- $_ := set .Values.keys "generated" $new }}
+{{- end }}
+{{- toJson .Values.keys.generated }}
+{{- end }}
+{{- end }}
+
 {{/* A checksum of the secrets that a server reads, so that an upgrade restarts the server if they have changed. */}}
 {{- define "ozone.checksum" -}}
-{{- $keys := (lookup "v1" "Secret" .Release.Namespace (include "ozone.keys" .)).data | default dict }}
+{{- $keys := include "ozone.keyEntries" . | fromJson }}
 {{- $used := dict }}
 {{- range concat (.server.keys | default list) (values (.server.env | default dict)) (values (.server.optional | default dict)) }}
 {{- $_ := set $used . (get $keys .) }}

@@ -10,10 +10,5 @@ metadata:
     # A hook is no part of the release, so no upgrade, rollback or uninstallation touches the keys.
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: hook-failed # the default would replace an existing secret
-stringData:
-  admin.key: {{ randAlphaNum 64 | sha256sum | quote }}
-  secret.key: {{ randAlphaNum 64 | sha256sum | quote }}
-  access-key: admin
-  secret-key: {{ randAlphaNum 40 | quote }}
-  sse-keys: k1:{{ randBytes 32 }}
+data: {{ include "ozone.keyEntries" . }}
 {{- end }}
