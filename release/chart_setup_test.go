@@ -103,6 +103,38 @@ func TestSetupJobIsNoHook(t *testing.T) {
 	}
 }
 
+// TestHelmTest runs the command of the chart's test against a real store.
+func TestHelmTest(t *testing.T) {
+	testenv.Slow(t)
+	pod := render(t, "").test.template
+	if hook := pod.Annotations["helm.sh/hook"]; hook != "test" {
+		t.Errorf("the pod is the hook %q, want test", hook)
+	}
+	container := pod.Spec.Containers[0]
+	if got, want := strings.Join(container.Command[3:], " "), "test http://store-s3 /tmp"; got != want {
+		t.Errorf("the script gets %q, want %q", got, want)
+	}
+	image := buildImagePrograms(t)
+	store := ozonetest.Start(t, ozonetest.Secure(),
+		ozonetest.Set("mini.s3g.root.access.key", "admin"), ozonetest.Set("mini.s3g.root.secret.key", "root-password"))
+	env := secretVariables(container,
+		map[string]string{"store-keys/access-key": "admin", "store-keys/secret-key": "root-password"})
+	folder := t.TempDir()
+	if out := image.runShell(t, container.Command[2], env, store.Endpoint(), folder); !strings.Contains(out, "and read") {
+		t.Errorf("the test says: %s", out)
+	}
+	if left := image.runShell(t, "mc ls store", []string{"MC_CONFIG_DIR=" + folder}); left != "" {
+		t.Errorf("the test leaves these buckets: %s", left)
+	}
+
+	const losesContent = `mc() { if [ "$2" != cat ]; then command mc "$@"; fi; }; `
+	out := image.runShell(t, `sh -c "$1" test "$2" "$3" || echo failed`, env, losesContent+container.Command[2],
+		store.Endpoint(), folder)
+	if !strings.HasSuffix(out, "failed\n") {
+		t.Errorf("the test passes with a store that loses the content: %s", out)
+	}
+}
+
 // imagePrograms is a folder with the sh and the mc of our image.
 type imagePrograms string
 

@@ -63,6 +63,7 @@ type chart struct {
 	others   []string
 
 	generated corev1.Secret
+	test      pods // of "helm test"
 }
 
 // pods is what the workloads have in common.
@@ -146,6 +147,11 @@ func (c *chart) add(t *testing.T, kind metav1.TypeMeta, text []byte) {
 		} else {
 			c.script = m
 		}
+	case "v1 Pod":
+		var p corev1.Pod
+		decode(&p)
+		template := corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec}
+		c.test = pods{p.Name, 1, "", &metav1.LabelSelector{MatchLabels: p.Labels}, template, nil}
 	case "v1 ServiceAccount":
 		decode(new(corev1.ServiceAccount))
 	case "batch/v1 Job":
@@ -218,6 +224,7 @@ func TestChart(t *testing.T) {
 			if got := strings.Join(chart.others, " "); got != c.others {
 				t.Errorf("others: %s", got)
 			}
+			chart.checkPods(t, chart.test)
 			chart.checkSelectors(t)
 		})
 	}
