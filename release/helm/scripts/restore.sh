@@ -2,8 +2,12 @@
 # This script runs before every start of the pod, and never changes an existing store.
 set -eu
 
+# The report ends with advice on starting servers by hand. The chart starts them, with the keys in its secret.
 restore() {
-  ozone backup restore "${OZONE_BACKUP_FROM:-${OZONE_BACKUP_TO:?the secret needs backup-to or backup-from}}" "$@"
+  repository=${OZONE_BACKUP_FROM:-${OZONE_BACKUP_TO:?the secret needs backup-to or backup-from}}
+  report=$(ozone backup restore "$repository" "$@")
+  echo "${report%%Settings, and keys that are kept in Vault*}Settings come from the chart's values, and keys from its secret."
+  echo "The store is a trial${report##*The store is a trial}"
 }
 
 # If the other metadata servers have the store, this one has only lost its volume, and copies their metadata.
