@@ -34,6 +34,7 @@ func TestDocuments(t *testing.T) {
 		"docs/guides/encryption.md": administrator + "aws s3 mb s3://photos\n",
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
+			after := map[string]string{"docs/guides/iceberg.md": afterIceberg}[page]
 			conf, data := t.TempDir(), t.TempDir()
 			options := []ozonetest.Option{ozonetest.DataDir(data)}
 			if before != "" {
@@ -48,7 +49,7 @@ func TestDocuments(t *testing.T) {
 			script := strings.NewReplacer("$PWD/bin", bin, "http://localhost:9878", store.Endpoint(),
 				"http://localhost:9000", store.Endpoint(),
 				".localhost:9878", ".localhost"+strings.TrimPrefix(store.Endpoint(), "http://127.0.0.1"),
-				"ofs://localhost/", "ofs://"+store.OMAddress()+"/").Replace("set -eux\n" + before + shellCode(t, "../../"+page))
+				"ofs://localhost/", "ofs://"+store.OMAddress()+"/").Replace("set -eux\n" + before + shellCode(t, "../../"+page) + after)
 			cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
 			cmd.Dir = "../.."
 			cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "OZONE_CONF_DIR="+conf, "HOME="+conf)
