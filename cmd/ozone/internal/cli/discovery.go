@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"slices"
@@ -69,6 +70,24 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 		}
 	}
 	return c, nil
+}
+
+// RunningS3 returns the URL of S3 of the store that a command calls, if that store has announced itself on this machine,
+// or else "". host is as in StoreConfig.
+func (s *Session) RunningS3(host string) string {
+	quiet := *s
+	quiet.Err = io.Discard // the command has already said which store it uses
+	quiet.ThisMachine = true
+	addresses, _, err := quiet.OMs(host)
+	if err != nil {
+		return "" // the command has already reported that
+	}
+	for _, store := range discovery.Find(s.Running) {
+		if SameOM(store.OM, addresses[0]) {
+			return ForPeople(store.S3)
+		}
+	}
+	return ""
 }
 
 // listens reports whether a program on this machine accepts connections at an address.

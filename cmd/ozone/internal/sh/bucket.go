@@ -128,39 +128,6 @@ func newBucketInfoCommand(s *cli.Session) *cobra.Command {
 	}
 }
 
-// NewBucketPathCommand returns "ozone sh bucket path", which "ozone s3 path" reuses.
-func NewBucketPathCommand(s *cli.Session) *cobra.Command {
-	return &cobra.Command{
-		Use:   "path <bucket>",
-		Short: "Show the volume of an S3 bucket",
-		Long: `Show the volume of an S3 bucket and its Ozone file system URI. A bucket
-that was created through S3 is in the volume "s3" + the access key in lower case.
-
-  ozone sh bucket path bucket1
-  ozone sh bucket path s3://bucket1`,
-		RunE: s.OnURI(cli.ParseS3Bucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
-			b, err := c.GetBucket(ctx, a.BucketRef(), "")
-			if err != nil {
-				return err
-			}
-			if s.Verbose {
-				fmt.Fprintf(s.Out, "Mapping created for S3Bucket is : %s/%s\n", b.Volume, b.Ref().Bucket)
-			}
-			fmt.Fprintf(s.Out, "Volume name for S3Bucket is : %s\n", b.Volume)
-			return s.Printf("Ozone FileSystem Uri is : %s\n", fileSystemURI(b.Ref()))
-		}),
-	}
-}
-
-// fileSystemURI returns the URI of a bucket for "ozone fs". Dots separate the names in o3fs, so names that contain
-// dots need ofs.
-func fileSystemURI(ref client.BucketRef) string {
-	if strings.Contains(ref.Volume+ref.Bucket, ".") {
-		return "ofs:///" + ref.Volume + "/" + ref.Bucket
-	}
-	return "o3fs://" + ref.Bucket + "." + ref.Volume
-}
-
 // checkLayout accepts Ozone's layouts for file systems too, because "ozone fs" works with all buckets here.
 func checkLayout(layout string, notes io.Writer) error {
 	switch strings.ToUpper(layout) {
