@@ -2,7 +2,6 @@ package release
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,12 +13,11 @@ import (
 func TestRestoreGivesNoAdviceForMachines(t *testing.T) {
 	testenv.Slow(t)
 	image := buildImagePrograms(t)
-	check(t, os.Symlink("sh", filepath.Join(string(image), "ozone")))
 	data := t.TempDir()
 	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(data))
 	env := []string{"HOME=" + t.TempDir(), "OZONE_BACKUP_PASSWORD=a-long-backup-password", "OZONE_BACKUP_TO=" + t.TempDir()}
-	image.runShell(t, `OZONE_ADMIN_KEY_FILE=$2/admin.key ozone backup run "$OZONE_BACKUP_TO" --om "$1"`, env,
-		store.OMAddress(), data)
+	image.runShell(t, `OZONE_ADMIN_KEY_FILE=$2/admin.key ozone backup run "$OZONE_BACKUP_TO" --om "$1" --without-keys`,
+		env, store.OMAddress(), data)
 	script, err := os.ReadFile("helm/scripts/restore.sh")
 	check(t, err)
 

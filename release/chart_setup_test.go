@@ -1,7 +1,6 @@
 package release
 
 import (
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -135,15 +134,18 @@ func TestHelmTest(t *testing.T) {
 	}
 }
 
-// imagePrograms is a folder with the sh and the mc of our image.
+// imagePrograms is a folder with the programs of our image that the chart's scripts use.
 type imagePrograms string
 
 func buildImagePrograms(t *testing.T) imagePrograms {
 	dir := t.TempDir()
 	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", filepath.Join(dir, "sh"), "../cmd/ozone")
 	out, err := build.CombinedOutput()
-	if err := errors.Join(err, os.Symlink("sh", filepath.Join(dir, "mc"))); err != nil {
+	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, name := range []string{"mc", "ozone", "date", "seq", "sleep"} {
+		check(t, os.Symlink("sh", filepath.Join(dir, name)))
 	}
 	return imagePrograms(dir)
 }

@@ -79,8 +79,8 @@ func (o UndoOptions) canMixStates() bool {
 	return !o.SingleKey && !revertsEverything && !fillsEmptyBucket
 }
 
-// describeFolders counts the newer objects in the restored folders. op is a request for a page of the undo's plan, which
-// began at a raft index. An enclosing folder is added if it has further newer objects, see enclosingFolder.
+// describeFolders counts the newer objects in the restored folders. op is a request for a page of the undo's plan,
+// which began at a raft index. The enclosingFolder is added if it has further newer objects.
 func (c *Client) describeFolders(ctx context.Context, op *ompb.PlanUndo, began uint64,
 	restored []string) (folders []undowarning.Folder, err error) {
 	for _, name := range restored {

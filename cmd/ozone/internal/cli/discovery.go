@@ -72,8 +72,8 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 	return c, nil
 }
 
-// RunningS3 returns the URL of S3 of the store that a command calls, if that store has announced itself on this machine,
-// or else "". host is as in StoreConfig.
+// RunningS3 returns the URL of S3 of the store that a command calls, if that store has announced itself on this
+// machine, or else "". host is as in StoreConfig.
 func (s *Session) RunningS3(host string) string {
 	quiet := *s
 	quiet.Err = io.Discard // the command has already said which store it uses
