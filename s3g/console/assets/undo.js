@@ -70,7 +70,7 @@ function addWarnings(warnings, page, options) {
     const earlier = warnings.get(w.Kind);
     warnings.set(w.Kind, earlier ? { ...earlier, Count: earlier.Count + w.Count } : w);
   }
-  const mixed = page.Folders.filter(f => f.Warning).map(f => `${f.Warning}. A table with both old and new files has wrong rows`);
+  const mixed = page.Folders.filter(f => f.Warning).map(f => `${f.Warning}. A table of plain files, such as Parquet, then has both old and new rows`);
   [...bucketChanges(page, options), ...mixed].forEach(Text => warnings.set(Text, { Text }));
 }
 
@@ -190,7 +190,7 @@ function purposeChooser() {
       if (group && names.join('\n') === folders.join('\n') && !group.read()) return; // the focus stays
       folders = names;
       group = radios('What to undo', [['', 'Bring back what was deleted or replaced', 'Newer objects stay.'],
-        ...names.map((name, i) => [String(i), returnLabel(name), 'Also deletes newer objects and takes back all later changes, whoever made them. Choose this for a table.'])], '');
+        ...names.map((name, i) => [String(i), returnLabel(name), 'Also deletes newer objects and takes back all later changes, whoever made them. Choose this if the files of a table were replaced.'])], '');
       element.replaceChildren(group.element);
     },
     /** Returns the options of the undo that the choice overrides. */
