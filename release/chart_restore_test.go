@@ -16,7 +16,7 @@ func TestRestoreGivesNoAdviceForMachines(t *testing.T) {
 	data := t.TempDir()
 	store := ozonetest.Start(t, ozonetest.Secure(), ozonetest.DataDir(data))
 	env := []string{"HOME=" + t.TempDir(), "OZONE_BACKUP_PASSWORD=a-long-backup-password", "OZONE_BACKUP_TO=" + t.TempDir()}
-	image.runShell(t, `OZONE_ADMIN_KEY_FILE=$2/admin.key ozone backup run "$OZONE_BACKUP_TO" --om "$1" --without-keys`,
+	image.runShell(t, `OZONE_ADMIN_KEY_FILE=$2/admin.key ozone backup run --new "$OZONE_BACKUP_TO" --om "$1" --without-keys`,
 		env, store.OMAddress(), data)
 	script, err := os.ReadFile("helm/scripts/restore.sh")
 	check(t, err)
