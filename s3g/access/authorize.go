@@ -243,6 +243,9 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 		n.Ref.VersionID = request.VersionName(n.Object.VersionID)
 	}
 	keys := &ConditionKeys{R: r, ref: n.Ref, object: n.Object, gives: n.Gives, isSource: n.copied}
+	if n.Object == nil && authz.NeedsObject(n.Action) { // a missing object has no tags, not those of the request
+		keys.object = new(client.Object)
+	}
 	switch r.Op {
 	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
 		keys.upload = func() (client.Upload, error) { return a.UploadOf(r, on) }

@@ -66,6 +66,8 @@ func Explain(ctx context.Context, store Explainer, who, action, resource string)
 	}
 	if err == nil {
 		q.Object = AccessObject(&o)
+	} else if q.Denied() { // people try out a Deny with a name that they make up, and want to see it apply
+		q.Object = &authz.Object{}
 	}
 	return q.Decide(), nil
 }

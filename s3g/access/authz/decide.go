@@ -66,7 +66,6 @@ type Question struct {
 	someRequest bool   // the question is that of MayBeAllowed
 	prefix      string // the argument of MayBeAllowed
 	private     bool   // public statements of the bucket policy do not count
-	missingKey  string // of the object that does not exist, while the question is about its bucket
 	own         Budget
 	action      string // in lower case, once it is needed
 	arn         string // likewise
@@ -104,6 +103,9 @@ func deny(format string, args ...any) Decision  { return Decision{false, fmt.Spr
 // session policy limit this, unless the bucket policy names the caller itself (see Limit). Everything else
 // is denied.
 func (q *Question) Decide() Decision {
+	if q.isAboutMissingObject() {
+		return q.decideMissing()
+	}
 	if q.Past != nil {
 		return q.decidePast()
 	}
@@ -136,8 +138,6 @@ func (q *Question) decide() Decision {
 		return allow("the ACL of the new object shares nothing")
 	case q.isRoot():
 		return q.Principal.limit(q, notNamed, allow("the root credentials"))
-	case needs[q.Action].ofObject() && q.Object == nil:
-		return q.missing()
 	case how == accountNamed:
 		s = nil
 	}
@@ -224,18 +224,6 @@ func ofPolicy(action string) bool {
 		return true
 	}
 	return false
-}
-
-// missing decides on an action on an object that does not exist. Only callers who may list the
-// bucket learn that it does not exist. In MinIO's language, the right to the object is what counts.
-func (q *Question) missing() Decision {
-	list := *q
-	list.Alias, list.missingKey = q.onMinIO()
-	list.Action, list.Key, list.action, list.arn = "s3:ListBucket", "", "", ""
-	if d := list.Decide(); !d.Allowed {
-		return deny("the object does not exist, which only callers who may list the bucket can learn: %s", d.Reason)
-	}
-	return allow("the object does not exist and the caller may list the bucket")
 }
 
 func (q *Question) isRoot() bool { return q.Principal != nil && q.Principal.Root }

@@ -52,7 +52,7 @@ func (q *Question) onMinIO() (action, key string) {
 	if name := lacking[q.Action]; name != "" && q.Alias == "" {
 		return name, ""
 	}
-	return cmp.Or(q.Alias, ofVersions[q.Action], q.Action), cmp.Or(q.missingKey, q.Key)
+	return cmp.Or(q.Alias, ofVersions[q.Action], q.Action), q.Key
 }
 
 // appliesOnMinIO reports whether a statement in MinIO's language is about the action and the resource of q.

@@ -421,15 +421,29 @@ func recorded(t *testing.T, sets []policySet) map[string]uint64 {
 	return answers
 }
 
+// listsMissingKey returns the bit of the probe for a missing key if the caller of s may list that key. Such a caller
+// gets 404 as on AWS, whereas MinIO asks only for the right to read. The probes of listings keep this right as on MinIO.
+func (e *endpoint) listsMissingKey(s *policySet, setBucketPolicy func(string)) uint64 {
+	if s.Bucket != "" {
+		setBucketPolicy(s.Bucket)
+		defer e.must("DELETE /one?policy", "")
+	}
+	if response, _ := e.send(s.signer(), probe{request: "GET /one?list-type=2&prefix=a/missing"}); response.StatusCode != http.StatusOK {
+		return 0
+	}
+	return 1 << slices.IndexFunc(probes(), func(p probe) bool { return p.request == "GET /one/a/missing" })
+}
+
 // compare fails if e allows more than MinIO, or less without a reason on the list.
 func (e *endpoint) compare(way string, sets []policySet, there map[string]uint64, setBucketPolicy func(string)) {
 	less, allowed := map[string]int{}, 0
 	for _, s := range sets {
 		here := e.withBucketPolicy(&s, setBucketPolicy)
+		want := there[s.Name] | e.listsMissingKey(&s, setBucketPolicy)
 		described, _ := json.Marshal(s)
 		policies := strings.ReplaceAll(string(described), `\"`, `"`)
 		for i, p := range probes() {
-			ours, theirs := here>>i&1, there[s.Name]>>i&1
+			ours, theirs := here>>i&1, want>>i&1
 			allowed += int(theirs)
 			if ours == theirs {
 				continue
