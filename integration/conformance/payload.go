@@ -28,6 +28,7 @@ func payloadChapter(b *book) {
 		c.same("object", c.ok("GET", path, "").Body, "kept")
 	})
 	payloadChunks(b)
+	payloadSmallChunks(b)
 	payloadBroken(b)
 }
 
@@ -124,6 +125,37 @@ func payloadChunks(b *book) {
 			})
 		}
 	}
+}
+
+// payloadSmallChunks adds the cases for AWS's SDK for JavaScript, which sends each piece of a stream as one chunk.
+func payloadSmallChunks(b *book) {
+	const why = "AWS refuses chunks below 8 KiB, except the last; this gateway accepts them, as MinIO does"
+	const packet = 1448 // bytes that TCP carries in one Ethernet frame
+	body := strings.Repeat("0123456789abcdef", 9050)
+	inPackets := func(mode, checksum string) stream {
+		s := stream{mode: mode, body: body, size: packet}
+		if mode != streamSigned {
+			s.trailer = "x-amz-checksum-crc32:" + checksum
+		}
+		return s
+	}
+	for _, mode := range []string{streamSigned, streamTrail, streamPlain} {
+		b.add("small chunks of an object "+mode, func(c *Client) {
+			path := "/" + c.bucket() + "/k"
+			c.same("status", inPackets(mode, crc32Of(body)).put(c, path).Status, 200)
+			c.same("same bytes", c.ok("GET", path, "").Body == body, true)
+		}).differs(why)
+	}
+	b.add("small chunks of a part", func(c *Client) {
+		u := c.start("/" + c.bucket() + "/k")
+		a := inPackets(streamPlain, crc32Of(body)).put(c, u.query("partNumber=1&"))
+		c.header(a, "Etag", quotedMD5(body))
+	}).differs(why)
+	b.add("small chunks with a wrong checksum", func(c *Client) {
+		path := c.object("kept")
+		c.refused(inPackets(streamPlain, "AAAAAA==").put(c, path), 400, "BadDigest")
+		c.same("object", c.ok("GET", path, "").Body, "kept")
+	}).differs(why)
 }
 
 // payloadBroken adds the cases for bodies that do not match their headers. The gateway must not

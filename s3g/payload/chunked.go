@@ -15,7 +15,6 @@ import (
 )
 
 const (
-	minChunk    = 8192     // AWS's minimum for every chunk but the last
 	maxTrailers = 16 << 10 // bytes after the last chunk
 	bufferSize  = 16 << 10 // also the longest chunk header
 	maxHeader   = 1024
@@ -29,6 +28,9 @@ var buffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, buffer
 //	hex-size [;chunk-signature=SIG] CRLF data CRLF … 0 [;chunk-signature=SIG] CRLF
 //	[name:value CRLF …] [x-amz-trailer-signature:SIG CRLF] [CRLF]
 //
+// Chunks may have any size, as on MinIO. AWS refuses those below 8 KiB, although its own SDK for
+// JavaScript sends each piece of a stream as one chunk.
+//
 // Clients differ after the last chunk: some end there, some send another CRLF, and minio-go sends
 // a bare LF before the CRLF of its trailer. Therefore everything up to the end of the HTTP body
 // counts as trailer lines, and empty lines are ignored.
@@ -39,8 +41,6 @@ type chunkReader struct {
 	sum      hash.Hash // of the chunk, if there is a verifier
 
 	started   bool
-	index     int   // of the chunk, from 1
-	last      int64 // size of the previous chunk
 	left      int64 // in this chunk
 	total     int64 // of chunk sizes so far
 	signature string
@@ -106,16 +106,11 @@ func (cr *chunkReader) next() error {
 	if err != nil {
 		return err
 	}
-	if cr.index > 0 && size > 0 && cr.last < minChunk {
-		return s3err.InvalidChunkSizeError.
-			WithField("Chunk", strconv.Itoa(cr.index)).
-			WithField("BadChunkSize", strconv.FormatInt(cr.last, 10))
-	}
 	if size > cr.c.size-cr.total {
 		return lengthMismatch(cr.c.size, cr.total+size)
 	}
-	cr.index++
-	cr.last, cr.left, cr.signature = size, size, signature
+	cr.left = size
+	cr.signature = signature
 	cr.total += size
 	if size == 0 {
 		return cr.finish()

@@ -14,7 +14,6 @@ import (
 // reference is a simple decoder for an unsigned aws-chunked body in memory.
 func reference(body []byte, size int64, announced bool) ([]byte, error) {
 	var out []byte
-	last, index := int64(0), 0
 	for {
 		line, rest, ok := bytes.Cut(body, []byte("\n"))
 		if !ok || !bytes.HasSuffix(line, []byte("\r")) || len(line) > 1025 {
@@ -25,10 +24,7 @@ func reference(body []byte, size int64, announced bool) ([]byte, error) {
 		if err != nil || len(digits) > 15 || int64(n) > size-int64(len(out)) {
 			return nil, errors.New("size")
 		}
-		if index > 0 && n > 0 && last < 8192 {
-			return nil, errors.New("small")
-		}
-		body, last, index = rest, int64(n), index+1
+		body = rest
 		if n == 0 {
 			break
 		}

@@ -210,7 +210,7 @@ func TestChunked(t *testing.T) {
 		{"size is huge", "fffffffffffffffff\r\nhello\r\n0\r\n\r\n", unsigned, "5", "", "!IncompleteBody"},
 		{"header without end", strings.Repeat("5", 20000), unsigned, "5", "", "!IncompleteBody"},
 		{"long header", "5;" + strings.Repeat("x", 2000) + "\r\nhello\r\n0\r\n\r\n", unsigned, "5", "", "!IncompleteBody"},
-		{"small chunk in the middle", "3\r\nhel\r\n2\r\nlo\r\n0\r\n\r\n", unsigned, "5", "", "!InvalidChunkSizeError"},
+		{"small chunk in the middle", "3\r\nhel\r\n2\r\nlo\r\n0\r\n\r\n", unsigned, "5", "", "hello"},
 		{"more after the end", "0;chunk-signature=cd\r\n\r\nmore", signed, "0", "", "!IncompleteBody"},
 		{"trailer missing", "5\r\nhello\r\n0\r\n\r\n", unsigned, "5", crc, "!MalformedTrailerError"},
 		{"trailer not announced", "5\r\nhello\r\n0\r\nx-amz-checksum-crc32:NhCmhg==\r\n\r\n", unsigned, "5", "", "!MalformedTrailerError"},

@@ -105,8 +105,6 @@ var (
 	SignatureDoesNotMatch = def("SignatureDoesNotMatch",
 		403, "The request signature we calculated does not match the signature you provided. "+
 			"Check your key and signing method.")
-	InvalidChunkSizeError = def("InvalidChunkSizeError", 403,
-		"Only the last chunk is allowed to have a size less than 8192 bytes")
 	AuthorizationV2Refused = def("InvalidRequest", 400,
 		"The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
 
