@@ -10,6 +10,7 @@ func multipartChapter(b *book) {
 	multipartCreate(b)
 	multipartParts(b)
 	multipartComplete(b)
+	failedConditions(b)
 	multipartAbort(b)
 	multipartLists(b)
 }
@@ -212,6 +213,31 @@ func multipartComplete(b *book) {
 			c.status(tc.status, "POST", u.query(""), completeDoc(1, u.part(1, "x")), tc.header...)
 		})
 	}
+}
+
+// failedConditions adds the cases for the element Condition of a 412. Without it, s3fs does not raise FileExistsError
+// for an exclusive write.
+func failedConditions(b *book) {
+	for _, condition := range [][]string{{"If-None-Match", "*"}, {"If-Match", `"other"`}} {
+		name := "412 names " + condition[0]
+		element := "<Condition>" + condition[0] + "</Condition>"
+		b.op("Multipart/CompleteMultipartUpload")
+		b.add(name, func(c *Client) {
+			u := c.start(c.object("old"))
+			c.has(c.status(412, "POST", u.query(""), completeDoc(1, u.part(1, "x")), condition...), element)
+		})
+		b.op("Objects/Conditional PutObject")
+		b.add(name, func(c *Client) { c.has(c.status(412, "PUT", c.object("old"), "new", condition...), element) })
+		b.op("Copy/Conditions")
+		b.add(name, func(c *Client) {
+			header := append([]string{"X-Amz-Copy-Source", c.object("new")}, condition...)
+			c.has(c.status(412, "PUT", c.object("old"), "", header...), element)
+		})
+	}
+	b.op("Objects/Conditional DeleteObject")
+	b.add("412 names If-Match", func(c *Client) {
+		c.has(c.status(412, "DELETE", c.object("old"), "", "If-Match", `"other"`), "<Condition>If-Match</Condition>")
+	})
 }
 
 func multipartAbort(b *book) {

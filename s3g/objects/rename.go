@@ -50,7 +50,7 @@ func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *re
 		case !errors.Is(err, ozerr.PreconditionFailed):
 			return request.SourceError(src, r, err)
 		case from.Generation == 0 || !s.overwritten(r, src, &from):
-			return failedRename(r.Header, err)
+			return err
 		}
 	}
 	return s3err.SlowDown // nothing has been changed, and the client may try again
@@ -133,21 +133,4 @@ func renameCondition(r *request.Request, prefix string) (client.Condition, error
 		return c, s3err.InvalidRequest.With("A condition must have an entity tag.")
 	}
 	return c, nil
-}
-
-// failedRename names the condition that does not hold, if there is only one: Mountpoint for S3 needs
-// that.
-func failedRename(h http.Header, err error) error {
-	var given []string
-	for _, prefix := range [...]string{"", renameSourceConditions} {
-		for _, name := range [...]string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since"} {
-			if h.Get(prefix+name) != "" {
-				given = append(given, prefix+name)
-			}
-		}
-	}
-	if len(given) != 1 {
-		return err
-	}
-	return s3err.PreconditionFailed.WithField("Condition", given[0]).Wrap(err)
 }

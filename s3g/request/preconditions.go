@@ -84,6 +84,34 @@ func DeleteCondition(h http.Header) (c client.Condition, err error) {
 	return c, nil
 }
 
+// conditionsOfOM returns the headers of an operation with the conditions that om evaluates. The gateway evaluates
+// those of reads and of the source of a copy, and names the one that fails itself.
+func conditionsOfOM(op string) []string {
+	switch op {
+	case "PutObject", "CopyObject", "CompleteMultipartUpload":
+		return []string{"If-Match", "If-None-Match"}
+	case "DeleteObject":
+		return []string{"If-Match", "x-amz-if-match-size", "x-amz-if-match-last-modified-time"}
+	case "RenameObject":
+		return []string{
+			"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since",
+			"X-Amz-Rename-Source-If-Match", "X-Amz-Rename-Source-If-None-Match",
+			"X-Amz-Rename-Source-If-Modified-Since", "X-Amz-Rename-Source-If-Unmodified-Since",
+		}
+	}
+	return nil
+}
+
+// onlyCondition returns the name of the condition that om has refused, or "" if r has none or several. AWS names it
+// in a 412, and clients such as s3fs and Mountpoint for S3 choose their error by it.
+func onlyCondition(r *Request) string {
+	given := slices.DeleteFunc(conditionsOfOM(r.Op), func(name string) bool { return r.Header.Get(name) == "" })
+	if len(given) != 1 {
+		return ""
+	}
+	return given[0]
+}
+
 // ConditionTime parses a date in one of the forms of HTTP or XML.
 func ConditionTime(v string) (time.Time, bool) {
 	t, err := http.ParseTime(v)

@@ -113,6 +113,10 @@ func locateError(r *Request, e *s3err.Error) *s3err.Error {
 		return e.WithField("Key", r.Key)
 	case s3err.NoSuchUpload:
 		return e.WithField("UploadId", r.Query.Get("uploadId"))
+	case s3err.PreconditionFailed:
+		if name := onlyCondition(r); name != "" {
+			return e.WithField("Condition", name)
+		}
 	}
 	return e
 }
