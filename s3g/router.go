@@ -1,6 +1,7 @@
 package s3g
 
 import (
+	"net/http"
 	"strings"
 
 	"github.com/gorilla/mux"
@@ -19,14 +20,30 @@ type router struct {
 // newRouter returns a router with a route for each row.
 func newRouter(rows []row) *router {
 	t := &router{targets: map[request.Target]*mux.Router{}, rows: map[*mux.Route]*row{}}
-	for i, row := range rows {
-		target := request.Target{Level: row.level, Sub: row.sub, Copy: row.copy}
-		if t.targets[target] == nil {
-			t.targets[target] = mux.NewRouter()
+	for i := range rows { // the first route that matches wins, so those with a second parameter come first
+		if rows[i].with != "" {
+			t.add(&rows[i]).MatcherFunc(func(r *http.Request, _ *mux.RouteMatch) bool {
+				return r.URL.Query().Has(rows[i].with)
+			})
 		}
-		t.rows[t.targets[target].Methods(strings.Fields(row.method)...)] = &rows[i]
+	}
+	for i := range rows {
+		if rows[i].with == "" {
+			t.add(&rows[i])
+		}
 	}
 	return t
+}
+
+// add returns a new route for the target and the methods of a row.
+func (t *router) add(row *row) *mux.Route {
+	target := request.Target{Level: row.level, Sub: row.sub, Copy: row.copy}
+	if t.targets[target] == nil {
+		t.targets[target] = mux.NewRouter()
+	}
+	route := t.targets[target].Methods(strings.Fields(row.method)...)
+	t.rows[route] = row
+	return route
 }
 
 // find returns the row that r matches, or the error for a request that matches none.

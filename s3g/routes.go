@@ -25,6 +25,8 @@ type row struct {
 	// parameter that is a sub in this table only matches rows with that sub. Therefore an
 	// operation that is not implemented is never taken for another one.
 	sub string
+	// with is a second query parameter that requests for the operation have, if another row has the same sub and method.
+	with string
 	// copy reports whether the row is for requests with the header x-amz-copy-source, or for those
 	// without. It is false for all methods other than PUT.
 	copy   bool
@@ -134,6 +136,9 @@ func (g *gateway) objectPropertyRows() []row {
 		{method: "PUT", sub: "acl", op: "PutObjectAcl", params: versionParam, routine: always, handle: o.PutObjectACL},
 		{method: "GET", sub: "attributes", op: "GetObjectAttributes", params: versionParam, routine: always,
 			handle: o.GetObjectAttributes},
+		{method: "GET", sub: "annotation", op: "ListObjectAnnotations", routine: always,
+			params: []string{"versionId", "annotation-prefix", "max-annotation-results", "continuation-token"},
+			handle: o.ListObjectAnnotations},
 		{method: "GET", sub: "retention", op: "GetObjectRetention", params: versionParam, routine: always,
 			handle: o.GetObjectRetention},
 		{method: "PUT", sub: "retention", op: "PutObjectRetention", params: versionParam, routine: always,
@@ -148,7 +153,7 @@ func (g *gateway) objectPropertyRows() []row {
 
 		// Operations that are not implemented.
 		{method: "PUT", sub: "encryption", op: "UpdateObjectEncryption", params: versionParam},
-		{method: "GET", sub: "annotation", op: "GetObjectAnnotation"}, // and ListObjectAnnotations
+		{method: "GET", sub: "annotation", with: "annotationName", op: "GetObjectAnnotation"},
 		{method: "PUT", sub: "annotation", op: "PutObjectAnnotation"},
 		{method: "DELETE", sub: "annotation", op: "DeleteObjectAnnotation"},
 		{method: "GET", sub: "torrent", op: "GetObjectTorrent"},

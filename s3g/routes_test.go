@@ -38,7 +38,7 @@ func gatewayWithoutStore() *gateway {
 func TestRoutesAreDistinct(t *testing.T) {
 	seen := map[string]string{}
 	for _, r := range table() {
-		id := fmt.Sprint(r.level, r.method, " ", r.sub, " ", r.copy)
+		id := fmt.Sprint(r.level, r.method, " ", r.sub, " ", r.with, " ", r.copy)
 		if other, twice := seen[id]; twice {
 			t.Errorf("%s and %s are both %s", r.op, other, id)
 		}
@@ -81,6 +81,9 @@ func TestRoutesLead(t *testing.T) {
 				query = "?" + row.sub + query
 			} else if query != "" {
 				continue
+			}
+			if row.with != "" {
+				query += "&" + row.with
 			}
 			r := httptest.NewRequest(row.method, path+query, nil)
 			if row.level == request.Site {
@@ -195,7 +198,7 @@ func TestRoutesThatAreRoutine(t *testing.T) {
 // Route is a row of the route table for external tests.
 type Route struct {
 	Level                 string // service, bucket, object
-	Method, Sub, Op       string
+	Method, Sub, With, Op string
 	Copy                  bool
 	Implemented, Versions bool // Versions: takes a versionId
 }
@@ -206,7 +209,7 @@ func Routes() []Route {
 	for _, r := range table() {
 		out = append(out, Route{
 			Level:  [...]string{"service", "bucket", "object", "control", "query", "minioAdmin", "scrape", "site"}[r.level],
-			Method: r.method, Sub: r.sub, Op: r.op, Copy: r.copy,
+			Method: r.method, Sub: r.sub, With: r.with, Op: r.op, Copy: r.copy,
 			Implemented: r.handle != nil, Versions: slices.Contains(r.params, "versionId"),
 		})
 	}

@@ -219,6 +219,9 @@ func sdkRequest(op, method, uri, bindings string) *http.Request {
 	if strings.Contains(bindings, `SetQuery("uploadId")`) {
 		uri += map[bool]string{true: "&", false: "?"}[strings.Contains(uri, "?")] + "uploadId=1"
 	}
+	if strings.Contains(bindings, `SetQuery("annotationName")`) {
+		uri += "&annotationName=label"
+	}
 	r := httptest.NewRequest(method, uri, nil)
 	if strings.Contains(bindings, `"X-Amz-Copy-Source"`) {
 		r.Header.Set("X-Amz-Copy-Source", "b/k")

@@ -165,6 +165,9 @@ func (w *world) request(t *testing.T, row s3g.Route, bucket, version string) (pa
 	default:
 		query = append(query, row.Sub)
 	}
+	if row.With != "" {
+		query = append(query, row.With)
+	}
 	if version != "" {
 		query = append(query, "versionId="+version)
 	}

@@ -34,7 +34,7 @@ func TestUnimplementedFeaturesAreRefused(t *testing.T) {
 			body: enabledRule(all + expire("<Days>30</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>"))},
 		{do: "POST /bucket", header: multipart, body: fmt.Sprintf(form, "x-amz-object-lock-event-hold"), status: 501, has: refused},
 		{do: "POST /bucket", header: multipart, body: fmt.Sprintf(form, "x-minio-fanout-list"), status: 501, has: refused},
-		{do: "GET /bucket/k?annotation", status: 501, has: refused},
+		{do: "GET /bucket/k?annotation&annotationName=label", status: 501, has: refused},
 		{do: "DELETE /bucket/k", header: []string{"X-Minio-Force-Delete", "true"}, status: 501, has: refused},
 		{do: "DELETE /bucket", header: []string{"X-Minio-Force-Delete", "true"}, status: 409},
 	}

@@ -8,7 +8,22 @@ import (
 const copySource = "X-Amz-Copy-Source"
 
 // copyChapter adds the cases for CopyObject.
+// copyAnnotations adds the requests with which "aws s3 cp --copy-props all" begins the copy of a large object.
+func copyAnnotations(b *book) {
+	b.op("Copy/ListObjectAnnotations")
+	b.add("none", func(c *Client) {
+		a := c.ok("GET", c.object("x")+"?annotation", "")
+		c.has(a, "<AnnotationCount>0</AnnotationCount>")
+		c.hasNot(a, "AnnotationName")
+	})
+	b.add("no object", func(c *Client) { c.fails(404, "NoSuchKey", "GET", "/"+c.bucket()+"/k?annotation", "") })
+	b.secure("of another user", func(c *Client) {
+		c.other().fails(403, "AccessDenied", "GET", c.object("x")+"?annotation", "")
+	})
+}
+
 func copyChapter(b *book) {
+	copyAnnotations(b)
 	b.op("Copy/CopyObject")
 	b.add("in the bucket", func(c *Client) {
 		path := c.object("hello")

@@ -257,6 +257,8 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 		}
 	case "GetObjectAttributes":
 		q.Alias = q.Action
+	case "ListObjectAnnotations": // MinIO lacks it
+		q.Alias = "s3:GetObject"
 	case "PostObject":
 		q.NotOnMinIO = q.Caller == ""
 	}

@@ -30,3 +30,13 @@ type ObjectPart struct {
 	PartNumber int   `xml:"PartNumber"`
 	Size       int64 `xml:"Size"`
 }
+
+// ListObjectAnnotationsOutput is the response to ListObjectAnnotations, for an object that has none.
+type ListObjectAnnotationsOutput struct {
+	XMLName          xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListObjectAnnotationsOutput"`
+	Annotations      struct{} `xml:"Annotations"`
+	Bucket           string   `xml:"Bucket"`
+	Key              string   `xml:"Key"`
+	AnnotationPrefix string   `xml:"AnnotationPrefix,omitempty"`
+	AnnotationCount  int      `xml:"AnnotationCount"`
+}

@@ -12,7 +12,8 @@ var objectActions = []string{
 	"s3:GetObjectAttributes", "s3:GetObjectLegalHold", "s3:GetObjectRetention", "s3:GetObjectTagging",
 	"s3:GetObjectTorrent", "s3:GetObjectVersion", "s3:GetObjectVersionAcl", "s3:GetObjectVersionAttributes",
 	"s3:GetObjectVersionForReplication", "s3:GetObjectVersionTagging", "s3:GetObjectVersionTorrent",
-	"s3:InitiateReplication", "s3:ListMultipartUploadParts", "s3:ObjectOwnerOverrideToBucketOwner", "s3:PutObject",
+	"s3:InitiateReplication", "s3:ListMultipartUploadParts", "s3:ListObjectAnnotations",
+	"s3:ObjectOwnerOverrideToBucketOwner", "s3:PutObject",
 	"s3:PutObjectAcl", "s3:PutObjectLegalHold", "s3:PutObjectRetention", "s3:PutObjectTagging",
 	"s3:PutObjectVersionAcl", "s3:PutObjectVersionTagging", "s3:ReplicateDelete", "s3:ReplicateObject",
 	"s3:ReplicateTags", "s3:RestoreObject", "s3:UpdateObjectEncryption",
@@ -103,6 +104,8 @@ var needs = map[string]need{
 	"s3:GetObjectTagging": needObjectOwner, "s3:GetObjectVersionTagging": needObjectOwner,
 	"s3:PutObjectTagging": needObjectOwner, "s3:PutObjectVersionTagging": needObjectOwner,
 	"s3:DeleteObjectTagging": needObjectOwner, "s3:DeleteObjectVersionTagging": needObjectOwner,
+
+	"s3:ListObjectAnnotations": needObjectOwner,
 }
 
 // permission returns the ACL permission for a need, "" if no ACL can grant it.
