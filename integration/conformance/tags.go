@@ -129,6 +129,11 @@ func bucketTags(b *book) {
 		c.fails(404, "NoSuchBucket", "PUT", gone+"?tagging", tagsDoc("a", "1"))
 		c.fails(404, "NoSuchBucket", "GET", gone+"?tagging", "")
 	})
+	const oneTag = "<Tagging><TagSet><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>"
+	b.add("status", func(c *Client) { c.status(204, "PUT", "/"+c.bucket()+"?tagging", oneTag) })
+	b.add("status for minio-js", func(c *Client) {
+		c.status(200, "PUT", "/"+c.bucket()+"?tagging", oneTag, "User-Agent", "MinIO (linux; x64) minio-js/8.0.7")
+	}).differs("AWS returns 204 for PutBucketTagging, which minio-js takes for an error; that client gets MinIO's 200")
 	b.add("document that is none", func(c *Client) { c.fails(400, "MalformedXML", "PUT", "/"+c.bucket()+"?tagging", "<Tags/>") })
 	b.secure("another's", func(c *Client) {
 		at := "/" + c.bucket() + "?tagging"

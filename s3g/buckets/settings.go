@@ -3,6 +3,7 @@ package buckets
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -10,18 +11,28 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// changeBucket changes the addressed bucket and sends an empty response. As on AWS, the status is 204 for
-// DELETE, policies and tags, and 200 for all other changes.
+// changeBucket changes the addressed bucket and sends an empty response.
 func (s *Service) changeBucket(w http.ResponseWriter, r *request.Request, on *request.Resource,
 	change client.BucketChange) error {
 	if _, err := s.store.SetBucket(r.Context(), r.BucketRef(), change, r.ExpectedOwner(on)); err != nil {
 		return err
 	}
-	if r.Method == http.MethodDelete || r.Target.Sub == "policy" || r.Target.Sub == "tagging" ||
-		r.Target.Level == request.Control {
+	if expectsNoContent(r) {
 		return request.WriteNoContent(w)
 	}
 	return request.WriteEmpty(w)
+}
+
+// expectsNoContent reports whether a change of a bucket is answered with 204. As on AWS, that holds for DELETE,
+// policies and tags. All other changes get 200.
+func expectsNoContent(r *request.Request) bool {
+	switch {
+	case r.Method == http.MethodDelete, r.Target.Level == request.Control:
+		return true
+	case r.Target.Sub == "tagging": // minio-js accepts only MinIO's 200, and other clients only 204
+		return !strings.Contains(r.UserAgent(), "minio-js/")
+	}
+	return r.Target.Sub == "policy"
 }
 
 // GetDocument returns the handler that sends the bucket's document of that kind, or the error none.
