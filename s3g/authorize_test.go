@@ -173,7 +173,7 @@ func TestCopiesAndUploadsAreAuthorised(t *testing.T) {
 	mine := between(w.ok("alice", "POST /bobs/a?uploads", ""), "<UploadId>", "</UploadId>")
 	w.ok("alice", "GET /bobs/a?uploadId="+mine, "")
 	w.ok("alice", "DELETE /bobs/a?uploadId="+mine, "")
-	w.fails("bob", "DELETE /bobs/a?uploadId="+mine, "", 404, "NoSuchUpload")
+	w.fails("bob", "GET /bobs/a?uploadId="+mine, "", 404, "NoSuchUpload")
 	w.denied("bob", "GET /bobs/alices", "")
 	w.denied("bob", "GET /bobs/alices?acl", "")
 	w.ok("alice", "PUT /bobs/alices", "", "x-amz-copy-source", "/bucket/closed", "x-amz-acl", "bucket-owner-full-control")

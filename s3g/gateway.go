@@ -86,7 +86,7 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	}
 	g.buckets = buckets.New(cfg.Defaults, store, who, g.encryption, log)
 	g.objects = &objects.Service{Store: store, Access: who, Encryption: g.encryption, Buckets: g.buckets,
-		Classes: cfg.Classes}
+		Aborted: objects.NewAbortedUploads(), Classes: cfg.Classes}
 	g.consoleAPI = &api.Service{Store: store, Access: who, Encryption: g.encryption}
 	g.history = &history.Service{Store: base, Access: who, DefaultOwnership: cfg.ObjectOwnership}
 	g.optional = newOptional(g)

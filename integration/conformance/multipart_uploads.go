@@ -249,10 +249,20 @@ func multipartAbort(b *book) {
 		c.fails(404, "NoSuchUpload", "GET", u.query(""), "")
 	})
 	b.add("unknown", func(c *Client) { c.fails(404, "NoSuchUpload", "DELETE", "/"+c.bucket()+"/k?uploadId=unknown", "") })
-	b.add("twice", func(c *Client) {
+	b.add("twice", func(c *Client) { // as Hadoop's contract test of uploads does
 		u := c.start("/" + c.bucket() + "/k")
 		c.status(204, "DELETE", u.query(""), "")
+		c.status(204, "DELETE", u.query(""), "")
+	})
+	b.add("completed", func(c *Client) {
+		u := c.start("/" + c.bucket() + "/k")
+		c.ok("POST", u.query(""), completeDoc(1, u.part(1, "x")))
 		c.fails(404, "NoSuchUpload", "DELETE", u.query(""), "")
+	})
+	b.add("with another key", func(c *Client) {
+		u := c.start("/" + c.bucket() + "/k")
+		c.fails(404, "NoSuchUpload", "DELETE", u.path+"-other?uploadId="+u.id, "")
+		c.ok("GET", u.query(""), "")
 	})
 	b.add("leaves the object", func(c *Client) {
 		path := c.object("kept")

@@ -192,7 +192,9 @@ func uploadAbort(t *testing.T, c *Client) {
 	same(t, "status", c.ok("DELETE", u.query(""), "").Status, http.StatusNoContent)
 	for _, id := range []string{u.id, "random", "", "%00"} {
 		at := u.path + "?uploadId=" + id
-		c.fails(404, "NoSuchUpload", "DELETE", at, "")
+		if id != u.id { // an abort can be repeated
+			c.fails(404, "NoSuchUpload", "DELETE", at, "")
+		}
 		c.fails(404, "NoSuchUpload", "GET", at, "")
 		c.fails(404, "NoSuchUpload", "POST", at, completeDoc(1, "x"))
 		c.fails(404, "NoSuchUpload", "PUT", at+"&partNumber=1", "x")

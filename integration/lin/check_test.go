@@ -80,6 +80,7 @@ func TestCheckerTellsRightFromWrong(t *testing.T) {
 		{"complete again refused", false, []Op{complete(0, 0, "m", Done, 1, 2), complete(0, 0, "m", Absent, 3, 4)}},
 		{"complete and abort both win", false, []Op{complete(0, 0, "m", Done, 1, 5), abort(0, Done, 2, 6)}},
 		{"abort wins", true, []Op{complete(0, 0, "m", Absent, 1, 5), abort(0, Done, 2, 6), none(7, 8)}},
+		{"abort again", true, []Op{abort(0, Done, 1, 2), abort(0, Done, 3, 4), abort(0, Absent, 5, 6)}},
 		{"abort wins, object is there", false, []Op{complete(0, 0, "m", Absent, 1, 5), abort(0, Done, 2, 6), get("m", 7, 8)}},
 		{"no request wins", false, []Op{complete(0, 0, "m", Absent, 1, 5), abort(0, Absent, 2, 6)}},
 		{"two part lists win", false, []Op{complete(0, 0, "m", Done, 1, 5), complete(0, 1, "n", Done, 2, 6)}},

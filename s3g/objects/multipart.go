@@ -179,11 +179,3 @@ func completedPart(p *s3xml.CompletedPart) (client.Part, error) {
 	}
 	return part, nil
 }
-
-// AbortMultipartUpload handles DELETE ?uploadId.
-func (s *Service) AbortMultipartUpload(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	if err := s.Store.AbortUpload(r.Context(), r.UploadRef(on)); err != nil {
-		return err
-	}
-	return request.WriteNoContent(w)
-}

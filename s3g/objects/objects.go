@@ -15,4 +15,5 @@ type Service struct {
 	Encryption *encryption.Service
 	Buckets    *buckets.Service
 	Classes    Classes
+	Aborted    AbortedUploads
 }
