@@ -114,6 +114,10 @@ type writer struct {
 	size   uint64            // bytes in them
 	cur    *openBlock        // nil: the next byte begins a new block
 
+	// discarding is true if cur is only committed so that it can be deleted. A replica that refuses is not to blame:
+	// the last write of a canceled upload may have arrived, and have committed the block with more bytes.
+	discarding bool
+
 	// The bytes that are not stored yet. They wait only until they fill a stripe.
 	waiting [][]byte
 	chunks  []*chunk // chunks[i] holds waiting[i]
@@ -233,8 +237,10 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	for _, node := range acked {
 		w.c.health.nodeWorks(node.GetId())
 	}
-	for _, f := range lost {
-		w.c.blame(w.ctx, b.id, f)
+	if !w.discarding {
+		for _, f := range lost {
+			w.c.blame(w.ctx, b.id, f)
+		}
 	}
 	if b.off == 0 && refused(lost) {
 		return len(lost), errLeaseClosed
@@ -287,7 +293,7 @@ func (w *writer) discard() {
 	}
 	w.cur = nil
 	c.wg.Go(func() {
-		closer := &writer{c: c, ctx: c.ctx, cur: b}
+		closer := &writer{c: c, ctx: c.ctx, cur: b, discarding: true}
 		_, _ = closer.write(b, 0, true) // if the commit fails, the space is freed when the container closes
 		closer.abandon()
 	})
