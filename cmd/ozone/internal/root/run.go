@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/server"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 )
 
@@ -37,7 +38,7 @@ func run(ctx context.Context, env cli.Environment, args []string) int {
 
 // execute runs one command line with the commands of a session and returns the exit code.
 func execute(ctx context.Context, s *cli.Session, root *cobra.Command, args []string) int {
-	root.SetArgs(longFlags(args))
+	root.SetArgs(server.WithLeadingSwitches(root, longFlags(args)))
 	root.SetIn(s.In)
 	root.SetOut(s.Out)
 	root.SetErr(s.Err)

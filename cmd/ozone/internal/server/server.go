@@ -32,14 +32,18 @@ type options struct {
 	standalone.Options
 	address, consoleAddress string
 	certsDir                string
+	configDir               string
 	quiet, json             bool
+	flagWarnings            []string
 }
+
+const commandName = "server"
 
 // NewCommand returns "ozone server".
 func NewCommand(s *cli.Session) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
-		Use:   "server [DIR]...",
+		Use:   commandName + " [DIR]...",
 		Short: "Run a whole store with the arguments and variables of MinIO",
 		Long: `Run a whole store in this process until Ctrl-C, in secure mode, with one administrator. The
 command has the arguments, the environment variables and the ports of MinIO's server:
@@ -73,6 +77,7 @@ created if necessary. If it is the only one, empty folders in it become buckets.
 				return cli.Usagef("ozone server does not use --om; %s says where its metadata server listens",
 					cli.OMAddressKey)
 			}
+			o.flagWarnings = flagWarnings(cmd.Flags())
 			return run(cmd.Context(), s, o, args)
 		},
 	}
@@ -86,6 +91,7 @@ created if necessary. If it is the only one, empty folders in it become buckets.
 		"`folder` on an SSD for the metadata database, with several disks")
 	f.BoolVar(&o.quiet, "quiet", false, "print only warnings and errors")
 	f.BoolVar(&o.json, "json", false, "print log lines as JSON")
+	o.addHiddenFlags(f)
 	return cmd
 }
 
@@ -131,6 +137,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
+	env.overridden = append(env.overridden, o.flagWarnings...)
 	if err := o.configure(c, env, s.Home); err != nil {
 		return nil, err
 	}

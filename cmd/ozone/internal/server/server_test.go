@@ -178,7 +178,8 @@ func TestServe(t *testing.T) {
 		s := &cli.Session{Environment: cli.Environment{Err: output, Vars: []string{
 			"MINIO_ROOT_USER=admin", "MINIO_ROOT_PASSWORD=12345678", "MINIO_DEFAULT_BUCKETS=private;shared:download", "MINIO_SCANNER_SPEED=slow",
 		}}}
-		c, err := start(t.Context(), s, testConfig(t), options{address: "127.0.0.1:0", consoleAddress: "127.0.0.1:0"}, []string{dir})
+		o := options{address: "127.0.0.1:0", consoleAddress: "127.0.0.1:0", flagWarnings: []string{"--compat has no effect"}}
+		c, err := start(t.Context(), s, testConfig(t), o, []string{dir})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -190,7 +191,8 @@ func TestServe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, part := range []string{"API: " + c.Endpoint(), "WebUI: http://", "Administrator: admin (MINIO_ROOT_USER)", "ignored: MINIO_SCANNER_SPEED"} {
+		for _, part := range []string{"API: " + c.Endpoint(), "WebUI: http://", "Administrator: admin (MINIO_ROOT_USER)", "ignored: MINIO_SCANNER_SPEED",
+			"WARNING: --compat has no effect"} {
 			if !strings.Contains(string(printed), part) {
 				t.Errorf("%q is missing in the output:\n%s", part, printed)
 			}

@@ -53,6 +53,9 @@ func (o options) configure(c *conf.Config, env *environment, home string) error 
 // configureTLS sets the keys for the files in the folder of certificates.
 func (o options) configureTLS(c *conf.Config, home string) error {
 	dir := certsDir(o.certsDir, home)
+	if o.certsDir == "" && o.configDir != "" { // without these certificates, the server would fall back to HTTP
+		dir = filepath.Join(o.configDir, "certs")
+	}
 	certs, err := certificates(dir)
 	if err != nil || dir == "" {
 		return err
