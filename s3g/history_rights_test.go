@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +58,7 @@ func TestThePastHasActionsOfItsOwn(t *testing.T) {
 		`"},"Action":"*","Resource":["arn:aws:s3:::bucket","arn:aws:s3:::bucket/*"]}}`)
 	admin := w.attach(w.clerk("iam:GetUser"), "consoleAdmin")
 	for _, op := range []string{"GET /bucket/.snapshot/s/k", "GET /bucket?prefix=.snapshot/s/", "GET /bucket?ozone-history",
-		"GET /bucket?prefix=.snapshot/&delimiter=/", "POST /bucket?ozone-undo=s&dry-run"} {
+		"GET /bucket?prefix=.snapshot/&delimiter=/", "GET /bucket?prefix=.snapshot/", "POST /bucket?ozone-undo=s&dry-run"} {
 		w.denied(app, op, "")
 		w.ok(admin, op, "")
 	}
@@ -81,6 +83,7 @@ func TestNewUserWithAnOldName(t *testing.T) {
 
 	kim := w.member("bucket", rights)
 	w.denied(kim, "GET /bucket/.snapshot/before/diary", "")
+	w.denied(kim, "GET /bucket?prefix=.snapshot/", "")
 	w.denied(kim, "POST /bucket?ozone-undo=before", "")
 	w.ok(kim, "PUT /bucket/diary", "her own")
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) // users are dated to the second
@@ -167,6 +170,53 @@ func TestMountsCanEnterThePast(t *testing.T) {
 	}
 	w.snapshot("monday")
 	w.fails("root", "GET /bucket?prefix=.snapshot/&marker=.snapshot/monday/", "", 400, "InvalidRequest")
+}
+
+// For the pattern .snapshot/*/pq/*.parquet, DuckDB lists all keys below .snapshot/, and matches them itself.
+func TestListingOfAllSnapshots(t *testing.T) {
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "")
+	w.snapshot("empty")
+	w.ok("root", "PUT /bucket/pq/1", "x")
+	w.snapshot("mon")
+	w.ok("root", "PUT /bucket/pq/2", "x")
+	w.snapshot("mon-2") // in keys, it comes before "mon"
+	w.ok("root", "DELETE /bucket/pq/1", "")
+	w.snapshot("tue")
+	all := []string{".snapshot/mon-2/pq/1", ".snapshot/mon-2/pq/2", ".snapshot/mon/pq/1", ".snapshot/tue/pq/2"}
+
+	for prefix, want := range map[string][]string{".snapshot/": all, ".snapshot/mo": all[:3], ".snapshot/x": nil} {
+		for limit := 1; limit <= len(all)+1; limit++ {
+			var got []string
+			first := fmt.Sprintf("GET /bucket?list-type=2&prefix=%s&max-keys=%d", prefix, limit)
+			for op := first; op != ""; {
+				page := w.ok("root", op, "")
+				got = append(got, found(`<Key>([^<]*)`, page)...)
+				op = ""
+				for _, token := range found(`<NextContinuationToken>([^<]*)`, page) {
+					op = first + "&continuation-token=" + token
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%s: got %q, want %q", first, got, want)
+			}
+		}
+	}
+}
+
+// The listing of all snapshots shows the metadata of an object only to callers who may read its real key.
+func TestMetadataInTheListingOfAllSnapshots(t *testing.T) {
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "")
+	w.ok("root", "PUT /bucket/open", "x", "X-Amz-Meta-Note", "harmless")
+	w.ok("root", "PUT /bucket/private/k", "x", "X-Amz-Meta-Note", "confidential")
+	w.snapshot("s")
+	reader := w.userWith("reader", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"},
+		{"Effect":"Deny","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/private/*"}]}`)
+	page := w.ok(reader, "GET /bucket?list-type=2&prefix=.snapshot/&metadata=true", "")
+	if got, want := found(`Note>(\w+)<`, page), []string{"harmless"}; !slices.Equal(got, want) {
+		t.Errorf("got the notes %q, want %q", got, want)
+	}
 }
 
 // A client chooses the names of its sessions, so it could split an attack into many small changes of many users.
@@ -260,4 +310,12 @@ func TestRestoreIsOfferedOnlyToThoseWhoMayRestore(t *testing.T) {
 	w.ok("root", "DELETE /bucket", "")
 	who := w.clerk("s3:*", "ozone:*")
 	w.ok(who, undelete(who, true), "")
+}
+
+// found returns the first group of each match.
+func found(pattern, text string) (groups []string) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		groups = append(groups, m[1])
+	}
+	return groups
 }

@@ -18,6 +18,11 @@ import (
 // could also read from the object.
 func (s *Service) listedMetadata(r *request.Request, on *request.Resource, b client.Bucket,
 	o *client.Object) (m s3xml.ListedMetadata, err error) {
+	if folder := r.Folder.Narrow(o.Key); folder.Prefix != r.Folder.Prefix { // policies must see the real key
+		inFolder := *r
+		inFolder.Folder = folder
+		r = &inFolder
+	}
 	readable, err := s.Access.MayRead(r, on, "s3:GetObject", b, o)
 	if err != nil {
 		return m, err

@@ -72,6 +72,14 @@ func stored(ctx context.Context, s Store, bucket client.BucketRef, prefix string
 	return len(page.Versions) > 0, err
 }
 
+// Narrow returns the folder of a key that a listing of f has returned. That is f, unless f is the listing of Root.
+func (f Folder) Narrow(key string) Folder {
+	if inner := parse(key); f.Prefix != "" && inner.Prefix != "" {
+		return inner
+	}
+	return f
+}
+
 // Key returns what ref, a key in f, stands for: the real key at the moment of f.
 func (f Folder) Key(ref client.KeyRef) client.KeyRef {
 	if f.Prefix != "" && ref.Key != f.Prefix { // no object has the empty key
@@ -106,45 +114,6 @@ func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
 		page.Next = f.Prefix + page.Next
 	}
 	return page, err
-}
-
-// IsIndex reports whether a listing asks for the folders in Root. goofys tries to read a folder with a listing of its
-// parent that has no delimiter and begins at the folder. That counts too, so that Index can refuse it.
-func IsIndex(ctx context.Context, s Store, bucket client.BucketRef, o client.ListOptions) (bool, error) {
-	rest, below := strings.CutPrefix(o.Prefix, Root)
-	if !below || (o.Delimiter != "/" && parse(o.After).Prefix == "") || strings.Contains(rest, "/") {
-		return false, nil
-	}
-	own, err := stored(ctx, s, bucket, o.Prefix)
-	return !own && err == nil, err
-}
-
-// Index returns a page of the folders in Root: the snapshots, and a time if the prefix is one. Without snapshots it
-// has the present second, because mounts take a folder without entries for a missing one.
-func Index(ctx context.Context, s Store, bucket client.BucketRef, o client.ListOptions) (client.Listing, error) {
-	if o.Delimiter != "/" { // with an empty page, the folders would seem to be empty
-		return client.Listing{}, ozerr.New(ozerr.InvalidRequest,
-			`list %s with the delimiter "/", or one of its folders`, Root)
-	}
-	snapshots, err := s.ListSnapshots(ctx, bucket)
-	if err != nil {
-		return client.Listing{}, err
-	}
-	var names []string
-	for _, snapshot := range snapshots {
-		names = append(names, Root+snapshot.Name+"/")
-	}
-	if _, err := time.Parse(time.RFC3339, strings.TrimPrefix(o.Prefix, Root)); err == nil {
-		names = append(names, o.Prefix+"/")
-	} else if len(names) == 0 && o.Prefix == Root && o.After == "" {
-		names = append(names, Root+time.Now().UTC().Format(time.RFC3339)+"/")
-	}
-	names = slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, o.Prefix) || n <= o.After })
-	slices.Sort(names)
-	if o.Limit > 0 && len(names) > o.Limit {
-		return client.Listing{CommonPrefixes: names[:o.Limit], Truncated: true, Next: names[o.Limit-1]}, nil
-	}
-	return client.Listing{CommonPrefixes: names}, nil
 }
 
 // CheckWrite returns ozerr.InvalidRequest if one of the keys is in the folder of a time or of a snapshot.
