@@ -61,7 +61,7 @@ func TestLifecycleConfiguration(t *testing.T) {
 		{do: "PUT /bucket?lifecycle", body: enabledRule(all + expire("<Days>2</Days>")), status: 200}, // the rule gets a generated id
 		{do: "GET /bucket?lifecycle", status: 200, has: []string{"<Rule><ID>", "</ID><Filter></Filter>"}},
 		{do: "PUT /bucket?lifecycle", body: enabledRule(expire("<Date>2030-01-01</Date>")), status: 200}, // no filter, as on MinIO
-		{do: "GET /bucket?lifecycle", status: 200, has: []string{"<Filter></Filter>", "<Date>2030-01-01"}},
+		{do: "GET /bucket?lifecycle", status: 200, has: []string{"</ID><Status>", "<Date>2030-01-01"}},
 		{do: "DELETE /bucket?lifecycle", status: 204},
 		{do: "GET /bucket?lifecycle", status: 404, has: code("NoSuchLifecycleConfiguration")},
 	})
@@ -227,7 +227,7 @@ func TestNotificationConfiguration(t *testing.T) {
 		{do: "GET /bucket?notification", status: 200, has: configs},
 		{do: "GET /bucket?notification", header: []string{"X-Amz-Expected-Bucket-Owner", "other-user"}, status: 403, has: code("AccessDenied")},
 		{do: "PUT /bucket?notification", body: notificationDoc(queue("", "q", onCreate+keyFilter("Prefix", "a"))), status: 200},
-		{do: "GET /bucket?notification", status: 200, has: []string{"<QueueConfiguration><Id>", "</Id>", "<Name>prefix</Name><Value>a</Value>"}},
+		{do: "GET /bucket?notification", status: 200, has: []string{"<QueueConfiguration><Id>", "</Id>", "<Name>Prefix</Name><Value>a</Value>"}},
 		{do: "PUT /bucket?notification", body: notificationDoc(), status: 200},
 		{do: "GET /bucket?notification", status: 200, has: []string{empty}},
 	})

@@ -5732,8 +5732,11 @@ type LifecycleRule struct {
 	V1Prefix           bool                   `protobuf:"varint,13,opt,name=v1_prefix,json=v1Prefix,proto3" json:"v1_prefix,omitempty"`                        // the prefix is in the rule itself, not in a filter
 	FilterAnd          bool                   `protobuf:"varint,14,opt,name=filter_and,json=filterAnd,proto3" json:"filter_and,omitempty"`                     // the filter is written with And
 	HasFilterPrefix    bool                   `protobuf:"varint,17,opt,name=has_filter_prefix,json=hasFilterPrefix,proto3" json:"has_filter_prefix,omitempty"` // Filter has a Prefix, perhaps an empty one
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Only for GET, which returns the rule as it was sent. Rules of 1.0.0 lack these fields.
+	TagOrder      []string `protobuf:"bytes,18,rep,name=tag_order,json=tagOrder,proto3" json:"tag_order,omitempty"`  // the keys of tags
+	NoFilter      bool     `protobuf:"varint,19,opt,name=no_filter,json=noFilter,proto3" json:"no_filter,omitempty"` // the rule has neither Prefix nor Filter
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LifecycleRule) Reset() {
@@ -5871,6 +5874,20 @@ func (x *LifecycleRule) GetHasFilterPrefix() bool {
 	return false
 }
 
+func (x *LifecycleRule) GetTagOrder() []string {
+	if x != nil {
+		return x.TagOrder
+	}
+	return nil
+}
+
+func (x *LifecycleRule) GetNoFilter() bool {
+	if x != nil {
+		return x.NoFilter
+	}
+	return false
+}
+
 // Notification is the content of the notification document.
 type Notification struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5917,13 +5934,15 @@ func (x *Notification) GetTargets() []*NotificationTarget {
 }
 
 type NotificationTarget struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Arn           string                 `protobuf:"bytes,2,opt,name=arn,proto3" json:"arn,omitempty"`       // names a configured target
-	Events        []string               `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"` // s3:ObjectCreated:* and so on
-	Prefix        string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Suffix        string                 `protobuf:"bytes,5,opt,name=suffix,proto3" json:"suffix,omitempty"`
-	Kind          string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"` // Queue, Topic, CloudFunction: the element it was configured with
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Arn    string                 `protobuf:"bytes,2,opt,name=arn,proto3" json:"arn,omitempty"`       // names a configured target
+	Events []string               `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"` // s3:ObjectCreated:* and so on
+	Prefix string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Suffix string                 `protobuf:"bytes,5,opt,name=suffix,proto3" json:"suffix,omitempty"`
+	Kind   string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"` // Queue, Topic, CloudFunction: the element it was configured with
+	// Only for GET: the names of the filter's rules, in the order and spelling that were sent. 1.0.0 stored none.
+	FilterNames   []string `protobuf:"bytes,7,rep,name=filter_names,json=filterNames,proto3" json:"filter_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5998,6 +6017,13 @@ func (x *NotificationTarget) GetKind() string {
 		return x.Kind
 	}
 	return ""
+}
+
+func (x *NotificationTarget) GetFilterNames() []string {
+	if x != nil {
+		return x.FilterNames
+	}
+	return nil
 }
 
 type BucketList struct {
@@ -23166,7 +23192,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_id\x18\xdc\x01 \x01(\x04R\tdeletedId\"i\n" +
 	"\tLifecycle\x12-\n" +
 	"\x05rules\x18\x01 \x03(\v2\x17.ozone.om.LifecycleRuleR\x05rules\x12-\n" +
-	"\x12transition_minimum\x18\x02 \x01(\tR\x11transitionMinimum\"\xad\x05\n" +
+	"\x12transition_minimum\x18\x02 \x01(\tR\x11transitionMinimum\"\xe7\x05\n" +
 	"\rLifecycleRule\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x16\n" +
@@ -23186,7 +23212,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tv1_prefix\x18\r \x01(\bR\bv1Prefix\x12\x1d\n" +
 	"\n" +
 	"filter_and\x18\x0e \x01(\bR\tfilterAnd\x12*\n" +
-	"\x11has_filter_prefix\x18\x11 \x01(\bR\x0fhasFilterPrefix\x1a7\n" +
+	"\x11has_filter_prefix\x18\x11 \x01(\bR\x0fhasFilterPrefix\x12\x1b\n" +
+	"\ttag_order\x18\x12 \x03(\tR\btagOrder\x12\x1b\n" +
+	"\tno_filter\x18\x13 \x01(\bR\bnoFilter\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0e\n" +
@@ -23194,14 +23222,15 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\r_smaller_thanB\x17\n" +
 	"\x15_expire_delete_marker\"F\n" +
 	"\fNotification\x126\n" +
-	"\atargets\x18\x01 \x03(\v2\x1c.ozone.om.NotificationTargetR\atargets\"\x92\x01\n" +
+	"\atargets\x18\x01 \x03(\v2\x1c.ozone.om.NotificationTargetR\atargets\"\xb5\x01\n" +
 	"\x12NotificationTarget\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03arn\x18\x02 \x01(\tR\x03arn\x12\x16\n" +
 	"\x06events\x18\x03 \x03(\tR\x06events\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06suffix\x18\x05 \x01(\tR\x06suffix\x12\x12\n" +
-	"\x04kind\x18\x06 \x01(\tR\x04kind\"Z\n" +
+	"\x04kind\x18\x06 \x01(\tR\x04kind\x12!\n" +
+	"\ffilter_names\x18\a \x03(\tR\vfilterNames\"Z\n" +
 	"\n" +
 	"BucketList\x12.\n" +
 	"\abuckets\x18\x01 \x03(\v2\x14.ozone.om.BucketInfoR\abuckets\x12\x1c\n" +

@@ -133,6 +133,7 @@ func readFilter(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 		return s3err.MalformedXML
 	case x.Filter == nil:
 		r.V1Prefix = x.Prefix != nil
+		r.NoFilter = x.Prefix == nil
 	case x.Filter.And == nil:
 		if f = x.Filter.LifecycleConditions; elements(&f) > 1 {
 			return s3err.MalformedXML
@@ -153,6 +154,9 @@ func readFilter(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 		if r.Tags, err = request.TagMap(f.Tags); err != nil {
 			return err
 		}
+	}
+	for _, tag := range f.Tags {
+		r.TagOrder = append(r.TagOrder, tag.Key)
 	}
 	r.LargerThan, r.SmallerThan, err = filterSizes(f.ObjectSizeGreaterThan, f.ObjectSizeLessThan)
 	return err
@@ -309,7 +313,7 @@ func ruleElement(r *expiration.Rule) s3xml.LifecycleRule {
 	}
 	if r.V1Prefix {
 		x.Prefix = &r.Prefix
-	} else {
+	} else if !r.NoFilter {
 		x.Filter = filterElement(r)
 	}
 	switch {
@@ -349,7 +353,11 @@ func filterElement(r *expiration.Rule) *s3xml.LifecycleFilter {
 	if r.HasFilterPrefix {
 		f.Prefix = &r.Prefix
 	}
-	for _, k := range slices.Sorted(maps.Keys(r.Tags)) {
+	keys := r.TagOrder
+	if len(keys) == 0 { // stored by 1.0.0
+		keys = slices.Sorted(maps.Keys(r.Tags))
+	}
+	for _, k := range keys {
 		f.Tags = append(f.Tags, s3xml.Tag{Key: k, Value: new(r.Tags[k])})
 	}
 	if r.FilterAnd {

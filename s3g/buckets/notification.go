@@ -135,6 +135,7 @@ func readKeyFilter(r *notification.Rule, filter []s3xml.FilterRule) error {
 			r.Suffix = rule.Value
 		}
 		seen = append(seen, name)
+		r.FilterNames = append(r.FilterNames, rule.Name)
 	}
 	return nil
 }
@@ -159,12 +160,15 @@ func notificationDocument(c *notification.Config) *s3xml.NotificationConfigurati
 	return doc
 }
 
+// keyFilter returns the filter of a rule as it was sent.
 func keyFilter(r *notification.Rule) (f s3xml.NotificationFilter) {
-	if r.Prefix != "" {
-		f.Rules = append(f.Rules, s3xml.FilterRule{Name: "prefix", Value: r.Prefix})
+	values := map[string]string{"prefix": r.Prefix, "suffix": r.Suffix}
+	names := r.FilterNames
+	if len(names) == 0 { // stored by 1.0.0, or without a filter
+		names = slices.DeleteFunc([]string{"prefix", "suffix"}, func(name string) bool { return values[name] == "" })
 	}
-	if r.Suffix != "" {
-		f.Rules = append(f.Rules, s3xml.FilterRule{Name: "suffix", Value: r.Suffix})
+	for _, name := range names {
+		f.Rules = append(f.Rules, s3xml.FilterRule{Name: name, Value: values[strings.ToLower(name)]})
 	}
 	return f
 }
