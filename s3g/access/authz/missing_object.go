@@ -19,11 +19,11 @@ func (q *Question) decideMissing() Decision {
 	listing := q.listingOfKey().Decide()
 	switch {
 	case listing.Allowed:
-		return allow("the object does not exist and the caller may list its key")
+		return allow("the object does not exist and the caller may list the bucket")
 	case q.allowedOnMinIO():
 		return allow("the object does not exist and a policy in MinIO's language allows the action")
 	}
-	return deny("the object does not exist, which only callers who may list its key can learn: %s", listing.Reason)
+	return deny("the object does not exist, which only callers who may list the bucket can learn: %s", listing.Reason)
 }
 
 // listingOfKey returns the question that the caller would ask with a listing whose only parameter is the key of q as
