@@ -25,7 +25,7 @@ type row struct {
 	// parameter that is a sub in this table only matches rows with that sub. Therefore an
 	// operation that is not implemented is never taken for another one.
 	sub string
-	// with is a second query parameter that requests for the operation have, if another row has the same sub and method.
+	// with is a second query parameter that selects the operation, if another row has the same sub and method.
 	with string
 	// copy reports whether the row is for requests with the header x-amz-copy-source, or for those
 	// without. It is false for all methods other than PUT.

@@ -69,7 +69,8 @@ func flagWarnings(flags *pflag.FlagSet) (warnings []string) {
 		}
 	}
 	if flags.Changed("config-dir") {
-		warnings = append(warnings, "--config-dir has no effect, except that its folder certs is the default of --certs-dir")
+		warnings = append(warnings,
+			"--config-dir has no effect, except that its folder certs is the default of --certs-dir")
 	}
 	return warnings
 }
