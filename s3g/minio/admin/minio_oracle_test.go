@@ -421,17 +421,20 @@ func recorded(t *testing.T, sets []policySet) map[string]uint64 {
 	return answers
 }
 
-// listsMissingKey returns the bit of the probe for a missing key if the caller of s may list that key. Such a caller
-// gets 404 as on AWS, whereas MinIO asks only for the right to read. The probes of listings keep this right as on MinIO.
-func (e *endpoint) listsMissingKey(s *policySet, setBucketPolicy func(string)) uint64 {
+// listsMissingKeys returns the bits of the probes for missing keys that the caller of s may list. Such a caller gets
+// 404 as on AWS, whereas MinIO asks only for the right to read. The probes of listings keep this right as on MinIO.
+func (e *endpoint) listsMissingKeys(s *policySet, setBucketPolicy func(string)) (bits uint64) {
 	if s.Bucket != "" {
 		setBucketPolicy(s.Bucket)
 		defer e.must("DELETE /one?policy", "")
 	}
-	if response, _ := e.send(s.signer(), probe{request: "GET /one?list-type=2&prefix=a/missing"}); response.StatusCode != http.StatusOK {
-		return 0
+	for request, key := range map[string]string{"GET /one/a/missing": "a/missing", "HEAD /one/NAME/x": s.Name + "/x"} {
+		response, _ := e.send(s.signer(), probe{request: "GET /one?list-type=2&prefix=" + key})
+		if response.StatusCode == http.StatusOK {
+			bits |= 1 << slices.IndexFunc(probes(), func(p probe) bool { return p.request == request })
+		}
 	}
-	return 1 << slices.IndexFunc(probes(), func(p probe) bool { return p.request == "GET /one/a/missing" })
+	return bits
 }
 
 // compare fails if e allows more than MinIO, or less without a reason on the list.
@@ -439,7 +442,7 @@ func (e *endpoint) compare(way string, sets []policySet, there map[string]uint64
 	less, allowed := map[string]int{}, 0
 	for _, s := range sets {
 		here := e.withBucketPolicy(&s, setBucketPolicy)
-		want := there[s.Name] | e.listsMissingKey(&s, setBucketPolicy)
+		want := there[s.Name] | e.listsMissingKeys(&s, setBucketPolicy)
 		described, _ := json.Marshal(s)
 		policies := strings.ReplaceAll(string(described), `\"`, `"`)
 		for i, p := range probes() {
