@@ -1,13 +1,14 @@
 package release
 
 import (
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
@@ -58,30 +59,93 @@ func (p imagePrograms) runSetup(t *testing.T, values, endpoint string, secrets m
 			t.Fatal(err)
 		}
 	}
-	job := c.pods[slices.IndexFunc(c.pods, func(p pods) bool { return p.name == "store-setup" })].template.Spec.Containers[0]
+	job := c.named(t, "store-setup-HASH").template.Spec.Containers[0]
 	if got := strings.Join(job.Command, " "); got != "sh /script/setup.sh http://store-s3 /script /tmp" {
 		t.Errorf("the job runs %s", got)
 	}
-	var env []string
-	for _, e := range job.Env {
-		if from := e.ValueFrom; from != nil && from.SecretKeyRef != nil {
-			env = append(env, e.Name+"="+secrets[from.SecretKeyRef.Name+"/"+from.SecretKeyRef.Key])
-		}
-	}
+	env := secretVariables(job, secrets)
 	if out := p.runShell(t, c.script.Data["setup.sh"], env, endpoint, dir, t.TempDir()); strings.Contains(out, secrets["app/password"]) {
 		t.Errorf("the job's log has a secret key:\n%s", out)
 	}
 }
 
-// imagePrograms is a folder with the sh and the mc of our image.
+// secretVariables returns the variables that a container gets from secrets, which has the values by SECRET/KEY.
+func secretVariables(container corev1.Container, secrets map[string]string) (env []string) {
+	for _, e := range container.Env {
+		if from := e.ValueFrom; from != nil && from.SecretKeyRef != nil {
+			env = append(env, e.Name+"="+secrets[from.SecretKeyRef.Name+"/"+from.SecretKeyRef.Key])
+		}
+	}
+	return env
+}
+
+// Helm would run a hook only when a parent chart's application is ready, which may need the buckets. And it would wait
+// for the hook during a recovery. An ordinary job must get a new name for new values, or it would not run again.
+func TestSetupJobIsNoHook(t *testing.T) {
+	testenv.Slow(t)
+	jobName := func(values string) string {
+		text, err := template(t, `keys.secret="given" `+values, "ozone", "helm", "--no-hooks")
+		check(t, err)
+		return regexp.MustCompile(`ozone-setup-[0-9a-f]{8}`).FindString(text)
+	}
+	first := jobName(setupValues)
+	if first == "" {
+		t.Fatal("without hooks, the chart has no job")
+	}
+	if again := jobName(setupValues); again != first {
+		t.Errorf("the same values give the job %s, want %s", again, first)
+	}
+	for _, change := range []string{`buckets=[{"name":"other"}]`, `policies={"p":{"Statement":[]}}`, `image.tag="x"`} {
+		if jobName(setupValues+" "+change) == first {
+			t.Errorf("%s keeps the job %s", change, first)
+		}
+	}
+}
+
+// TestHelmTest runs the command of the chart's test against a real store.
+func TestHelmTest(t *testing.T) {
+	testenv.Slow(t)
+	pod := render(t, "").test.template
+	if hook := pod.Annotations["helm.sh/hook"]; hook != "test" {
+		t.Errorf("the pod is the hook %q, want test", hook)
+	}
+	container := pod.Spec.Containers[0]
+	if got, want := strings.Join(container.Command[3:], " "), "test http://store-s3 /tmp"; got != want {
+		t.Errorf("the script gets %q, want %q", got, want)
+	}
+	image := buildImagePrograms(t)
+	store := ozonetest.Start(t, ozonetest.Secure(),
+		ozonetest.Set("mini.s3g.root.access.key", "admin"), ozonetest.Set("mini.s3g.root.secret.key", "root-password"))
+	env := secretVariables(container,
+		map[string]string{"store-keys/access-key": "admin", "store-keys/secret-key": "root-password"})
+	folder := t.TempDir()
+	if out := image.runShell(t, container.Command[2], env, store.Endpoint(), folder); !strings.Contains(out, "and read") {
+		t.Errorf("the test says: %s", out)
+	}
+	if left := image.runShell(t, "mc ls store", []string{"MC_CONFIG_DIR=" + folder}); left != "" {
+		t.Errorf("the test leaves these buckets: %s", left)
+	}
+
+	const losesContent = `mc() { if [ "$2" != cat ]; then command mc "$@"; fi; }; `
+	out := image.runShell(t, `sh -c "$1" test "$2" "$3" || echo failed`, env, losesContent+container.Command[2],
+		store.Endpoint(), folder)
+	if !strings.HasSuffix(out, "failed\n") {
+		t.Errorf("the test passes with a store that loses the content: %s", out)
+	}
+}
+
+// imagePrograms is a folder with the programs of our image that the chart's scripts use.
 type imagePrograms string
 
 func buildImagePrograms(t *testing.T) imagePrograms {
 	dir := t.TempDir()
 	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", filepath.Join(dir, "sh"), "../cmd/ozone")
 	out, err := build.CombinedOutput()
-	if err := errors.Join(err, os.Symlink("sh", filepath.Join(dir, "mc"))); err != nil {
+	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, name := range []string{"mc", "ozone", "date", "seq", "sleep"} {
+		check(t, os.Symlink("sh", filepath.Join(dir, name)))
 	}
 	return imagePrograms(dir)
 }

@@ -61,6 +61,9 @@ type chart struct {
 	script   corev1.ConfigMap
 	identity corev1.ConfigMap
 	others   []string
+
+	generated corev1.Secret
+	test      pods // of "helm test"
 }
 
 // pods is what the workloads have in common.
@@ -113,7 +116,8 @@ func (c *chart) add(t *testing.T, kind metav1.TypeMeta, text []byte) {
 	case "v1 Secret":
 		var s corev1.Secret
 		decode(&s)
-		c.secrets[s.Name] = slices.Sorted(maps.Keys(s.StringData))
+		c.secrets[s.Name] = slices.Sorted(maps.Keys(s.Data))
+		c.generated = s
 	case "v1 PersistentVolumeClaim":
 		var p corev1.PersistentVolumeClaim
 		decode(&p)
@@ -143,6 +147,11 @@ func (c *chart) add(t *testing.T, kind metav1.TypeMeta, text []byte) {
 		} else {
 			c.script = m
 		}
+	case "v1 Pod":
+		var p corev1.Pod
+		decode(&p)
+		template := corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec}
+		c.test = pods{p.Name, 1, "", &metav1.LabelSelector{MatchLabels: p.Labels}, template, nil}
 	case "v1 ServiceAccount":
 		decode(new(corev1.ServiceAccount))
 	case "batch/v1 Job":
@@ -195,8 +204,8 @@ func TestChart(t *testing.T) {
 			"store-datanode 5, store-gateway 2, store-om 3", ""},
 		{"backup", `backup.schedule="@daily" settings={"mini.s3g.region":"eu-central-1","ozone.scm.block.size":"64MB"}`,
 			"store-backup 1, store-backup-HASH 1, store-datanode 3, store-gateway 2, store-om 3", ""},
-		{"setup", setupValues, "store-datanode 3, store-gateway 2, store-om 3, store-setup 1", ""},
-		{"setup of a server", `server.enabled=true tls.secret="cert" ` + setupValues, "store-server 1, store-setup 1", ""},
+		{"setup", setupValues, "store-datanode 3, store-gateway 2, store-om 3, store-setup-HASH 1", ""},
+		{"setup of a server", `server.enabled=true tls.secret="cert" ` + setupValues, "store-server 1, store-setup-HASH 1", ""},
 		{"restore", `restore.enabled=true tls.authorities="cert"`, "store-datanode 3, store-gateway 2, store-om 3", ""},
 		{"usual values", usualValues, "store-datanode 3, store-gateway 2, store-om 3", ""},
 		{"repair", `om.repair=true ` + setupValues, "store-datanode 3, store-gateway 2, store-om 0, store-repair 1", ""},
@@ -215,6 +224,7 @@ func TestChart(t *testing.T) {
 			if got := strings.Join(chart.others, " "); got != c.others {
 				t.Errorf("others: %s", got)
 			}
+			chart.checkPods(t, chart.test)
 			chart.checkSelectors(t)
 		})
 	}

@@ -10,6 +10,7 @@ func multipartChapter(b *book) {
 	multipartCreate(b)
 	multipartParts(b)
 	multipartComplete(b)
+	failedConditions(b)
 	multipartAbort(b)
 	multipartLists(b)
 }
@@ -214,6 +215,31 @@ func multipartComplete(b *book) {
 	}
 }
 
+// failedConditions adds the cases for the element Condition of a 412. Without it, s3fs does not raise FileExistsError
+// for an exclusive write.
+func failedConditions(b *book) {
+	for _, condition := range [][]string{{"If-None-Match", "*"}, {"If-Match", `"other"`}} {
+		name := "412 names " + condition[0]
+		element := "<Condition>" + condition[0] + "</Condition>"
+		b.op("Multipart/CompleteMultipartUpload")
+		b.add(name, func(c *Client) {
+			u := c.start(c.object("old"))
+			c.has(c.status(412, "POST", u.query(""), completeDoc(1, u.part(1, "x")), condition...), element)
+		})
+		b.op("Objects/Conditional PutObject")
+		b.add(name, func(c *Client) { c.has(c.status(412, "PUT", c.object("old"), "new", condition...), element) })
+		b.op("Copy/Conditions")
+		b.add(name, func(c *Client) {
+			header := append([]string{"X-Amz-Copy-Source", c.object("new")}, condition...)
+			c.has(c.status(412, "PUT", c.object("old"), "", header...), element)
+		})
+	}
+	b.op("Objects/Conditional DeleteObject")
+	b.add("412 names If-Match", func(c *Client) {
+		c.has(c.status(412, "DELETE", c.object("old"), "", "If-Match", `"other"`), "<Condition>If-Match</Condition>")
+	})
+}
+
 func multipartAbort(b *book) {
 	b.op("Multipart/AbortMultipartUpload")
 	b.add("there", func(c *Client) {
@@ -223,10 +249,20 @@ func multipartAbort(b *book) {
 		c.fails(404, "NoSuchUpload", "GET", u.query(""), "")
 	})
 	b.add("unknown", func(c *Client) { c.fails(404, "NoSuchUpload", "DELETE", "/"+c.bucket()+"/k?uploadId=unknown", "") })
-	b.add("twice", func(c *Client) {
+	b.add("twice", func(c *Client) { // as Hadoop's contract test of uploads does
 		u := c.start("/" + c.bucket() + "/k")
 		c.status(204, "DELETE", u.query(""), "")
+		c.status(204, "DELETE", u.query(""), "")
+	})
+	b.add("completed", func(c *Client) {
+		u := c.start("/" + c.bucket() + "/k")
+		c.ok("POST", u.query(""), completeDoc(1, u.part(1, "x")))
 		c.fails(404, "NoSuchUpload", "DELETE", u.query(""), "")
+	})
+	b.add("with another key", func(c *Client) {
+		u := c.start("/" + c.bucket() + "/k")
+		c.fails(404, "NoSuchUpload", "DELETE", u.path+"-other?uploadId="+u.id, "")
+		c.ok("GET", u.query(""), "")
 	})
 	b.add("leaves the object", func(c *Client) {
 		path := c.object("kept")

@@ -40,7 +40,7 @@ type Undo struct {
 	By      string // only this user's changes; "": those of all users
 
 	ToSnapshot bool   // At is that of a snapshot, whose objects come back even if they were about to be filled
-	LockFiles  bool   // lock files come back too
+	WorkFiles  bool   // work files come back too, see work_files.go
 	DeletedID  uint64 // the past is that of this deleted bucket; 0: of the bucket itself
 	DeletedBy  string // who has deleted the bucket that is refilled
 
@@ -62,6 +62,7 @@ type Decision struct {
 	Steps      iter.Seq2[Cursor, *ompb.UndoStep]
 	Warnings   []undowarning.Kind
 	Incomplete bool // the version to which the key should return may be gone
+	KeepsNewer bool // the key keeps an object that it did not have at Undo.At
 }
 
 // planner holds the arguments and the intermediate results of one call of Plan.
@@ -89,12 +90,13 @@ func Plan(u Undo, key Key, from Cursor) Decision {
 		p.holdBackSuperseded()
 	}
 	steps := p.steps(current, from)
-	if p.restoresLock(current) {
-		p.warn(undowarning.LockFile)
-		current, steps = nil, func(func(Cursor, *ompb.UndoStep) bool) {}
+	if warning := p.leavesOut(current); warning != "" {
+		p.warn(warning)
+		current = nil
+		steps = onlyDeletions(p.steps(nil, from))
 	}
 	p.addWarnings(current)
-	return Decision{Steps: steps, Warnings: p.warnings, Incomplete: p.Incomplete}
+	return Decision{Steps: steps, Warnings: p.warnings, Incomplete: p.Incomplete, KeepsNewer: p.keepsNewer(current)}
 }
 
 // steps yields the step for the current version, which may be nil, then the removals of copies, and then the steps for

@@ -5732,8 +5732,11 @@ type LifecycleRule struct {
 	V1Prefix           bool                   `protobuf:"varint,13,opt,name=v1_prefix,json=v1Prefix,proto3" json:"v1_prefix,omitempty"`                        // the prefix is in the rule itself, not in a filter
 	FilterAnd          bool                   `protobuf:"varint,14,opt,name=filter_and,json=filterAnd,proto3" json:"filter_and,omitempty"`                     // the filter is written with And
 	HasFilterPrefix    bool                   `protobuf:"varint,17,opt,name=has_filter_prefix,json=hasFilterPrefix,proto3" json:"has_filter_prefix,omitempty"` // Filter has a Prefix, perhaps an empty one
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Only for GET, which returns the rule as it was sent. Rules of 1.0.0 lack these fields.
+	TagOrder      []string `protobuf:"bytes,18,rep,name=tag_order,json=tagOrder,proto3" json:"tag_order,omitempty"`  // the keys of tags
+	NoFilter      bool     `protobuf:"varint,19,opt,name=no_filter,json=noFilter,proto3" json:"no_filter,omitempty"` // the rule has neither Prefix nor Filter
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LifecycleRule) Reset() {
@@ -5871,6 +5874,20 @@ func (x *LifecycleRule) GetHasFilterPrefix() bool {
 	return false
 }
 
+func (x *LifecycleRule) GetTagOrder() []string {
+	if x != nil {
+		return x.TagOrder
+	}
+	return nil
+}
+
+func (x *LifecycleRule) GetNoFilter() bool {
+	if x != nil {
+		return x.NoFilter
+	}
+	return false
+}
+
 // Notification is the content of the notification document.
 type Notification struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5917,13 +5934,15 @@ func (x *Notification) GetTargets() []*NotificationTarget {
 }
 
 type NotificationTarget struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Arn           string                 `protobuf:"bytes,2,opt,name=arn,proto3" json:"arn,omitempty"`       // names a configured target
-	Events        []string               `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"` // s3:ObjectCreated:* and so on
-	Prefix        string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Suffix        string                 `protobuf:"bytes,5,opt,name=suffix,proto3" json:"suffix,omitempty"`
-	Kind          string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"` // Queue, Topic, CloudFunction: the element it was configured with
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Arn    string                 `protobuf:"bytes,2,opt,name=arn,proto3" json:"arn,omitempty"`       // names a configured target
+	Events []string               `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"` // s3:ObjectCreated:* and so on
+	Prefix string                 `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Suffix string                 `protobuf:"bytes,5,opt,name=suffix,proto3" json:"suffix,omitempty"`
+	Kind   string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"` // Queue, Topic, CloudFunction: the element it was configured with
+	// Only for GET: the names of the filter's rules, in the order and spelling that were sent. 1.0.0 stored none.
+	FilterNames   []string `protobuf:"bytes,7,rep,name=filter_names,json=filterNames,proto3" json:"filter_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5998,6 +6017,13 @@ func (x *NotificationTarget) GetKind() string {
 		return x.Kind
 	}
 	return ""
+}
+
+func (x *NotificationTarget) GetFilterNames() []string {
+	if x != nil {
+		return x.FilterNames
+	}
+	return nil
 }
 
 type BucketList struct {
@@ -17891,7 +17917,7 @@ type PlanUndo struct {
 	Limit            uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`                                                 // 0: 1000, the maximum
 	AcceptIncomplete bool   `protobuf:"varint,340,opt,name=accept_incomplete,json=acceptIncomplete,proto3" json:"accept_incomplete,omitempty"` // see UndoPlan.incomplete; false: such a state is HISTORY_EXPIRED
 	Until            *At    `protobuf:"bytes,470,opt,name=until,proto3" json:"until,omitempty"`                                                // keys that have changed since this state stay as they are; unset: the present
-	LockFiles        bool   `protobuf:"varint,471,opt,name=lock_files,json=lockFiles,proto3" json:"lock_files,omitempty"`                      // also bring back lock files
+	LockFiles        bool   `protobuf:"varint,471,opt,name=lock_files,json=lockFiles,proto3" json:"lock_files,omitempty"`                      // also bring back lock files and Hadoop's _temporary/
 	// Make the keys equal to those of the state: also delete those that were created since, and cut off
 	// appends. If versions of the state were evicted or purged, only the uploads of `by` are deleted.
 	// A state that has left the undo window is HISTORY_EXPIRED.
@@ -17901,9 +17927,11 @@ type PlanUndo struct {
 	DeletedId uint64 `protobuf:"varint,473,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"`
 	// Only missing keys get a version, the last that they had. With HistoryInfo.emptied_index as `at`, this
 	// brings back the objects of a deleted bucket.
-	LastVersions  bool   `protobuf:"varint,474,opt,name=last_versions,json=lastVersions,proto3" json:"last_versions,omitempty"`
-	DeletedBy     string `protobuf:"bytes,8,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`   // who had deleted the bucket that last_versions fills again; only for a warning
-	SingleKey     bool   `protobuf:"varint,10,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"` // `prefix` is a whole key, and selects no longer ones
+	LastVersions bool   `protobuf:"varint,474,opt,name=last_versions,json=lastVersions,proto3" json:"last_versions,omitempty"`
+	DeletedBy    string `protobuf:"bytes,8,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`   // who had deleted the bucket that last_versions fills again; only for a warning
+	SingleKey    bool   `protobuf:"varint,10,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"` // `prefix` is a whole key, and selects no longer ones
+	// In place of steps and warnings, return UndoPlan.newer. The value is UndoPlan.began_index of the undo.
+	CountNewer    uint64 `protobuf:"varint,11,opt,name=count_newer,json=countNewer,proto3" json:"count_newer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18043,6 +18071,13 @@ func (x *PlanUndo) GetSingleKey() bool {
 	return false
 }
 
+func (x *PlanUndo) GetCountNewer() uint64 {
+	if x != nil {
+		return x.CountNewer
+	}
+	return 0
+}
+
 type UndoPlan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Steps         []*UndoStep            `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`                                       // may be empty although more pages follow
@@ -18054,6 +18089,8 @@ type UndoPlan struct {
 	AtIndex       uint64                 `protobuf:"varint,810,opt,name=at_index,json=atIndex,proto3" json:"at_index,omitempty"`                 // the raft indexes of PlanUndo.at and PlanUndo.until
 	UntilIndex    uint64                 `protobuf:"varint,811,opt,name=until_index,json=untilIndex,proto3" json:"until_index,omitempty"`
 	BeganIndex    uint64                 `protobuf:"varint,7,opt,name=began_index,json=beganIndex,proto3" json:"began_index,omitempty"` // the raft index at which the first page was planned
+	Newer         uint64                 `protobuf:"varint,8,opt,name=newer,proto3" json:"newer,omitempty"`                             // objects of this page that the undo keeps, although the state `at` does not have them
+	FirstNewer    string                 `protobuf:"bytes,9,opt,name=first_newer,json=firstNewer,proto3" json:"first_newer,omitempty"`  // the key of the first of these
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18149,6 +18186,20 @@ func (x *UndoPlan) GetBeganIndex() uint64 {
 		return x.BeganIndex
 	}
 	return 0
+}
+
+func (x *UndoPlan) GetNewer() uint64 {
+	if x != nil {
+		return x.Newer
+	}
+	return 0
+}
+
+func (x *UndoPlan) GetFirstNewer() string {
+	if x != nil {
+		return x.FirstNewer
+	}
+	return ""
 }
 
 // UndoWarning is a warning of the package undowarning.
@@ -23166,7 +23217,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_id\x18\xdc\x01 \x01(\x04R\tdeletedId\"i\n" +
 	"\tLifecycle\x12-\n" +
 	"\x05rules\x18\x01 \x03(\v2\x17.ozone.om.LifecycleRuleR\x05rules\x12-\n" +
-	"\x12transition_minimum\x18\x02 \x01(\tR\x11transitionMinimum\"\xad\x05\n" +
+	"\x12transition_minimum\x18\x02 \x01(\tR\x11transitionMinimum\"\xe7\x05\n" +
 	"\rLifecycleRule\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x16\n" +
@@ -23186,7 +23237,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tv1_prefix\x18\r \x01(\bR\bv1Prefix\x12\x1d\n" +
 	"\n" +
 	"filter_and\x18\x0e \x01(\bR\tfilterAnd\x12*\n" +
-	"\x11has_filter_prefix\x18\x11 \x01(\bR\x0fhasFilterPrefix\x1a7\n" +
+	"\x11has_filter_prefix\x18\x11 \x01(\bR\x0fhasFilterPrefix\x12\x1b\n" +
+	"\ttag_order\x18\x12 \x03(\tR\btagOrder\x12\x1b\n" +
+	"\tno_filter\x18\x13 \x01(\bR\bnoFilter\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0e\n" +
@@ -23194,14 +23247,15 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\r_smaller_thanB\x17\n" +
 	"\x15_expire_delete_marker\"F\n" +
 	"\fNotification\x126\n" +
-	"\atargets\x18\x01 \x03(\v2\x1c.ozone.om.NotificationTargetR\atargets\"\x92\x01\n" +
+	"\atargets\x18\x01 \x03(\v2\x1c.ozone.om.NotificationTargetR\atargets\"\xb5\x01\n" +
 	"\x12NotificationTarget\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03arn\x18\x02 \x01(\tR\x03arn\x12\x16\n" +
 	"\x06events\x18\x03 \x03(\tR\x06events\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06suffix\x18\x05 \x01(\tR\x06suffix\x12\x12\n" +
-	"\x04kind\x18\x06 \x01(\tR\x04kind\"Z\n" +
+	"\x04kind\x18\x06 \x01(\tR\x04kind\x12!\n" +
+	"\ffilter_names\x18\a \x03(\tR\vfilterNames\"Z\n" +
 	"\n" +
 	"BucketList\x12.\n" +
 	"\abuckets\x18\x01 \x03(\v2\x14.ozone.om.BucketInfoR\abuckets\x12\x1c\n" +
@@ -24375,7 +24429,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tUndoPlace\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12(\n" +
 	"\x10before_last_loss\x18\x02 \x01(\x04R\x0ebeforeLastLoss\x12\x12\n" +
-	"\x04next\x18\x03 \x01(\fR\x04next\"\xde\x03\n" +
+	"\x04next\x18\x03 \x01(\fR\x04next\"\xff\x03\n" +
 	"\bPlanUndo\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x1c\n" +
@@ -24396,8 +24450,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"deleted_by\x18\b \x01(\tR\tdeletedBy\x12\x1d\n" +
 	"\n" +
 	"single_key\x18\n" +
-	" \x01(\bR\tsingleKeyJ\x04\b\t\x10\n" +
-	"\"\xed\x02\n" +
+	" \x01(\bR\tsingleKey\x12\x1f\n" +
+	"\vcount_newer\x18\v \x01(\x04R\n" +
+	"countNewerJ\x04\b\t\x10\n" +
+	"\"\xa4\x03\n" +
 	"\bUndoPlan\x12(\n" +
 	"\x05steps\x18\x01 \x03(\v2\x12.ozone.om.UndoStepR\x05steps\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x1f\n" +
@@ -24411,7 +24467,10 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vuntil_index\x18\xab\x06 \x01(\x04R\n" +
 	"untilIndex\x12\x1f\n" +
 	"\vbegan_index\x18\a \x01(\x04R\n" +
-	"beganIndexJ\x04\b\x03\x10\x04J\x06\b\xd6\x03\x10\xd7\x03J\x06\b\xd7\x03\x10\xd8\x03J\x06\b\xec\x04\x10\xed\x04J\x06\b\xed\x04\x10\xee\x04\"M\n" +
+	"beganIndex\x12\x14\n" +
+	"\x05newer\x18\b \x01(\x04R\x05newer\x12\x1f\n" +
+	"\vfirst_newer\x18\t \x01(\tR\n" +
+	"firstNewerJ\x04\b\x03\x10\x04J\x06\b\xd6\x03\x10\xd7\x03J\x06\b\xd7\x03\x10\xd8\x03J\x06\b\xec\x04\x10\xed\x04J\x06\b\xed\x04\x10\xee\x04\"M\n" +
 	"\vUndoWarning\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x14\n" +

@@ -421,15 +421,32 @@ func recorded(t *testing.T, sets []policySet) map[string]uint64 {
 	return answers
 }
 
+// listsMissingKeys returns the bits of the probes for missing keys that the caller of s may list. Such a caller gets
+// 404 as on AWS, whereas MinIO asks only for the right to read. The probes of listings keep this right as on MinIO.
+func (e *endpoint) listsMissingKeys(s *policySet, setBucketPolicy func(string)) (bits uint64) {
+	if s.Bucket != "" {
+		setBucketPolicy(s.Bucket)
+		defer e.must("DELETE /one?policy", "")
+	}
+	for request, key := range map[string]string{"GET /one/a/missing": "a/missing", "HEAD /one/NAME/x": s.Name + "/x"} {
+		response, _ := e.send(s.signer(), probe{request: "GET /one?list-type=2&prefix=" + key})
+		if response.StatusCode == http.StatusOK {
+			bits |= 1 << slices.IndexFunc(probes(), func(p probe) bool { return p.request == request })
+		}
+	}
+	return bits
+}
+
 // compare fails if e allows more than MinIO, or less without a reason on the list.
 func (e *endpoint) compare(way string, sets []policySet, there map[string]uint64, setBucketPolicy func(string)) {
 	less, allowed := map[string]int{}, 0
 	for _, s := range sets {
 		here := e.withBucketPolicy(&s, setBucketPolicy)
+		want := there[s.Name] | e.listsMissingKeys(&s, setBucketPolicy)
 		described, _ := json.Marshal(s)
 		policies := strings.ReplaceAll(string(described), `\"`, `"`)
 		for i, p := range probes() {
-			ours, theirs := here>>i&1, there[s.Name]>>i&1
+			ours, theirs := here>>i&1, want>>i&1
 			allowed += int(theirs)
 			if ours == theirs {
 				continue
