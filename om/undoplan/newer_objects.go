@@ -6,16 +6,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// keepsNewer reports whether the key keeps an object that it did not have at the undo's point in time. current is the
-// step for the current version, or nil. The answer is the same before and after the undo has carried out its steps.
+// keepsNewer reports whether the undo leaves the key with an object that it did not have at the undo's point in time.
+// That includes a restored object which was written and deleted since then. current is the step for the current
+// version, or nil. The answer is the same before and after the undo has carried out its steps.
 func (p *planner) keepsNewer(current *ompb.UndoStep) bool {
 	v := p.Current
-	if v == nil || current != nil {
+	if current != nil {
+		v = current.Version
+	}
+	if v == nil || current.GetRestore().GetDelete() {
 		return false
 	}
-	wasJustRestored := v.ByUndo && v.CurrentSince > p.Began
 	isFolderMarker := v.Size == 0 && strings.HasSuffix(p.Name, "/")
-	return !wasJustRestored && !isFolderMarker && !p.existed(v)
+	return !isFolderMarker && !p.existed(v)
 }
 
 // existed reports whether the key had an object at the undo's point in time. An append makes no new object.
