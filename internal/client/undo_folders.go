@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"strings"
 
@@ -21,7 +20,7 @@ import (
 const (
 	// maxFolders is the number of restored folders above which the whole selection of the undo stands for them.
 	maxFolders = 5
-	// maxCountedPages keeps a huge folder from delaying an undo by more than seconds. A page has about 10,000 objects.
+	// maxCountedPages keeps huge folders from delaying an undo by more than seconds. A page has about 10,000 objects.
 	maxCountedPages = 100
 )
 
@@ -79,67 +78,73 @@ func (o UndoOptions) canMixStates() bool {
 	return !o.SingleKey && !revertsEverything && !fillsEmptyBucket
 }
 
-// describeFolders counts the newer objects in the restored folders. op is a request for a page of the undo's plan,
-// which began at a raft index. The enclosingFolder is added if it has further newer objects.
+// describeFolders counts the newer objects in the restored folders, and in the folders around them. op is a request for
+// a page of the undo's plan, which began at a raft index.
+//
+// Only the user knows which of these folders is a table. So an enclosing folder is reported too, if it has newer objects
+// that the folders inside it do not account for.
 func (c *Client) describeFolders(ctx context.Context, op *ompb.PlanUndo, began uint64,
 	restored []string) (folders []undowarning.Folder, err error) {
-	for _, name := range restored {
-		folder, err := c.countNewer(ctx, op, began, name)
+	counter := newerCounter{client: c, undo: op, began: began, pagesLeft: maxCountedPages}
+	inSubfolders := map[string]uint64{}
+	for _, name := range withEnclosingFolders(restored, op.Prefix) {
+		folder, err := counter.count(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		folders = append(folders, folder)
-		outerName, err := c.enclosingFolder(ctx, op, name)
-		if err != nil {
-			return nil, err
+		folder.Enclosing = !slices.Contains(restored, name)
+		hasFurther := folder.Newer > inSubfolders[name]
+		isOutermost := name == op.Prefix
+		mayHaveFurther := folder.Unfinished && isOutermost
+		if !folder.Enclosing || hasFurther || mayHaveFurther {
+			folders = append(folders, folder)
 		}
-		if outerName == name {
-			continue
-		}
-		outer, err := c.countNewer(ctx, op, began, outerName)
-		if err != nil {
-			return nil, err
-		}
-		if outer.Newer > folder.Newer {
-			folders = append(folders, outer)
-		}
+		inSubfolders[parentOf(name, op.Prefix)] += folder.Newer
 	}
 	return folders, nil
 }
 
-// enclosingFolder returns the outermost folder that had no subfolders beside the path to a restored folder, at the
-// undo's point in time. That finds a table whose only partition was replaced by one with another name. The result
-// is within the undo's prefix, and is the whole bucket only if the restored folder is.
-func (c *Client) enclosingFolder(ctx context.Context, op *ompb.PlanUndo, folder string) (string, error) {
-	for {
-		parent := folderOf(strings.TrimSuffix(folder, "/"))
-		if parent == "" || len(parent) < len(op.Prefix) || op.DeletedId != 0 {
-			return folder, nil
+// withEnclosingFolders returns the restored folders, and then the folders around them up to the undo's prefix. Each
+// folder comes after its subfolders.
+func withEnclosingFolders(restored []string, prefix string) []string {
+	var enclosing []string
+	for _, name := range restored {
+		for name != prefix {
+			name = parentOf(name, prefix)
+			enclosing = append(enclosing, name)
 		}
-		resp, err := c.submit(ctx, ompb.New(&ompb.ListKeys{
-			Ref: op.Ref, ExpectedOwner: op.ExpectedOwner, At: op.At, Prefix: parent, Delimiter: "/",
-		}))
-		if err != nil && !errors.Is(err, ozerr.HistoryExpired) { // without the history, the parent may be the table
-			return "", err
-		}
-		isSibling := func(name string) bool { return name != folder }
-		if slices.ContainsFunc(resp.GetKeys().GetCommonPrefixes(), isSibling) {
-			return folder, nil
-		}
-		folder = parent
 	}
+	slices.Sort(enclosing)
+	slices.Reverse(enclosing)
+	return slices.Concat(restored, slices.Compact(enclosing))
 }
 
-// countNewer counts the newer objects that an undo keeps in a folder.
-func (c *Client) countNewer(ctx context.Context, undo *ompb.PlanUndo, began uint64,
-	name string) (undowarning.Folder, error) {
+// parentOf returns the folder that contains a folder, or the undo's prefix if that is longer.
+func parentOf(folder, prefix string) string {
+	parent := folderOf(strings.TrimSuffix(folder, "/"))
+	if len(parent) < len(prefix) {
+		return prefix
+	}
+	return parent
+}
+
+// newerCounter counts the newer objects that an undo keeps.
+type newerCounter struct {
+	client    *Client
+	undo      *ompb.PlanUndo
+	began     uint64
+	pagesLeft int // for all folders together
+}
+
+func (n *newerCounter) count(ctx context.Context, name string) (undowarning.Folder, error) {
 	folder := undowarning.Folder{Name: name}
-	op := proto.CloneOf(undo)
+	op := proto.CloneOf(n.undo)
 	op.Prefix = name
 	op.After = nil
-	op.CountNewer = began
-	for range maxCountedPages {
-		resp, err := c.submit(ctx, ompb.New(op))
+	op.CountNewer = n.began
+	for n.pagesLeft > 0 {
+		n.pagesLeft--
+		resp, err := n.client.submit(ctx, ompb.New(op))
 		if err != nil {
 			return folder, err
 		}

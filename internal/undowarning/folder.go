@@ -13,6 +13,7 @@ type Folder struct {
 	Newer      uint64 // objects that stay, although the folder did not have them at the undo's point in time
 	First      string // the key of the first of these
 	Unfinished bool   // the folder is so large that only its first objects were examined
+	Enclosing  bool   // the folder lies around the restored ones, and may be unrelated to them
 }
 
 // Title returns the name of the folder in a sentence.
@@ -29,8 +30,20 @@ func (f Folder) Text() string {
 		return ""
 	case f.Unfinished:
 		number += " or more"
-	case f.Newer == 1:
+	}
+	switch {
+	case f.Enclosing:
+		return fmt.Sprintf("Further out, %s keeps newer objects, %s in all", f.Title(), number)
+	case number == "1":
 		return fmt.Sprintf("1 newer object stays beside the restored ones in %s: %s", f.Title(), f.First)
 	}
 	return fmt.Sprintf("%s newer objects stay beside the restored ones in %s, such as %s", number, f.Title(), f.First)
+}
+
+// Consequence returns the sentence that follows Text, without its full stop.
+func (f Folder) Consequence() string {
+	if f.Enclosing {
+		return fmt.Sprintf("That matters only if all of %s is one table", f.Title())
+	}
+	return "A table of plain files, such as Parquet, then has both old and new rows"
 }

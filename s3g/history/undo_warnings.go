@@ -25,14 +25,15 @@ func (s *Service) wordWarnings(r *request.Request, on *request.Resource, list un
 
 // folder is a folder in which an undo restores objects.
 type folder struct {
-	Name    string
-	Warning string // about the newer objects that stay there; "": there are none
+	Name        string
+	Warning     string // about the newer objects that stay there; "": there are none
+	Consequence string // of the warning
 }
 
 func wordFolders(folders []undowarning.Folder) []folder {
 	worded := []folder{}
 	for _, f := range folders {
-		worded = append(worded, folder{f.Name, f.Text()})
+		worded = append(worded, folder{f.Name, f.Text(), f.Consequence()})
 	}
 	return worded
 }

@@ -70,7 +70,7 @@ function addWarnings(warnings, page, options) {
     const earlier = warnings.get(w.Kind);
     warnings.set(w.Kind, earlier ? { ...earlier, Count: earlier.Count + w.Count } : w);
   }
-  const mixed = page.Folders.filter(f => f.Warning).map(f => `${f.Warning}. A table of plain files, such as Parquet, then has both old and new rows`);
+  const mixed = page.Folders.filter(f => f.Warning).map(f => `${f.Warning}. ${f.Consequence}`);
   [...bucketChanges(page, options), ...mixed].forEach(Text => warnings.set(Text, { Text }));
 }
 

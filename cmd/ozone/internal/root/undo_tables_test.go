@@ -174,13 +174,29 @@ func TestLineOfAPandasOverwriteLeadsToTheOldTable(t *testing.T) {
 	}
 }
 
-func TestUndoNamesOnlyTheFoldersThatItRestores(t *testing.T) {
+func TestUndoNamesNoFolderBesideThoseThatItRestores(t *testing.T) {
 	l := newLake(t)
 	l.write("a/old", "b/old", "c/old")
 	l.remove("a/old", "c/old")
 	l.write("a/new", "b/new")
 	out := l.ozone("undo lake -y", "1\n", 0, "Restored 2 keys", "in a/: a/new")
 	l.wantSaid(out, "beside the restored ones", 1)
+}
+
+// The undo restores one partition, and cannot know whether the folders around that partition are the table.
+func TestUndoReportsANewPartitionBesideTheRestoredOne(t *testing.T) {
+	for table, title := range map[string]string{"db/sales/": "db/sales/", "": "the bucket"} {
+		t.Run(title, func(t *testing.T) {
+			l := newLake(t)
+			l.write(table+"p=0/old", table+"p=1/old")
+			l.remove(table + "p=1/old")
+			l.write(table+"p=1/new", table+"p=2/new")
+			out := l.ozone("undo lake -y", "1\n", 0, "Further out, "+title+" keeps newer objects, 2 in all")
+			l.wantSaid(out, "Further out", 1)
+			l.follow(out, "To return "+title+" to how it was, without the newer objects of any user")
+			l.wantFiles(table, "p=0/old", "p=1/old")
+		})
+	}
 }
 
 func TestRenamedFilesAreNoHistory(t *testing.T) {

@@ -29,8 +29,7 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 		if folder.Text() == "" {
 			continue
 		}
-		fmt.Fprintf(u.s.Out, "%s.\nA table of plain files, such as Parquet, then has both old and new rows.\n",
-			cli.OneLine(folder.Text()))
+		fmt.Fprintf(u.s.Out, "%s.\n%s.\n", cli.OneLine(folder.Text()), cli.OneLine(folder.Consequence()))
 		if u.options.DeletedID != 0 { // an undo from a deleted bucket cannot be exact
 			fmt.Fprintf(u.s.Out, "To get the earlier objects alone, in another bucket: %s\n", u.undeleteCommand())
 			continue
