@@ -47,9 +47,11 @@ func IsWorkFile(key string, size uint64) bool {
 }
 
 // isJobFile reports whether a key is in the folder where Hadoop's default committer collects the output of a job. The
-// next job commits all tasks that it finds there, whichever job has written them.
+// next job commits all tasks that it finds there, whichever job has written them. Spark has a similar folder for
+// overwriting partitions, whose files other engines read as rows of the table.
 func isJobFile(key string, _ uint64) bool {
-	return strings.HasPrefix(key, "_temporary/") || strings.Contains(key, "/_temporary/")
+	folders := "/" + key[:strings.LastIndexByte(key, '/')+1]
+	return strings.Contains(folders, "/_temporary/") || strings.Contains(folders, "/.spark-staging-")
 }
 
 // isLockFile reports whether an object looks like a lock of Terraform, restic, Pulumi, Hudi or a similar program. The
