@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 )
@@ -66,9 +67,28 @@ func OneLine(text string) string { return strings.ReplaceAll(escapeControls(text
 // ShellQuote quotes text as one word on one line for a POSIX shell.
 func ShellQuote(text string) string {
 	if OneLine(text) != text {
-		return "$'" + OneLine(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(text)) + "'"
+		return "$'" + escapeBytes(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(text)) + "'"
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// escapeBytes is like OneLine, but escapes bytes. A shell reads \uNNNN only if its locale has that character.
+func escapeBytes(text string) string {
+	var b strings.Builder
+	for len(text) > 0 {
+		_, size := utf8.DecodeRuneInString(text)
+		character := text[:size]
+		text = text[size:]
+		escaped := OneLine(character)
+		if !strings.HasPrefix(escaped, `\u`) {
+			b.WriteString(escaped)
+			continue
+		}
+		for _, c := range []byte(character) {
+			fmt.Fprintf(&b, `\x%02x`, c)
+		}
+	}
+	return b.String()
 }
 
 // ShellWord quotes text for a shell if that is necessary.

@@ -45,3 +45,15 @@ func TestNamesStayOnTheirLine(t *testing.T) {
 		t.Errorf("bash reads %q as %q, %v", quoted, out, err)
 	}
 }
+
+func TestQuotedNamesDoNotDependOnTheLocale(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("bash is not in the PATH")
+	}
+	const name = "f\u00fcr\u202e/"
+	shell := exec.Command("bash", "-c", "printf %s "+ShellQuote(name))
+	shell.Env = []string{"LC_ALL=C"}
+	if got, err := shell.Output(); string(got) != name {
+		t.Errorf("bash reads %q, %v; want %q", got, err, name)
+	}
+}
