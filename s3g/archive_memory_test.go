@@ -63,3 +63,13 @@ func TestPausedArchivesAreChargedForTheirMemory(t *testing.T) {
 	}
 	w.ok("root", "GET /site", "") // the same user's listing does not wait behind them
 }
+
+func TestArchiveOfAMissingKeyIsAnsweredLikeAGet(t *testing.T) {
+	t.Parallel()
+	w := newTown(t)
+	w.ok("alice", "PUT /site", "")
+	w.ok("alice", "PUT /site?policy", `{"Statement":{"Effect":"Allow","Principal":{"AWS":"bob"},`+
+		`"Action":"s3:ListBucket","Resource":"arn:aws:s3:::site","Condition":{"StringLike":{"s3:prefix":"bob/*"}}}}`)
+	w.denied("bob", "POST /site?ozone-zip", "key=alice/missing")
+	w.fails("bob", "POST /site?ozone-zip", "key=bob/missing", http.StatusNotFound, "NoSuchKey")
+}

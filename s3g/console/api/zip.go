@@ -174,9 +174,14 @@ func (c *Service) archiveFolder(r *request.Request, on *request.Resource, a *arc
 
 // archivedObject looks up an object that the caller may read.
 func (c *Service) archivedObject(r *request.Request, on *request.Resource, key string) (client.Object, error) {
-	o, err := c.Store.GetObject(r.Context(), client.KeyRef{BucketRef: r.BucketRef(), Key: key}, r.ExpectedOwner(on))
+	ref := client.KeyRef{BucketRef: r.BucketRef(), Key: key}
+	o, err := c.Store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
 	if storage.Absent(err) {
-		if err := c.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef()}); err != nil {
+		b, err := c.Access.BucketOf(r, on)
+		if err != nil {
+			return o, err
+		}
+		if err := c.Access.Decide(r, on, access.Need{Action: "s3:GetObject", Bucket: b, Ref: ref}); err != nil {
 			return o, unreadable(key, err)
 		}
 		return o, s3err.NoSuchKey.WithField("Key", key)
