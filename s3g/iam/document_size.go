@@ -6,14 +6,15 @@ package iam
 import (
 	"encoding/json"
 	"net/http"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 )
 
 const (
 	// maxDocument is the size in bytes above which om refuses a document.
 	maxDocument = 128 << 10
-	// revocationReserve is kept free for "ozone admin revoke". It adds a statement to the trust policy of a role, and
-	// encodes that policy anew, which can add a byte for each of its maxTrust characters.
-	revocationReserve = 2 * maxTrust
+	// revocationReserve is kept free for "ozone admin revoke". It adds a statement to the trust policy of a role.
+	revocationReserve = 8 << 10
 	// maxCharged is the limit for chargedSize.
 	maxCharged = maxDocument - revocationReserve
 
@@ -29,6 +30,10 @@ func (i *Identity) chargedSize() int {
 	charged.LastUsed = nil
 	charged.OfRoot = false
 	charged.RootProof = ""
+	// A revocation encodes the trust policy anew, which escapes characters that the caller has not escaped.
+	if i.Kind == Role {
+		charged.Trust = blame.WithStatements(i.Trust, blame.Values(blame.Statements(i.Trust)))
+	}
 	content, _ := json.Marshal(&charged) // Tx.put has encoded the same values
 	size := len(content)
 	for _, k := range i.AccessKeys {

@@ -139,6 +139,9 @@ func (r *revocation) disable(ctx context.Context) error {
 		// The dates of sessions are whole seconds.
 		hasWaited = changedNothing && ticks.Sleep(ctx, theft.GatewayLag+time.Second)
 	}
+	if err := r.checkRefused(); err != nil { // each pass has ended the sessions of a role that it could not disable
+		return err
+	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
 		"disable the listed users or change the root password, and repeat the command")
 }

@@ -85,3 +85,18 @@ func TestRevokeGoesOnAfterARefusal(t *testing.T) {
 	a.closeAll("admin revoke app -y"+since, "user app: disable")
 	a.wantLockedOut(thief)
 }
+
+// The line separator does not count for the size of a policy, and grows when a revocation encodes the policy anew.
+func TestRoleWithAPaddedTrustPolicyCanBeRevoked(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "AdministratorAccess")
+	since := sinceNow()
+	for padding := 21000; padding > 0; padding -= 1000 {
+		trust := allow(`"Action":"sts:AssumeRole","Principal":{"AWS":"*"},"Condition":{"StringNotEquals":` +
+			`{"aws:UserAgent":"` + strings.Repeat("\u2028", padding) + `"}}`)
+		if _, ok := a.query(a.loot[0], "iam", "CreateRole", "RoleName", "r", "AssumeRolePolicyDocument", trust); ok {
+			break
+		}
+	}
+	a.operator().ozone("admin revoke app -y"+since, "", 0, "role r: disable", "The access is closed")
+}
