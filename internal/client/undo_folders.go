@@ -81,8 +81,8 @@ func (o UndoOptions) canMixStates() bool {
 // describeFolders counts the newer objects in the restored folders, and in the folders around them. op is a request for
 // a page of the undo's plan, which began at a raft index.
 //
-// Only the user knows which of these folders is a table. So an enclosing folder is reported too, if it has newer objects
-// that the folders inside it do not account for.
+// Only the user knows which of these folders is a table. So an enclosing folder is reported too, if it has newer
+// objects that the folders inside it do not account for.
 func (c *Client) describeFolders(ctx context.Context, op *ompb.PlanUndo, began uint64,
 	restored []string) (folders []undowarning.Folder, err error) {
 	counter := newerCounter{client: c, undo: op, began: began, pagesLeft: maxCountedPages}

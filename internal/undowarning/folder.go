@@ -30,11 +30,7 @@ func (f Folder) Text() string {
 		return ""
 	case f.Unfinished:
 		number += " or more"
-	}
-	switch {
-	case f.Enclosing:
-		return fmt.Sprintf("Further out, %s keeps newer objects, %s in all", f.Title(), number)
-	case number == "1":
+	case f.Newer == 1:
 		return fmt.Sprintf("1 newer object stays beside the restored ones in %s: %s", f.Title(), f.First)
 	}
 	return fmt.Sprintf("%s newer objects stay beside the restored ones in %s, such as %s", number, f.Title(), f.First)
@@ -43,7 +39,8 @@ func (f Folder) Text() string {
 // Consequence returns the sentence that follows Text, without its full stop.
 func (f Folder) Consequence() string {
 	if f.Enclosing {
-		return fmt.Sprintf("That matters only if all of %s is one table", f.Title())
+		return fmt.Sprintf("That matters only if all of %s is one table, which then has both old and new rows",
+			f.Title())
 	}
 	return "A table of plain files, such as Parquet, then has both old and new rows"
 }

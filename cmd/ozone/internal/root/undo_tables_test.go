@@ -180,7 +180,9 @@ func TestUndoNamesNoFolderBesideThoseThatItRestores(t *testing.T) {
 	l.remove("a/old", "c/old")
 	l.write("a/new", "b/new")
 	out := l.ozone("undo lake -y", "1\n", 0, "Restored 2 keys", "in a/: a/new")
-	l.wantSaid(out, "beside the restored ones", 1)
+	l.wantSaid(out, "in b/", 0)
+	l.wantSaid(out, "in c/", 0)
+	l.wantSaid(out, "That matters only if all of the bucket is one table", 1)
 }
 
 // The undo restores one partition, and cannot know whether the folders around that partition are the table.
@@ -191,8 +193,8 @@ func TestUndoReportsANewPartitionBesideTheRestoredOne(t *testing.T) {
 			l.write(table+"p=0/old", table+"p=1/old")
 			l.remove(table + "p=1/old")
 			l.write(table+"p=1/new", table+"p=2/new")
-			out := l.ozone("undo lake -y", "1\n", 0, "Further out, "+title+" keeps newer objects, 2 in all")
-			l.wantSaid(out, "Further out", 1)
+			out := l.ozone("undo lake -y", "1\n", 0, "2 newer objects stay beside the restored ones in "+title)
+			l.wantSaid(out, "That matters only if", 1)
 			l.follow(out, "To return "+title+" to how it was, without the newer objects of any user")
 			l.wantFiles(table, "p=0/old", "p=1/old")
 		})
