@@ -165,6 +165,7 @@ func TestLineOfAPandasOverwriteLeadsToTheOldTable(t *testing.T) {
 
 			out := l.ozone(command, "1\nyes\n", 0)
 			l.wantSaid(out, warning, 2) // in the preview and in the result
+			l.wantSaid(out, "use an --at from before that job", 2)
 			l.wantSaid(out, "Not emptied", 0)
 			out = l.follow(out, "To return db/sales/ to how it was, without the newer objects of any user")
 			l.wantSaid(out, "newer object", 0)

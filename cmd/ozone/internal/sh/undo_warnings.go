@@ -25,6 +25,7 @@ func (u *undo) printWarnings(warnings undowarning.List) {
 
 // printNewerObjects warns of the folders that mix restored and newer objects, and names a command for each.
 func (u *undo) printNewerObjects(folders []undowarning.Folder) {
+	offersReturn := false
 	for _, folder := range folders {
 		if folder.Text() == "" {
 			continue
@@ -37,6 +38,10 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 		exact := client.UndoOptions{At: u.options.At, Prefix: folder.Name, Exact: true}
 		fmt.Fprintf(u.s.Out, "To return %s to how it was, without the newer objects of any user: %s\n",
 			cli.OneLine(folder.Title()), u.commandWithPreview(exact))
+		offersReturn = true
+	}
+	if offersReturn { // a line of the list begins at the first deletion, and a compaction writes before it deletes
+		fmt.Fprintln(u.s.Out, "If a job wrote its first files before it deleted any, use an --at from before that job.")
 	}
 }
 
