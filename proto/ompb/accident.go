@@ -3,8 +3,8 @@ package ompb
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"path"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
