@@ -1,0 +1,166 @@
+// Package diskspace is the store's whole policy on free space. It names the levels that a disk passes as it fills, as
+// Ceph does, and says up to which level each kind of work may write. No other package knows a share of a disk.
+//
+// The functions only compute. All sizes are in bytes. docs/reference/space.md describes the policy for operators.
+package diskspace
+
+// Level is a degree of fullness of one disk. The constants are in the order in which a filling disk reaches them.
+type Level int
+
+const (
+	// BackfillFull keeps background work from taking the space that uploads and the undo window need.
+	BackfillFull Level = iota
+	// Full ends new uploads. Those that have begun still find space.
+	Full
+	// Reserve is where the datanode's reserve begins. A datanode reports only the free space before this level.
+	Reserve
+	// UrgentFull ends the writes that cannot wait or be taken back.
+	UrgentFull
+	// CompactionFull ends all writes of a datanode. The rest of the disk is for om, which may share the disk.
+	CompactionFull
+	// MetadataFull is where om's reserve begins.
+	MetadataFull
+	// LockReleaseFull keeps a part of om's reserve for the undo that follows the release of a thief's locks.
+	LockReleaseFull
+	// Critical keeps the rest of om's reserve for its log, and for requests that free space.
+	Critical
+	// Exhausted is a disk without a free byte.
+	Exhausted
+)
+
+// Work is a reason to write to a disk.
+type Work int
+
+const (
+	// Balancing moves data to an emptier disk, or to a failure domain that is merely safer.
+	Balancing Work = iota
+	// GrowingConversion gives sound data a scheme that takes more space.
+	GrowingConversion
+	// Repair replaces a copy or a shard that is lost, or is on a disk that leaves the store.
+	Repair
+	// Upload begins a new block.
+	Upload
+	// SavingConversion gives data a scheme that takes less space, once the old copies have been deleted.
+	SavingConversion
+	// NeededConversion has begun, is urgent, or is part of repairs that are known to fit.
+	NeededConversion
+	// FittingRepair is a Repair while all repairs together are known to fit.
+	FittingRepair
+	// BegunUpload continues a block.
+	BegunUpload
+	// TightRepair is a FittingRepair that fits only with a part of the reserve, like the replacement of a full disk.
+	TightRepair
+	// UrgentRepair is a Repair of data that one more failed disk would lose, or the replacement of a damaged block.
+	UrgentRepair
+	// EndOfUpload is the last write of a shard's piece, which other datanodes may have committed already.
+	EndOfUpload
+	// Compaction rewrites a log without its dead or damaged bytes. It only borrows the space.
+	Compaction
+	// Metadata is a request that makes om's tables grow. A deletion that can be undone is one.
+	Metadata
+	// LockRelease is an administrator's release of the object locks that a stolen key has set.
+	LockRelease
+	// Deletion is a request that keeps nothing for an undo, takes rights away, or restores objects after an attack.
+	Deletion
+	// Purge is an administrator's request to drop history.
+	Purge
+)
+
+// StopsAt returns the level that the work must not pass.
+func (w Work) StopsAt() Level {
+	return [...]Level{
+		Balancing:         BackfillFull,
+		GrowingConversion: BackfillFull,
+		Repair:            BackfillFull,
+		Upload:            Full,
+		SavingConversion:  Full,
+		NeededConversion:  Full,
+		FittingRepair:     Full,
+		BegunUpload:       Reserve,
+		TightRepair:       UrgentFull,
+		UrgentRepair:      UrgentFull,
+		EndOfUpload:       UrgentFull,
+		Compaction:        CompactionFull,
+		Metadata:          MetadataFull,
+		LockRelease:       LockReleaseFull,
+		Deletion:          Critical,
+		Purge:             Exhausted,
+	}[w]
+}
+
+// Settings are the reserves of a large disk. A small disk keeps less.
+type Settings struct {
+	DatanodeReserve uint64 // hdds.datanode.volume.min.free.space
+	MetadataReserve uint64 // mini.om.min.free.space
+	UploadMargin    uint64 // between the levels Full and Reserve
+}
+
+// Defaults returns the default settings.
+func Defaults() Settings {
+	return Settings{DatanodeReserve: 1 << 30, MetadataReserve: 512 << 20, UploadMargin: 64 << 20}
+}
+
+// Disk is one file system. A caller sets only the settings that its levels depend on.
+type Disk struct {
+	Settings
+	Capacity uint64
+	Used     uint64 // by the store's data; only BackfillFull depends on it
+}
+
+// FreeAt returns how many bytes of the disk are free at a level.
+func (d Disk) FreeAt(level Level) uint64 {
+	datanode := min(d.DatanodeReserve, d.Capacity/12)
+	metadata := min(d.MetadataReserve, d.Capacity/20)
+	urgent := datanode - datanode/4
+	switch level {
+	case BackfillFull:
+		// On a disk that other programs have filled, as much space as the store uses there is enough.
+		return d.FreeAt(Full) + min(d.Capacity/100*15, d.Used)
+	case Full:
+		const smallestMargin = 8 << 20 // for a few chunks of each running upload
+		return datanode + min(d.UploadMargin, max(d.Capacity/100, smallestMargin))
+	case Reserve:
+		return datanode
+	case UrgentFull:
+		return urgent
+	case CompactionFull:
+		// A quarter of the reserve stays for the datanode's own checkpoints, even if om needs nothing.
+		return min(max(d.MetadataResumesAt(), datanode/4), urgent)
+	case MetadataFull:
+		return metadata
+	case LockReleaseFull:
+		return metadata - metadata/4
+	case Critical:
+		return metadata / 2
+	}
+	return 0
+}
+
+// KeptFrom returns how many bytes of the disk the work must leave free.
+func (d Disk) KeptFrom(w Work) uint64 { return d.FreeAt(w.StopsAt()) }
+
+// MetadataResumesAt returns how many bytes must be free before an om that has reached MetadataFull accepts all requests
+// again. The gap keeps om from alternating between the two states. It is also what om may write during a compaction.
+func (d Disk) MetadataResumesAt() uint64 {
+	reserve := d.FreeAt(MetadataFull)
+	return reserve + reserve/8
+}
+
+// Datanode is the space of a datanode as om knows it from a heartbeat.
+type Datanode struct {
+	Capacity     uint64
+	Used         uint64 // by containers
+	Remaining    uint64 // before the level Reserve
+	UploadMargin uint64 // see Settings
+}
+
+// Available returns how many more bytes the work may write to the datanode. It is negative beyond the work's level.
+func (n Datanode) Available(w Work) int64 { return n.AvailableBefore(w.StopsAt()) }
+
+// AvailableBefore returns how many more bytes the datanode takes until it reaches a level.
+func (n Datanode) AvailableBefore(level Level) int64 {
+	// om does not know the datanode's setting. This guess lets urgent work use at most one margin of the reserve.
+	guess := Settings{DatanodeReserve: 4 * n.UploadMargin, UploadMargin: n.UploadMargin}
+	d := Disk{Settings: guess, Capacity: n.Capacity, Used: n.Used}
+	return int64(n.Remaining+d.FreeAt(Reserve)) - int64(d.FreeAt(level))
+}
