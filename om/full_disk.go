@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -35,7 +36,7 @@ const (
 // that make the state grow. The reserve is for the log, and for requests that make the state smaller. If
 // another program takes the reserve, om lives on its ballast, and exits only when that is used up too.
 type space struct {
-	min         uint64      // the reserve; a twentieth of the disk if that is less
+	min         uint64      // the reserve of a large disk, see diskspace.Settings
 	noSuccessor atomic.Bool // this om leads with a full disk, and no other om has room
 
 	mu             sync.Mutex
@@ -45,7 +46,7 @@ type space struct {
 }
 
 // look records the size and the free space of the disk. It reports whether the disk is low on space, and whether
-// this has changed. Once low, the disk stays low until the free space exceeds the reserve by an eighth.
+// this has changed. Once low, the disk stays low until the free space clearly exceeds the reserve.
 func (d *space) look(capacity, free uint64) (changed, low bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -53,30 +54,30 @@ func (d *space) look(capacity, free uint64) (changed, low bool) {
 	reserve := d.reserve()
 	was := d.low
 	if was {
-		reserve += reserve / 8
+		reserve = d.levels().MetadataResumesAt()
 	}
 	d.low = free < reserve
 	return d.low != was, d.low
 }
 
 // Reserve returns the free bytes below which om counts its disk as full. minDisk is Config.MinDisk.
-func Reserve(minDisk, capacity uint64) uint64 { return min(minDisk, capacity/20) }
-
-func (d *space) reserve() uint64 { return Reserve(d.min, d.capacity) }
-
-// critical reports whether half of the reserve is used up.
-func (d *space) critical() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.free < d.reserve()/2
+func Reserve(minDisk, capacity uint64) uint64 {
+	return levelsOf(minDisk, capacity).KeptFrom(diskspace.Metadata)
 }
 
-// leavesRoomForUndo reports whether less than a quarter of the reserve is used up. Releasing object locks
-// may use only the first quarter, because the second quarter is kept for restoring objects.
-func (d *space) leavesRoomForUndo() bool {
+func levelsOf(minDisk, capacity uint64) diskspace.Disk {
+	return diskspace.Disk{Settings: diskspace.Settings{MetadataReserve: minDisk}, Capacity: capacity}
+}
+
+func (d *space) levels() diskspace.Disk { return levelsOf(d.min, d.capacity) }
+
+func (d *space) reserve() uint64 { return d.levels().KeptFrom(diskspace.Metadata) }
+
+// allows reports whether the disk has not passed the level at which the work stops.
+func (d *space) allows(work diskspace.Work) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.free > d.reserve()/4*3
+	return d.free >= d.levels().KeptFrom(work)
 }
 
 // handOver reports whether to transfer leadership now. If so, it records the time.
@@ -207,8 +208,8 @@ func (s *Server) lookAtSpace() {
 
 // room returns an error if a change would make the metadata grow and om's disk has no room. In a bucket
 // with an undo window, that includes deletions: deleting without keeping past versions would let anyone who
-// can fill the disk destroy objects permanently. Every change first takes space in the log. So once half of
-// the reserve is used up, only an administrator's requests to free history are accepted.
+// can fill the disk destroy objects permanently. Every change first takes space in the log. So at the
+// level Critical, only an administrator's requests to free history are accepted.
 func (s *Server) room(req *ompb.Request) error {
 	rewrites := req.GetRestoreKeys() != nil || req.GetReplaceLocks() != nil
 	if rewrites { // a few pages of versions can use up a small reserve within a second
@@ -217,7 +218,9 @@ func (s *Server) room(req *ompb.Request) error {
 	if _, _, low := s.space.figures(); !low {
 		return s.roomForFork(req.GetForkBucket())
 	}
-	if (rescues(req) && !s.space.critical()) || (req.GetReplaceLocks() != nil && s.space.leavesRoomForUndo()) {
+	isCritical := !s.space.allows(diskspace.Deletion)
+	releasesLocks := req.GetReplaceLocks() != nil && s.space.allows(diskspace.LockRelease)
+	if releasesLocks || (rescues(req) && !isCritical) {
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {
@@ -227,10 +230,10 @@ func (s *Server) room(req *ompb.Request) error {
 	grows := rewrites || req.Operation().GetGrows() ||
 		set.GetAcl() != nil ||
 		(len(set.GetDocument().GetContent()) > 0 && set.GetDocument().GetKind() != "lifecycle") ||
-		(req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req) && s.space.critical())
+		(req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req) && isCritical)
 	err := s.node.View(func(tx *table.Txn) error {
 		if state.ChangesOnlyRights(tx, req) { // the key that has filled the disk must be shut out
-			grows = s.space.critical()
+			grows = isCritical
 		}
 		grows = grows || state.AddsToUndoWindow(tx, req)
 		return tx.Err()

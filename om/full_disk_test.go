@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
@@ -123,19 +122,6 @@ func TestFullDiskOfOM(t *testing.T) {
 	leaseBlocks(t, s, 1, "THREE")
 	if err := get("b"); err != nil {
 		t.Errorf("at the end: %v", err)
-	}
-}
-
-// A datanode that fills the disk which it shares with om leaves om room, also if logs take some more. Otherwise the
-// deletions in a full store could not be undone.
-func TestFullDatanodeLeavesRoomForOM(t *testing.T) {
-	reserves := conf.WithDefaults(struct {
-		Datanode uint64 `conf:"hdds.datanode.volume.min.free.space"`
-		OM       uint64 `conf:"mini.om.min.free.space"`
-	}{})
-	d := space{min: reserves.OM}
-	if _, low := d.look(1<<40, reserves.Datanode-100<<20); low {
-		t.Errorf("om's disk counts as full with the reserves %+v", reserves)
 	}
 }
 

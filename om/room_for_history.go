@@ -36,8 +36,10 @@ func (s *Server) freeSpace() (r history.Room) {
 			nodes = append(nodes, n)
 		}
 	}
-	room := t.blocks.Room(nodes, nil)
-	r.Capacity, r.Free, r.Least = room.Capacity, room.Free, room.Reserved
+	usable := t.blocks.Usable(nodes, nil)
+	r.Capacity = usable.Capacity
+	r.Free = usable.Free
+	r.Least = usable.Margin
 	return r
 }
 

@@ -159,13 +159,13 @@ func (s *Server) backupHeader(tx *table.Txn) ombackup.Header {
 		Time: time.Now().UTC(), Recovery: state.Recovery(tx), Secure: s.cfg.Secure}
 }
 
-// backupRoom returns how many bytes backups may use. Backups leave 1.25 times om's reserve free. A datanode leaves
+// backupRoom returns how many bytes backups may use. Like compactions, backups leave what om needs. Uploads leave
 // more than that, so a full store can still be backed up if its compressed metadata fit into the difference.
 func (s *Server) backupRoom() (uint64, error) {
 	capacity, free, err := s.diskSpace()
 	if err != nil {
 		return 0, err
 	}
-	reserve := Reserve(s.space.min, capacity) / 4 * 5
+	reserve := levelsOf(s.space.min, capacity).MetadataResumesAt()
 	return free - min(reserve, free), nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -28,8 +29,6 @@ const (
 	// leastDead and leastRatio are the lowest values to which forDisk lowers a rule.
 	leastDead  = 64 << 10
 	leastRatio = 0.05
-	// shortOfRoom is the free fraction of a disk below which a compaction does not wait for its interval.
-	shortOfRoom = 0.15
 	// fenceTimeout is how long the compactions of a disk wait for om, without which they only free less.
 	fenceTimeout = 5 * time.Second
 )
@@ -40,8 +39,14 @@ func (r Compaction) forDisk(capacity, room uint64) Compaction {
 	return Compaction{
 		MinDead:   min(r.MinDead, max(int64(room/500), leastDead)),
 		Ratio:     min(r.Ratio, max(2*float64(room)/float64(max(capacity, 1)), leastRatio)),
-		needsRoom: float64(room) < shortOfRoom*float64(capacity),
+		needsRoom: isBackfillFull(capacity, room),
 	}
+}
+
+// isBackfillFull reports whether a disk is so full that repairs wait. A compaction then does not wait for its interval.
+// The files of other programs count as used, because dead bytes are worth freeing whoever has filled the disk.
+func isBackfillFull(capacity, remaining uint64) bool {
+	return diskspace.Datanode{Capacity: capacity, Used: capacity, Remaining: remaining}.Available(diskspace.Repair) < 0
 }
 
 // worthCompacting reports whether the container is closed, healthy, and holds enough dead bytes. It also returns the
@@ -132,7 +137,7 @@ func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (d
 		return nil
 	}
 	capacity, room := s.disks[i].lastSpace()
-	if onlyIfShort && float64(room) >= shortOfRoom*float64(capacity) {
+	if onlyIfShort && !isBackfillFull(capacity, room) {
 		return nil
 	}
 	rule, ratios := rule.forDisk(capacity, room), map[*container]float64{}
@@ -224,7 +229,7 @@ func (c *container) checkRoomForRewrite() error {
 	if err != nil && !errors.Is(err, errOldUsage) {
 		return err
 	}
-	if u.Free < c.disk.keptFrom(compaction, u)+need {
+	if u.Free < c.disk.keptFrom(diskspace.Compaction, u)+need {
 		return ozerr.New(ozerr.DiskFull, "no room to rewrite the %d bytes of container %d", need, c.id)
 	}
 	return nil

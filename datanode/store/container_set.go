@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -25,8 +26,9 @@ import (
 // Options of a Set. DefaultOptions returns the defaults.
 type Options struct {
 	// MinFree is how many bytes of each disk blocks may not use, so that deletions and
-	// checkpoints always have room. It is at most a twelfth of the disk.
-	MinFree uint64
+	// checkpoints always have room. MetadataReserve is the part of it that om needs if it shares the disk.
+	// Small disks keep less, see package diskspace.
+	MinFree, MetadataReserve uint64
 	// RunMemory is how many bytes may wait in memory, so that concurrent blocks are stored in long runs.
 	RunMemory int64
 	// ResponseMemory is how many bytes of responses may wait for slow readers or for a disk.
@@ -68,7 +70,8 @@ type Options struct {
 // DefaultOptions returns options for a real disk.
 func DefaultOptions() Options {
 	return Options{
-		MinFree: 1 << 30, Idle: 10 * time.Minute, ClosingIdle: 30 * time.Second, Quarantine: 7 * 24 * time.Hour,
+		MinFree: diskspace.Defaults().DatanodeReserve, MetadataReserve: diskspace.Defaults().MetadataReserve,
+		Idle: 10 * time.Minute, ClosingIdle: 30 * time.Second, Quarantine: 7 * 24 * time.Hour,
 		Now: time.Now, Check: conf.WithDefaults(Check{}), Log: zerolog.Nop(),
 		ResponseMemory: memory.Ample.Responses(),
 		IndexMemory:    memory.Ample.Indexes(),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
@@ -39,7 +40,7 @@ type Disk struct {
 type disk struct {
 	Disk      // its FS is monitored
 	raw       vfs.FS
-	minFree   uint64
+	reserves  diskspace.Settings
 	buffers   *buffers // of responses to clients
 	manifests *lru.Cache[manifestKey, format.Manifest]
 	rebuilds  rebuilds // of indexes
@@ -88,8 +89,9 @@ type disk struct {
 // newDisk monitors the operations on d, one of several disks. onFail is called when the disk is isolated.
 func newDisk(d Disk, opt Options, disks int, checkSoon chan<- struct{}, onFail func(error)) *disk {
 	opened := &disk{
-		Disk: d, raw: d.FS, minFree: opt.MinFree, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
-		buffers: newBuffers(opt.ResponseMemory / int64(disks)), importing: make(chan struct{}, importSteps),
+		Disk: d, raw: d.FS, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
+		reserves: diskspace.Settings{DatanodeReserve: opt.MinFree, MetadataReserve: opt.MetadataReserve},
+		buffers:  newBuffers(opt.ResponseMemory / int64(disks)), importing: make(chan struct{}, importSteps),
 		reads: fairqueue.New(readWindow),
 		hung:  make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(disks),
 	}

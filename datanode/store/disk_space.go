@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
@@ -43,15 +44,19 @@ func (d *disk) space(fresh bool) (u vfs.Usage, room uint64, err error) {
 	return u, u.Free - min(u.Free, d.reserveOf(u)), err
 }
 
-// reserveOf returns how many bytes of the disk stay free. The three quarters that even urgent bytes
-// leave must be more than the twentieth that om needs if it shares the disk.
+// keptFrom returns how many bytes of the disk some work must leave free.
 //
 // The new log of a running compaction lies in the reserve, as far as om can spare that. Otherwise each compaction on a
-// nearly full disk would take the room of writers.
-func (d *disk) reserveOf(u vfs.Usage) uint64 {
-	reserve := min(d.minFree, u.Capacity/12)
-	return reserve - min(d.borrowed.Load(), reserve/3)
+// nearly full disk would take the space of writers.
+func (d *disk) keptFrom(work diskspace.Work, u vfs.Usage) uint64 {
+	levels := diskspace.Disk{Settings: d.reserves, Capacity: u.Capacity}
+	kept := levels.KeptFrom(work)
+	lendable := kept - levels.KeptFrom(diskspace.Compaction)
+	return kept - min(d.borrowed.Load(), lendable)
 }
+
+// reserveOf returns how many bytes of the disk do not count as free.
+func (d *disk) reserveOf(u vfs.Usage) uint64 { return d.keptFrom(diskspace.BegunUpload, u) }
 
 // lastSpace returns the size of the disk and its room above the reserve, without asking the disk.
 func (d *disk) lastSpace() (capacity, room uint64) {
@@ -60,35 +65,18 @@ func (d *disk) lastSpace() (capacity, room uint64) {
 	return d.usage.Capacity, d.usage.Free - min(d.usage.Free, d.reserveOf(d.usage))
 }
 
-// purpose is why bytes are written. Its value is the number of quarters of the reserve that the bytes may use.
-type purpose uint64
-
-const (
-	ordinary purpose = 0
-	// A writer cannot take back a piece that other datanodes have committed, so its end must find room. And so must
-	// the shards of a full disk on its replacement, and a block that replaces a damaged one.
-	urgent purpose = 1
-	// A compaction only borrows space, and is the only way to free that of small blocks. om closes containers before
-	// they outgrow this share (om/blocks/when_to_close.go). The rewrite of a damaged log borrows in the same way.
-	compaction purpose = 3
-)
-
-func (c *container) purposeOf(p *pending, in *incoming) purpose {
+// workOf returns why bytes are written to the container.
+func (c *container) workOf(p *pending, in *incoming) diskspace.Work {
+	endsPiece := c.name.Shard != 0 && in.commit && p.length > 0
 	switch {
-	case c.mayBorrow > 0 && c.isBuilding() && c.logEnd() < c.mayBorrow:
-		return compaction
-	case in.heals:
-		return urgent
-	case c.name.Shard != 0 && (c.isBuilding() || (in.commit && p.length > 0)):
-		return urgent
+	case c.isBuilding() && c.logEnd() < c.mayBorrow:
+		return diskspace.Compaction
+	case in.heals, c.isBuilding(): // om has decided which copies may come this far
+		return diskspace.UrgentRepair
+	case endsPiece:
+		return diskspace.EndOfUpload
 	}
-	return ordinary
-}
-
-// keptFrom returns how many bytes of the disk a write with a purpose must leave free.
-func (d *disk) keptFrom(why purpose, u vfs.Usage) uint64 {
-	reserve := d.reserveOf(u)
-	return reserve - reserve/4*uint64(why)
+	return diskspace.BegunUpload
 }
 
 // queryUsage asks the disk for its space, and waits up to usageWait. Concurrent callers
@@ -132,7 +120,7 @@ func (d *disk) readUsage(l *usageQuery) {
 }
 
 // reserve subtracts n bytes from the free space, or fails if that would use more of the reserve than is allowed.
-func (d *disk) reserve(n int64, why purpose) error {
+func (d *disk) reserve(n int64, work diskspace.Work) error {
 	if err := d.usable(); err != nil {
 		return err
 	}
@@ -142,8 +130,8 @@ func (d *disk) reserve(n int64, why purpose) error {
 		if err != nil && err != errOldUsage {
 			return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
-		if reserve = d.keptFrom(why, u); u.Free >= reserve+uint64(n) {
-			if why == compaction {
+		if reserve = d.keptFrom(work, u); u.Free >= reserve+uint64(n) {
+			if work == diskspace.Compaction {
 				d.borrowed.Add(uint64(n))
 			}
 			d.mu.Lock()

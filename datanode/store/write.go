@@ -183,7 +183,7 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 			return nil, false, err
 		}
 	}
-	err = c.disk.reserve(int64(len(in.data))+format.RecordHeaderSize, c.purposeOf(p, in))
+	err = c.disk.reserve(int64(len(in.data))+format.RecordHeaderSize, c.workOf(p, in))
 	if err != nil && (len(in.data) > 0 || !errors.Is(err, ozerr.DiskFull)) { // a begun block can still be committed
 		return nil, false, err
 	}

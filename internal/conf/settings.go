@@ -59,7 +59,7 @@ var keys = []Key{
 		Doc: "If hdds.datanode.hostname is empty, " +
 			"others reach this datanode by the name of its host instead of its IP address."},
 	{Name: "hdds.datanode.volume.min.free.space", Kind: KindSize, Default: "1GB", Min: "0",
-		Doc: "Free space on each disk that blocks may not use, at most a twelfth of the disk."},
+		Doc: "Free space on each disk that blocks may not use. A small disk keeps less."},
 	{Name: "hdds.heartbeat.interval", Kind: KindDuration, Default: "3s", Min: "10ms", Max: "1h", Unstable: true,
 		Doc: "How often a datanode sends a heartbeat to the metadata server."},
 	{Name: "hdds.profiler.endpoint.enabled", Kind: KindBool, Default: "false",
@@ -163,10 +163,10 @@ var keys = []Key{
 		Doc: "Buckets, such as cache or /vol1/bucket1, for which there is no warning when much of the bucket is " +
 			"deleted or overwritten. Should be the same on every metadata server."},
 	{Name: "mini.om.min.free.space", Kind: KindSize, Default: "512MB", Min: "0",
-		Doc: "Free space that the metadata server keeps on the disk of its metadata, at most a twentieth of the " +
-			"disk. With less, the metadata server refuses requests that add metadata, including soft deletes, with " +
-			"507. On a disk that the metadata server shares with a datanode, keep it below " +
-			"hdds.datanode.volume.min.free.space."},
+		Doc: "Free space that the metadata server keeps on the disk of its metadata. A small disk keeps less. " +
+			"With less, the metadata server refuses requests that add metadata, including soft deletes, with " +
+			"507. On a disk that the metadata server shares with a datanode, keep it at most half of " +
+			"hdds.datanode.volume.min.free.space, and set it for the datanode too."},
 	{Name: "mini.om.notification.backlog", Kind: KindInt, Default: "1000000", Min: "1", Max: "1000000000",
 		Doc: "Maximum number of events that wait for one target. " +
 			"If there are more, the metadata server drops the oldest ones and logs an error."},
@@ -394,7 +394,7 @@ var keys = []Key{
 	{Name: "ozone.scm.block.size", Kind: KindSize, Default: "256MB", Min: "1MB", Max: "2GB", Unstable: true,
 		Doc: "Largest block of an object."},
 	{Name: "ozone.scm.container.size", Kind: KindSize, Default: "5GB", Min: "1MB", Max: "1TB", Unstable: true,
-		Doc: "Size of a container. A replica or a shard takes at most a fiftieth of its disk, or 8 MB."},
+		Doc: "Size of a container. On a small disk, containers are smaller."},
 	{Name: "ozone.scm.dead.node.interval", Kind: KindDuration, Default: "2m",
 		Doc: "A datanode that sends no heartbeat for this long is dead: its replicas no longer count."},
 	{Name: "ozone.scm.stale.node.interval", Kind: KindDuration, Default: "15s",

@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 )
 
 // Name is the name of the file.
@@ -54,8 +56,8 @@ func KeepIn(root *os.Root) {
 	}
 }
 
-// sizeFor returns the bytes of ballast on a disk: between 8 and 64 MiB, but at most 0.5% of the disk.
-func sizeFor(capacity int64) int64 { return min(max(capacity/16_000, 8<<20), 64<<20, capacity/200) }
+// sizeFor returns the bytes of ballast on a disk.
+func sizeFor(capacity int64) int64 { return int64(diskspace.Ballast(uint64(capacity))) }
 
 func allocated(f *os.File) int64 {
 	info, err := f.Stat()
