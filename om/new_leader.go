@@ -142,6 +142,7 @@ func (s *Server) loadTerm(t *leaderState) error {
 	cfg := s.cfg.Repair
 	cfg.Replication, cfg.MinFree, cfg.DeleteGrace, cfg.StaleAfter = s.cfg.Blocks.Replication, s.cfg.Blocks.MinFree,
 		s.cfg.Blocks.DeleteGrace, s.cfg.Placement.StaleAfter
+	cfg.AcrossMachines = s.cfg.Blocks.AcrossMachines
 	t.repair = repair.New(cfg, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
 		t.blocks.ReplicasChanged)
 	return s.node.View(func(tx *table.Txn) error {

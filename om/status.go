@@ -53,7 +53,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Replicas:     s.view.Copies(s.cfg.Blocks.Replication),
 		Least:        s.leastReplicas(),
 		MinFree:      s.cfg.Blocks.MinFree,
-		Room:         s.roomFor(t, nil),
+		Usable:       s.usableSpace(t, nil),
 		Containers:   report.ByHealth,
 		Safety:       mayFail,
 		Judged:       report.LeaderReady,
@@ -102,7 +102,6 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		}
 	}
 	response := status.Assess(f)
-	response.RoomBytes, response.RoomWhenEmptyBytes = f.Room.Free, f.Room.Capacity
 	response.Notes = append(status.Limits(f.Datanodes, f.Gateways), s.keyNotes(t)...)
 	response.Notes = append(response.Notes, status.OutOfService(f)...)
 	response.History = s.growth.Samples(shownSamples)
@@ -134,16 +133,18 @@ func (s *Server) getStatus(ctx context.Context, t *leaderState, req *ompb.GetSta
 	if req.RoomFor == nil {
 		return s.Status(ctx)
 	}
-	room := s.roomFor(t, req.RoomFor)
-	return &ompb.ClusterStatus{RoomBytes: room.Free, RoomWhenEmptyBytes: room.Capacity}, nil
+	usable := s.usableSpace(t, req.RoomFor)
+	return &ompb.ClusterStatus{RoomBytes: usable.Free, RoomWhenEmptyBytes: usable.Capacity}, nil
 }
 
-// roomFor returns the room on the datanodes that take blocks now. A nil redundancy stands for the default.
-func (s *Server) roomFor(t *leaderState, redundancy *ompb.ReplicationConfig) fleet.Room {
+// usableSpace returns the space on the datanodes that take blocks now, apart from those with the ids in without. A nil
+// redundancy stands for the default.
+func (s *Server) usableSpace(t *leaderState, redundancy *ompb.ReplicationConfig, without ...string) fleet.Usable {
 	working := slices.DeleteFunc(s.view.Nodes(), func(n fleet.Status) bool {
-		return n.Health != fleet.Healthy || t.nodes.State(n.ID) != ompb.InService
+		takesBlocks := n.Health == fleet.Healthy && t.nodes.State(n.ID) == ompb.InService
+		return !takesBlocks || slices.Contains(without, n.ID)
 	})
-	return t.blocks.Room(working, redundancy)
+	return t.blocks.Usable(working, redundancy)
 }
 
 // describeStore adds the registered datanodes and the size of all buckets.

@@ -40,7 +40,6 @@ func (s *severalDisks) status(ctx context.Context, req *ompb.Request) (*ompb.Res
 	}
 	// List the problems of the disks first, because they are the likely cause of the others.
 	ofDisks := s.problems(now, st.Disks, refilling(now, nodes), omCondition{down: down, displaced: s.om.displaced()})
-	warnOfTightRemoval(ofDisks, st)
 	st.Disks = withNeededDisks(st.Disks, now, nodes)
 	st.Problems = append(ofDisks, st.Problems...)
 	slices.SortStableFunc(st.Problems, func(a, b *ompb.Problem) int { return cmp.Compare(b.Severity, a.Severity) })
@@ -167,7 +166,7 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 		unused...)
 	add(len(going) > 0, "disks-leaving", ompb.Problem_WARNING, english.Plural(len(going), "disk", "")+" being removed",
 		"The data are being moved to the other disks, which need room for them. "+
-			"On fewer disks, objects can take more space. The removal may wait to leave 15% of each disk free.",
+			"On fewer disks, objects can take more space. If they do not fit, the status says what is missing.",
 		`Keep the disk until "ozone admin disk list" says that it was removed. If room is short, add a disk, `+
 			`or delete objects and wait until they leave the undo window. "ozone admin disk add" with the folder `+
 			"of the leaving disk takes the removal back.",

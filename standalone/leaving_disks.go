@@ -1,10 +1,7 @@
 package standalone
 
 import (
-	"fmt"
 	"slices"
-
-	"github.com/dustin/go-humanize"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -40,29 +37,4 @@ func withNeededDisks(list []*ompb.StoreDisk, now disks.Status, nodes []client.No
 		}
 	}
 	return list
-}
-
-// warnOfTightRemoval extends the problem about leaving disks if the objects seem not to fit on the others. That is an
-// estimate: it assumes the default redundancy, and counts the data that objects share several times.
-func warnOfTightRemoval(problems []*ompb.Problem, st *ompb.ClusterStatus) {
-	const kept = 0.15 // the part of a disk that om's repairs leave free
-	var capacity, usable float64
-	for _, d := range st.Disks {
-		if d.State == client.DiskOK {
-			size, own := float64(d.CapacityBytes), float64(d.UsedBytes+d.FreeBytes)
-			capacity, usable = capacity+size, usable+max(own-kept*size, own/2)
-		}
-	}
-	i := slices.IndexFunc(problems, func(p *ompb.Problem) bool { return p.Kind == "disks-leaving" })
-	shareSpace := capacity > 1.01*float64(st.CapacityBytes) // several folders are on one file system
-	if i < 0 || capacity == 0 || shareSpace || st.RoomWhenEmptyBytes == 0 {
-		return
-	}
-	room, stored := uint64(float64(st.RoomWhenEmptyBytes)*usable/capacity), st.ObjectBytes+st.PastBytes
-	if stored > room {
-		problems[i].Title += ", but the other disks seem too small"
-		problems[i].Meaning = fmt.Sprintf("The removal will probably not finish. Objects and their history have %s, "+
-			"and the other disks can hold about %s of objects if 15%% of each disk stays free.",
-			humanize.IBytes(stored), humanize.IBytes(room))
-	}
 }

@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -25,18 +24,6 @@ func TestNeededDiskIsLeavingWhereverItIsMounted(t *testing.T) {
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: %v", state, got)
-		}
-	}
-}
-
-func TestStatusWarnsOfATightRemoval(t *testing.T) {
-	stays := &ompb.StoreDisk{State: client.DiskOK, CapacityBytes: 1000, UsedBytes: 450, FreeBytes: 550}
-	for stored, want := range map[uint64]bool{800: false, 900: true} {
-		p := &ompb.Problem{Kind: "disks-leaving"}
-		warnOfTightRemoval([]*ompb.Problem{p}, &ompb.ClusterStatus{ObjectBytes: stored, RoomWhenEmptyBytes: 1000,
-			CapacityBytes: 3000, Disks: []*ompb.StoreDisk{stays, stays, stays, {State: client.DiskLeaving}}})
-		if strings.Contains(p.Title, "too small") != want {
-			t.Errorf("with %d bytes: %v", stored, p)
 		}
 	}
 }

@@ -273,26 +273,30 @@ func (s *season) watch() client.ClusterStatus {
 	s.checkAlive()
 	status := s.status()
 	for _, p := range status.Problems {
-		if time.Now().After(s.excused[p.Kind]) && !s.waitsForRoom(p) {
+		if time.Now().After(s.excused[p.Kind]) && !s.waitsForSpace(status, p) {
 			s.violation("the status reports %s: %s %q. %s", p.Kind, p.Title, p.Items, p.Meaning)
 		}
 	}
 	return status
 }
 
-// waitsForRoom reports whether the copies of an absent datanode are rightly missing, because a repair that is not urgent
-// leaves 15% of a disk free. Two datanodes have each container already, so three with room would be enough.
-func (s *season) waitsForRoom(p client.Problem) bool {
-	followsFromWaiting := p.Kind == "under-replicated" || p.Kind == "tasks-late"
+// waitsForSpace reports whether the copies of an absent datanode may be missing by promise 33: the status names a disk
+// that lacks space, and fewer than three datanodes have a third free. Two datanodes have each container already, so
+// three would be enough.
+func (s *season) waitsForSpace(status client.ClusterStatus, p client.Problem) bool {
+	followsFromWaiting := slices.Contains([]string{"under-replicated", "tasks-late", "no-spare-disk"}, p.Kind)
 	if !followsFromWaiting || time.Now().After(s.excused["datanodes-down"]) {
 		return false
 	}
-	const containerAndReserve = 3 << 20 // 1 MiB each, and the block with which a container exceeds its size
+	namesDisk := slices.ContainsFunc(status.Problems, func(p client.Problem) bool {
+		return p.Kind == "no-spare-disk" && len(p.Items) > 0
+	})
 	nodes, err := s.admin.ListNodes(s.ctx())
 	s.must(err)
-	return len(slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
-		return n.Health != "HEALTHY" || n.Remaining < n.Capacity*15/100+containerAndReserve
-	})) < 3
+	withSpace := slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
+		return n.Health != "HEALTHY" || n.Remaining < n.Capacity/3
+	})
+	return namesDisk && len(withSpace) < 3
 }
 
 // audit reads all objects, and checks the store and its backup.

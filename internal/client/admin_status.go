@@ -30,9 +30,10 @@ type ClusterStatus struct {
 	// check that read all data. The zero time means never.
 	CheckPassed, DataCheckPassed time.Time
 
-	Disks     []StoreDisk // only in a store on several disks of one machine
-	RoomBytes uint64      // the size of the large objects that still fit
-	Use       *SpaceUse   // nil if om has not said
+	Disks              []StoreDisk // only in a store on several disks of one machine
+	RoomBytes          uint64      // the size of the large objects that still fit
+	RoomWhenEmptyBytes uint64      // the same if the disks were empty
+	Use                *SpaceUse   // nil if om has not said
 }
 
 // CheckFigures returns an Unavailable error if the counts, sizes and jobs of the status are unknown. A store on several
@@ -164,7 +165,7 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 		UsedBytes: s.GetUsedBytes(), FreeBytes: s.GetFreeBytes(), CapacityBytes: s.GetCapacityBytes(),
 		Full: fromNS(s.GetFullNs()), OMs: int(s.GetOms()), Datanodes: int(s.GetDatanodes()),
 		Copies: int(s.GetCopies()), CopyBytes: s.GetCopyBytes(), Encoding: encodingReportFrom(s.GetEncoding()),
-		RoomBytes: s.GetRoomBytes(), Use: spaceUseFrom(s.GetUse()),
+		RoomBytes: s.GetRoomBytes(), RoomWhenEmptyBytes: s.GetRoomWhenEmptyBytes(), Use: spaceUseFrom(s.GetUse()),
 		CheckPassed: fromNS(s.GetCheckPassedNs()), DataCheckPassed: fromNS(s.GetDataCheckPassedNs()),
 	}
 	for _, d := range s.GetDisks() {

@@ -13,18 +13,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// leastAcks returns how many of the nodes must acknowledge a block, so that the block survives the loss of any machine.
-// The result is 0 if that is not required, and exceeds the number of nodes if it is impossible.
+// leastAcks returns how many of the nodes must acknowledge a block, see fleet.Policy.LeastAcks.
 func (a *allocator) leastAcks(r allocRequest, nodes []*commonpb.Node) int {
-	if !a.cfg.AcrossMachines || r.factor == 1 {
-		return 0
+	if !a.cfg.AcrossMachines {
+		return 0 // saves an allocation for each lease
 	}
-	most, copies := 0, map[fleet.FailureDomain]int{}
-	for _, machine := range domainsOf(nodes) {
-		copies[machine]++
-		most = max(most, copies[machine])
-	}
-	return most + max(r.layout.Data, 1)
+	return a.policy(r).LeastAcks(r.layout, domainsOf(nodes))
 }
 
 // withNeighbours adds to the excluded datanodes all that share a host with an excluded one that is unreachable.

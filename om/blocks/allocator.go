@@ -1,7 +1,6 @@
 package blocks
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -139,10 +138,9 @@ func (r allocRequest) matches(c *ompb.ContainerInfo) bool {
 		c.Stripes() == r.layout
 }
 
-// leastNodes returns on how many datanodes a container must be. Only failed datanodes are a reason for fewer replicas
-// than the factor. Full ones are not, because the missing replicas could never be made.
+// leastNodes returns on how many datanodes a container must be.
 func (a *allocator) leastNodes(r allocRequest) int {
-	return cmp.Or(r.layout.Shards(), max(r.min, min(r.factor, a.working(r))))
+	return a.policy(r).LeastNodes(r.layout, a.working(r))
 }
 
 // working returns how many datanodes have not failed, with or without room.

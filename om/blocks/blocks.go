@@ -30,6 +30,8 @@ type Manager struct {
 	closer *closer
 	gc     *collector
 
+	estimator fleet.Estimator
+
 	fullSince atomic.Pointer[time.Time] // since then, no allocation has found room; nil: the last one has
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 )
 
 // Config of the allocation and deletion of blocks. internal/conf/settings.go describes the settings.
@@ -19,7 +20,7 @@ type Config struct {
 	ContainerSize  uint64        `conf:"ozone.scm.container.size"`
 	CloseThreshold float64       `conf:"hdds.container.close.threshold"`
 	OpenMax        time.Duration `conf:"mini.om.container.open.max"`
-	MinFree        uint64        // a datanode with less free space gets no new blocks; small disks need less
+	MinFree        uint64        // diskspace.Settings.UploadMargin
 
 	LeaseTTL     time.Duration // a client must begin to write a leased block within this time
 	AllocateWait time.Duration // how long an allocation waits for datanodes
@@ -33,7 +34,8 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return conf.WithDefaults(Config{
-		MinFree: 64 << 20, LeaseTTL: 10 * time.Minute, AllocateWait: 5 * time.Second, DeleteBacklog: 200_000,
+		MinFree:  diskspace.Defaults().UploadMargin,
+		LeaseTTL: 10 * time.Minute, AllocateWait: 5 * time.Second, DeleteBacklog: 200_000,
 	})
 }
 

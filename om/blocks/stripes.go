@@ -3,7 +3,6 @@
 package blocks
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -29,53 +28,34 @@ func (a *allocator) wantedScheme(r allocRequest) ompb.Scheme {
 		func() ompb.Scheme { return fleet.AutoScheme(a.cluster()) })
 }
 
-// Room returns the room on some datanodes for the objects of a bucket with a redundancy; nil stands for the default.
-func (m *Manager) Room(nodes []fleet.Status, redundancy *ompb.ReplicationConfig) fleet.Room {
-	replication := cmp.Or(redundancy.GetReplication(), fleet.ReplicationName(m.cfg.Replication))
-	scheme := m.alloc.wantedScheme(allocRequest{replication: replication, scheme: redundancy.GetScheme()})
-	replicas := 3
-	if replication == ompb.ReplicationOne {
-		replicas = 1
-	}
-	return fleet.RoomOn(nodes, scheme, replicas, m.cfg.MinFree, m.cfg.AcrossMachines)
-}
-
 // NodesPerWrite returns how many datanodes must have room for a write with the default redundancy, if that many work.
 func (m *Manager) NodesPerWrite() int {
 	scheme := m.alloc.wantedScheme(allocRequest{replication: fleet.ReplicationName(m.cfg.Replication)})
 	return max(m.alloc.view.Copies(m.cfg.Replication), scheme.Parity+1)
 }
 
-// layout returns the scheme of the request's blocks with the datanodes that work and have room; zero for replicas.
-//
-// Invariant: missing or full datanodes lower the number of data shards, never that of parity shards. Only if too few
-// datanodes work even for one data shard are blocks written as replicas, by the rules for these.
-func (a *allocator) layout(r allocRequest) (ompb.Scheme, error) {
-	wanted := r.wanted
+// policy returns how the blocks of a request are to be stored.
+func (a *allocator) policy(r allocRequest) fleet.Policy {
+	p := fleet.Policy{Scheme: r.wanted, Replicas: r.factor, MinReplicas: r.min, AcrossMachines: a.cfg.AcrossMachines}
 	if r.small {
-		wanted = wanted.Copies()
+		p.Scheme = r.wanted.Copies()
 	}
-	if wanted.Shards() == 0 {
-		return wanted, nil
+	return p
+}
+
+// layout returns the scheme of the request's blocks with the datanodes that work and have space; zero for replicas.
+func (a *allocator) layout(r allocRequest) (ompb.Scheme, error) {
+	policy := a.policy(r)
+	if policy.Scheme.Shards() == 0 {
+		return policy.Scheme, nil // the usual case for small blocks, which needs no look at the datanodes
 	}
-	tolerance := fleet.ToleranceOf(fleet.BestDomains(a.cluster(), wanted), wanted.Parity)
-	if a.cfg.AcrossMachines {
-		tolerance.Machines = max(tolerance.Machines, 1)
+	writable := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
+	layout, ok := policy.Layout(fleet.Datanodes{Cluster: a.cluster(), Working: a.working(r), Writable: writable})
+	if !ok {
+		return layout, ozerr.New(ozerr.DiskFull, "%v needs %d datanodes with free space, and there are %d", r.wanted,
+			policy.Scheme.Parity+1, len(writable))
 	}
-	roomy := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
-	s := fleet.Widest(roomy, wanted, tolerance)
-	switch {
-	case s == ompb.Scheme{Data: 1, Parity: 2}:
-		return ompb.Scheme{}, nil
-	case s.Data > 0 || wanted.Parity <= 2:
-		return s, nil
-	case len(roomy) > wanted.Parity: // whole copies are as safe as is possible now
-		return wanted.Copies(), nil
-	case a.working(r) > wanted.Parity:
-		return s, ozerr.New(ozerr.DiskFull, "%v needs %d datanodes with free space, and there are %d", r.wanted,
-			wanted.Parity+1, len(roomy))
-	}
-	return s, nil
+	return layout, nil
 }
 
 // pickShards chooses the datanodes of a new encoded container: those with the most room, besides what the

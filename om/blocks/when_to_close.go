@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -56,13 +57,6 @@ func (a *allocator) isFull(c *openContainer) bool {
 	return blocks >= maxBlocks || float64(a.used(c)) >= a.cfg.CloseThreshold*float64(a.size(c))
 }
 
-// A replica or a shard takes at most a share of its disk, so that disks fill evenly, and a compaction, a conversion or
-// a move finds room.
-const (
-	logsPerDisk = 50
-	leastLog    = 8 << 20 // bytes
-)
-
 // size returns how many bytes of blocks a container is to hold.
 func (a *allocator) size(c *openContainer) uint64 {
 	size := a.cfg.ContainerSize
@@ -75,7 +69,7 @@ func (a *allocator) size(c *openContainer) uint64 {
 }
 
 func largestLog(n fleet.Status) uint64 {
-	return max(n.Capacity/uint64(max(len(n.Disks), 1))/logsPerDisk, leastLog)
+	return diskspace.LargestLog(n.Capacity / uint64(max(len(n.Disks), 1)))
 }
 
 // Sizes of one replica or shard, in bytes.
@@ -83,9 +77,8 @@ const (
 	deadPerBlock = 4 << 10   // what a deletion leaves, because it frees only whole pages
 	leastDead    = 256 << 10 // for which a container is closed
 	emptiedDead  = 16 << 20  // for which a container without blocks is closed on any disk
-	// A log that is larger than fitsReserve may find no room for its compaction on a full disk. So it closes before
+	// A log beyond diskspace.CompactableLog may find no space for its compaction on a full disk. So it closes before
 	// more than trappedDead of its bytes can ever be dead.
-	fitsReserve = 512 << 20
 	trappedDead = 64 << 20
 )
 
@@ -96,7 +89,7 @@ func (a *allocator) needsCompaction(c *openContainer) bool {
 		r, _ := a.view.Report(id, c.info.Id, c.info.Stripes().Shard(i))
 		node, dead := a.view.Status(id), r.GetDeadBytes()
 		switch {
-		case r.GetUsedBytes() >= fitsReserve && dead+r.Blocks*deadPerBlock >= trappedDead:
+		case r.GetUsedBytes() >= diskspace.CompactableLog() && dead+r.Blocks*deadPerBlock >= trappedDead:
 			return true
 		case dead < leastDead:
 		case dead >= node.Remaining/4,

@@ -17,6 +17,7 @@ type Candidate struct {
 	ID        string
 	Domain    FailureDomain
 	Remaining uint64 // bytes
+	Capacity  uint64 // bytes; only Policy.Fill needs it
 }
 
 // Request describes the nodes that Pick has to choose.
@@ -40,7 +41,7 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 		case !v.works(id):
 			continue
 		case slices.Contains(r.Exclude, id):
-		case !n.hasRoom(r.Room):
+		case !n.takesUploads(r.Room):
 			full++
 		default:
 			c := Candidate{ID: id, Domain: DomainOf(n.last.Node), Remaining: n.last.Remaining}
@@ -79,11 +80,15 @@ func Choose(candidates []Candidate, n int, existing []FailureDomain, intn func(i
 // choose is Choose with another measure of the exposure that a further failure domain leads to.
 func choose(candidates []Candidate, n int, existing []FailureDomain, intn func(int) int,
 	exposure func([]FailureDomain, FailureDomain) int) []Candidate {
-	left, replicas := slices.Clone(candidates), slices.Clone(existing)
-	var chosen []Candidate
+	left := slices.Clone(candidates)
+	// The estimate of the usable space calls this hundreds of times, so the slices do not grow.
+	replicas := append(make([]FailureDomain, 0, len(existing)+max(n, 0)+1), existing...)
+	chosen := make([]Candidate, 0, max(n, 0))
+	pool := make([]Candidate, 0, len(left))
 	for len(chosen) < n && len(left) > 0 {
-		c := betterOfTwo(safest(left, replicas, exposure), intn)
-		chosen, replicas = append(chosen, c), append(replicas, c.Domain)
+		c := betterOfTwo(safest(pool, left, replicas, exposure), intn)
+		chosen = append(chosen, c)
+		replicas = append(replicas, c.Domain)
 		left = slices.DeleteFunc(left, func(l Candidate) bool { return l.ID == c.ID })
 	}
 	return chosen
@@ -104,15 +109,15 @@ func betterOfTwo(pool []Candidate, intn func(int) int) Candidate {
 	return pool[i]
 }
 
-// safest returns the candidates that add the least exposure to existing replicas.
-func safest(candidates []Candidate, replicas []FailureDomain,
+// safest returns the candidates that add the least exposure to existing replicas. It overwrites the array of best.
+func safest(best, candidates []Candidate, replicas []FailureDomain,
 	exposure func([]FailureDomain, FailureDomain) int) []Candidate {
-	var best []Candidate
 	least := 0
-	for _, c := range candidates {
+	for i, c := range candidates {
 		e := exposure(replicas, c.Domain)
-		if best == nil || e < least {
-			best, least = best[:0], e
+		if i == 0 || e < least {
+			best = best[:0]
+			least = e
 		}
 		if e == least {
 			best = append(best, c)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -301,6 +302,11 @@ type Status struct {
 	OldBackup time.Duration
 }
 
+// Space returns the space of the node. margin is diskspace.Settings.UploadMargin.
+func (s Status) Space(margin uint64) diskspace.Datanode {
+	return diskspace.Datanode{Capacity: s.Capacity, Used: s.Used, Remaining: s.Remaining, UploadMargin: margin}
+}
+
 // HasDisk reports whether one of its disks works and has room bytes left.
 func (s Status) HasDisk(room uint64) bool {
 	return slices.ContainsFunc(s.Disks, func(d *dnpb.Disk) bool { return !d.Failed && d.Remaining >= room })
@@ -402,7 +408,7 @@ func (v *View) Usable(exclude []string, room uint64) int {
 }
 
 func (v *View) usable(id string, room uint64) bool {
-	return v.works(id) && v.nodes[id].hasRoom(room)
+	return v.works(id) && v.nodes[id].takesUploads(room)
 }
 
 // works reports whether a node would take blocks if it had room.
@@ -418,11 +424,11 @@ func AllFailed(disks []*dnpb.Disk) bool {
 	})
 }
 
-// hasRoom reports whether the node has room bytes left, or on small disks LeastRoom.
-func (n *node) hasRoom(room uint64) bool { return n.last.Remaining >= LeastRoom(n.last.Capacity, room) }
-
-// LeastRoom returns the free bytes that a node needs for new blocks: room, or a hundredth of small disks, or 8 MiB.
-func LeastRoom(capacity, room uint64) uint64 { return min(room, max(capacity/100, 8<<20)) }
+// takesUploads reports whether the node has not reached the level Full. margin is diskspace.Settings.UploadMargin.
+func (n *node) takesUploads(margin uint64) bool {
+	space := diskspace.Datanode{Capacity: n.last.Capacity, Remaining: n.last.Remaining, UploadMargin: margin}
+	return space.Available(diskspace.Upload) >= 0
+}
 
 // UsableDisks returns how many disks with room bytes left the usable nodes have. Each node has at least one.
 func (v *View) UsableDisks(room uint64) (disks int) {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -24,13 +25,13 @@ type damage struct {
 	mu     sync.Mutex
 	blocks map[replicaKey]map[uint64]bool // damaged blocks, by local id
 	count  int                            // of these blocks
-	checks map[uint64]*check
+	checks map[uint64]*planner.Check
 	failed map[uint64]time.Time // when a write to a member of the container last failed
 }
 
 func newDamage() *damage {
 	return &damage{
-		blocks: map[replicaKey]map[uint64]bool{}, checks: map[uint64]*check{}, failed: map[uint64]time.Time{},
+		blocks: map[replicaKey]map[uint64]bool{}, checks: map[uint64]*planner.Check{}, failed: map[uint64]time.Time{},
 	}
 }
 
@@ -70,17 +71,10 @@ func (d *damage) containers() map[uint64]bool {
 }
 
 // pending returns the checks by container.
-func (d *damage) pending() map[uint64]*check {
+func (d *damage) pending() map[uint64]*planner.Check {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return maps.Clone(d.checks)
-}
-
-// check is a comparison of a container's replicas with om's list of blocks.
-type check struct {
-	ordered map[string]bool // by node
-	urgent  bool            // a replica is known to be incomplete
-	backup  *commonpb.Node  // a further source, if set
 }
 
 // note records damaged blocks of a replica, up to the limits.
@@ -141,20 +135,22 @@ func (d *damage) begin(containers []uint64, urgent bool, backup *commonpb.Node) 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, id := range containers {
-		was := cmp.Or(d.checks[id], &check{})
-		d.checks[id] = &check{map[string]bool{}, urgent || was.urgent, cmp.Or(backup, was.backup)}
+		was := cmp.Or(d.checks[id], &planner.Check{})
+		d.checks[id] = &planner.Check{
+			Ordered: map[string]bool{}, Urgent: urgent || was.Urgent, Backup: cmp.Or(backup, was.Backup),
+		}
 	}
 }
 
 // check returns the check of a container, nil if there is none.
-func (d *damage) check(container uint64) *check {
+func (d *damage) check(container uint64) *planner.Check {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.checks[container]
 }
 
 // checked removes the finished check c, unless a newer check of the container has replaced it.
-func (d *damage) checked(container uint64, c *check) {
+func (d *damage) checked(container uint64, c *planner.Check) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.checks[container] == c {

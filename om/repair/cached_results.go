@@ -74,12 +74,13 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 			a.noteWithoutRow(s, id)
 		}
 	}
+	s.addForecast(a)
 	l.last, l.index, s.resultCache = s, index, l
 	return a, nil
 }
 
 // changes returns the containers that were dirty or whose inputs have changed, or nil if they are unknown. The result
-// covers the log up to the returned index. l.last.busy includes the orders that the previous round gave.
+// covers the log up to the returned index. l.last.load includes the orders that the previous round gave.
 func (s *survey) changes(l *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
 	ids = touched
 	if l == nil {
@@ -89,7 +90,7 @@ func (s *survey) changes(l *resultCache, touched map[uint64]bool) (ids map[uint6
 	if ids == nil || rows == nil {
 		return nil, index, err
 	}
-	for _, more := range []map[uint64]bool{rows, l.dirty, l.last.busy, s.busy, s.damage.containers(),
+	for _, more := range []map[uint64]bool{rows, l.dirty, l.last.load.Busy, s.load.Busy, s.damage.containers(),
 		s.damage.failedWrites()} {
 		maps.Copy(ids, more)
 	}
@@ -108,7 +109,7 @@ func setOf(ids []uint64) map[uint64]bool {
 // ignored, because it affects only actions, and clean containers have none.
 func (s *survey) sameConditions(l *resultCache) bool {
 	for scheme, exposure := range l.exposures {
-		if s.layout(scheme).exposure != exposure {
+		if s.cluster.LeastExposure(scheme) != exposure {
 			return false
 		}
 	}

@@ -76,7 +76,7 @@ func (a *audit) compare(t interface{ Fatalf(string, ...any) }) {
 func (a *assessment) summary() string {
 	var work []string
 	for _, f := range a.work {
-		work = append(work, fmt.Sprint(f.container.Info.Id, f.verdict, f.check))
+		work = append(work, fmt.Sprint(f.Container.Info.Id, f.Verdict, a.checked[f.Container.Info.Id]))
 	}
 	slices.Sort(work)
 	positive := func(m map[string]int) map[string]int {

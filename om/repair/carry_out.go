@@ -9,52 +9,54 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// carryOut carries out a plan. After an error, it skips the other steps for the same container.
-func (m *Manager) carryOut(ctx context.Context, p *plan) error {
+// carryOut carries out a plan. After an error, it skips the other steps for the same container. bal is the balancer
+// whose moves the plan includes, or nil.
+func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
+	for _, at := range p.stale {
+		s.damage.forget(at)
+	}
+	for _, d := range p.Irreparable {
+		s.damage.forget(replicaKey{d.Container.Info.Id, d.Node})
+		s.log.Error().Uint64("container", d.Container.Info.Id).Str("node", d.Node).
+			Msg("could not repair bad blocks: there is no other replica")
+	}
 	var errs []error
 	failed := map[uint64]bool{}
-	for at, member := range p.useless {
-		m.damage.forget(at)
-		if member {
-			m.log.Error().Uint64("container", at.container).Str("node", at.node).
-				Msg("could not repair bad blocks: there is no other replica")
-		}
-	}
-	for _, s := range p.steps {
-		if failed[s.container] {
+	for _, step := range p.Steps {
+		s.load.Add(step)
+		if failed[step.Container] || ctx.Err() != nil {
 			continue
 		}
-		if err := m.do(ctx, p.at, s); err != nil {
-			errs, failed[s.container] = append(errs, err), true
-		}
-		if ctx.Err() != nil {
-			break
+		if err := s.do(ctx, s.at, step); err != nil {
+			errs = append(errs, err)
+			failed[step.Container] = true
 		}
 	}
-	for _, c := range p.checks {
-		for _, s := range c.steps {
-			c.check.ordered[s.Node] = m.running.has(s.replica())
-			c.more = c.more || !c.check.ordered[s.Node]
+	for _, c := range p.Checks {
+		for _, step := range c.Steps {
+			c.Check.Ordered[step.Node] = s.running.has(replicaOf(step))
+			c.More = c.More || !c.Check.Ordered[step.Node]
 		}
-		if !c.more {
-			m.damage.checked(c.container, c.check)
+		if !c.More {
+			s.damage.checked(c.Container, c.Check)
 		}
 	}
-	if p.bal != nil {
-		p.bal.proceed(p.balanced, p.at.Add(m.cfg.BalancerInterval), m.log)
+	if bal != nil {
+		bal.proceed(p.Balanced, s.at.Add(s.cfg.BalancerInterval), s.log)
 	}
 	return errors.Join(errs...)
 }
 
 // do carries out one step.
-func (m *Manager) do(ctx context.Context, now time.Time, s *step) error {
-	if s.fences {
-		if err := m.closeAndFence(ctx, s.container); err != nil {
+func (m *Manager) do(ctx context.Context, now time.Time, s *planner.Step) error {
+	if s.Fences {
+		if err := m.closeAndFence(ctx, s.Container); err != nil {
 			return err
 		}
 	}
@@ -63,14 +65,14 @@ func (m *Manager) do(ctx context.Context, now time.Time, s *step) error {
 		return m.reconcile(ctx, now, s)
 	case evaluation.Close:
 		if s.Node == "" {
-			return m.closeContainer(ctx, s.container)
+			return m.closeContainer(ctx, s.Container)
 		}
 		return m.running.order(ctx, now, s, &dnpb.Order{What: &dnpb.Order_CloseContainer{
-			CloseContainer: &dnpb.CloseContainer{Container: s.container}}})
+			CloseContainer: &dnpb.CloseContainer{Container: s.Container}}})
 	case evaluation.Remove:
-		return m.setReplicas(ctx, s.container, nil, []string{s.Node})
+		return m.setReplicas(ctx, s.Container, nil, []string{s.Node})
 	case evaluation.Adopt:
-		return m.setReplicas(ctx, s.container, []string{s.Node}, []string{s.Replaces})
+		return m.setReplicas(ctx, s.Container, []string{s.Node}, []string{s.Replaces})
 	case evaluation.Switch:
 		return m.switchOver(ctx, s)
 	}
@@ -78,28 +80,28 @@ func (m *Manager) do(ctx context.Context, now time.Time, s *step) error {
 }
 
 // remove orders a node to delete a replica or a shard.
-func (m *Manager) remove(ctx context.Context, now time.Time, s *step) error {
+func (m *Manager) remove(ctx context.Context, now time.Time, s *planner.Step) error {
 	failpoint.Hit("om/before-delete-replica")
-	m.log.Info().Uint64("container", s.container).Str("node", s.Node).Stringer("scheme", ompb.SchemeOf(s.Encoding)).
+	m.log.Info().Uint64("container", s.Container).Str("node", s.Node).Stringer("scheme", ompb.SchemeOf(s.Encoding)).
 		Msg("ordered the deletion of a surplus replica")
-	what := &dnpb.DeleteContainer{Container: s.container, Shard: uint32(s.subject().id)}
+	what := &dnpb.DeleteContainer{Container: s.Container, Shard: uint32(heldBy(s).id)}
 	return m.running.order(ctx, now, s, &dnpb.Order{What: &dnpb.Order_DeleteContainer{DeleteContainer: what}})
 }
 
 // reconcile orders a node to compare its replica or shard with om's list of blocks, and to fetch missing
 // blocks from the sources. The same order creates a replica or shard that the node does not have yet.
-func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
-	m.log.Info().Uint64("container", s.container).Str("node", s.Node).Stringer("what", s.Kind).
-		Stringer("log", s.subject().id).Str("source", s.source()).Int("blocks", len(s.locals)).
+func (m *Manager) reconcile(ctx context.Context, now time.Time, s *planner.Step) error {
+	m.log.Info().Uint64("container", s.Container).Str("node", s.Node).Stringer("what", s.Kind).
+		Stringer("log", heldBy(s).id).Str("source", s.FirstSource()).Int("blocks", len(s.Locals)).
 		Str("replaces", s.Replaces).Msg("ordered a replica")
 	what := &dnpb.ReconcileContainer{
-		Container: s.container,
-		Shard:     uint32(s.subject().id),
-		Locals:    s.locals,
-		Verify:    s.verifies(),
+		Container: s.Container,
+		Shard:     uint32(heldBy(s).id),
+		Locals:    s.Locals,
+		Verify:    verifies(s),
 	}
-	for _, from := range s.sources {
-		what.Sources, what.SourceShards = append(what.Sources, from.Node), append(what.SourceShards, uint32(from.shard))
+	for _, from := range s.Sources {
+		what.Sources, what.SourceShards = append(what.Sources, from.Node), append(what.SourceShards, uint32(from.Shard))
 	}
 	order := &dnpb.Order{What: &dnpb.Order_ReconcileContainer{ReconcileContainer: what}}
 	return m.running.order(ctx, now, s, order)
@@ -107,7 +109,9 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *step) error {
 
 // verifies reports whether the datanode is to read the blocks that it has. A fetch from the backup does, because lost
 // blocks may be present but damaged.
-func (s *step) verifies() bool { return s.locals != nil || (s.check != nil && s.check.backup != nil) }
+func verifies(s *planner.Step) bool {
+	return s.Locals != nil || (s.Check != nil && s.Check.Backup != nil)
+}
 
 // arrivals turns finished copies and rebuilds into members of their containers. Replicas and shards that were written
 // for a conversion become members later, in switchOver.
@@ -115,28 +119,28 @@ func (m *Manager) arrivals(ctx context.Context) error {
 	copied := m.running.copied()
 	for _, p := range inOrder(copied) {
 		t := copied[p]
-		report, known := m.view.Report(p.node, p.container, t.subject().id)
+		report, known := m.view.Report(p.node, p.container, heldBy(&t.Step).id)
 		fetched := t.Replaces == ompb.BackupNode
 		if report == nil && known && fetched { // the backup has nothing to give, so the restore must not wait for it
 			if err := m.join(ctx, t); err != nil {
 				return err
 			}
 		}
-		if report == nil && known && (t.converts || t.Kind == evaluation.Rebuild || t.lacks || fetched) {
+		if report == nil && known && (t.Converts || t.Kind == evaluation.Rebuild || t.lacks || fetched) {
 			m.running.cameToNothing(p, t) // no block was left, and datanodes remove empty logs
 			continue
 		}
 		if report.GetState() != dnpb.ContainerState_CLOSED {
 			continue // either the replica is reported soon, or the task expires
 		}
-		if !t.converts && m.nodes.State(p.node) == ompb.InService { // a node out of service must not join
+		if !t.Converts && m.nodes.State(p.node) == ompb.InService { // a node out of service must not join
 			if err := m.join(ctx, t); err != nil {
 				return err
 			}
 		}
 		m.running.arrived(p, t, report)
-		if t.balance {
-			m.lastBalancer().arrived(t.bytes)
+		if t.Balances {
+			m.lastBalancer().arrived(t.Bytes)
 		}
 	}
 	return nil
@@ -146,29 +150,29 @@ func (m *Manager) arrivals(ctx context.Context) error {
 func (m *Manager) join(ctx context.Context, t *task) error {
 	if t.Kind == evaluation.Copy {
 		remove := slices.DeleteFunc([]string{t.Replaces}, func(id string) bool { return id == "" })
-		return m.setReplicas(ctx, t.container, []string{t.Node}, remove)
+		return m.setReplicas(ctx, t.Container, []string{t.Node}, remove)
 	}
 	var info *ompb.ContainerInfo
-	err := m.loadContainer(t.container, func(c *ompb.ContainerInfo, _ func() bool) { info = c })
+	err := m.loadContainer(t.Container, func(c *ompb.ContainerInfo, _ func() bool) { info = c })
 	if err != nil || info.Stripes() != ompb.SchemeOf(t.Encoding) || info.Nodes[t.Shard] != t.Replaces ||
 		slices.Contains(info.Nodes, t.Node) {
 		return err
 	}
 	nodes := slices.Clone(info.Nodes)
 	nodes[t.Shard] = t.Node
-	_, err = m.setShards(ctx, t.container, info.Encoding, nodes, info.Nodes)
+	_, err = m.setShards(ctx, t.Container, info.Encoding, nodes, info.Nodes)
 	return err
 }
 
 // switchOver replaces the members of a container with the shards or replicas that the step names.
-func (m *Manager) switchOver(ctx context.Context, s *step) error {
+func (m *Manager) switchOver(ctx context.Context, s *planner.Step) error {
 	failpoint.Hit("om/before-switch")
-	if done, err := m.setShards(ctx, s.container, s.Encoding, s.Nodes, s.before); !done {
+	if done, err := m.setShards(ctx, s.Container, s.Encoding, s.Nodes, s.Before); !done {
 		return err
 	}
 	failpoint.Hit("om/after-switch")
-	m.missing.note(s.container, nil, nil)
-	m.damage.begin([]uint64{s.container}, false, nil) // blocks may have been deleted since the new members were written
+	m.missing.note(s.Container, nil, nil)
+	m.damage.begin([]uint64{s.Container}, false, nil) // blocks may have been deleted since the new members were written
 	m.RunSoon()
 	return nil
 }

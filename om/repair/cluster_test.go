@@ -102,7 +102,7 @@ func (c *cluster) elect() {
 	c.orders = fleet.NewOrders(ids.New("order", 1000, c.propose))
 	c.repl = newManager(&c.cfg, zerolog.Nop(), c.view, c.reg, c.orders, c.propose, c.load)
 	c.audit = &audit{cluster: c, m: c.repl, rows: &c.log}
-	c.repl.loadContainer, c.repl.catalog, c.repl.now, c.repl.intn = c.one, c.audit, now, c.rand.IntN
+	c.repl.loadContainer, c.repl.catalog, c.repl.now = c.one, c.audit, now
 	c.repl.RunSoon()
 	for _, d := range c.disks {
 		c.reg.Put(&ompb.NodeInfo{Node: d.node, RegisteredNs: d.registeredNs, OpState: string(c.states[d.node.Id])})
@@ -264,10 +264,10 @@ func (c *cluster) tick() {
 	}
 	converting := map[string]bool{}
 	for _, t := range c.repl.running.tasks {
-		if t.converts && converting[t.Node] {
+		if t.Converts && converting[t.Node] {
 			c.Fatalf("two conversions on %s", t.Node)
 		}
-		converting[t.Node] = converting[t.Node] || t.converts
+		converting[t.Node] = converting[t.Node] || t.Converts
 	}
 	for _, d := range c.disks {
 		d.work()

@@ -4,13 +4,14 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 )
 
 // Config holds the settings for checks and repairs of replicas. internal/conf/settings.go describes those that
 // have a key.
 type Config struct {
 	Replication int           `conf:"ozone.server.default.replication"` // for containers that specify none
-	MinFree     uint64        // bytes that stay free on a datanode; see blocks.Config
+	MinFree     uint64        // diskspace.Settings.UploadMargin
 	DeleteGrace time.Duration `conf:"ozone.om.block.deleting.grace"` // replicas are kept this long for readers
 	StaleAfter  time.Duration `conf:"ozone.scm.stale.node.interval"`
 
@@ -34,8 +35,11 @@ type Config struct {
 	BalancerThreshold float64       `conf:"hdds.container.balancer.utilization.threshold"` // percent
 	BalancerMaxBytes  uint64        `conf:"hdds.container.balancer.size.moved.max.per.iteration"`
 	BalancerInterval  time.Duration `conf:"hdds.container.balancer.balancing.iteration.interval"`
+	AcrossMachines    bool          // see fleet.Policy
 	AlwaysBalance     bool          // the balancer starts by itself even if no datanode is nearly full
 }
 
 // DefaultConfig returns the defaults.
-func DefaultConfig() Config { return conf.WithDefaults(Config{MinFree: 64 << 20}) }
+func DefaultConfig() Config {
+	return conf.WithDefaults(Config{MinFree: diskspace.Defaults().UploadMargin})
+}

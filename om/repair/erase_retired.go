@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -32,10 +33,10 @@ func (s *survey) eraseRetired(ctx context.Context, containers []uint64) error {
 	}
 	var results []error
 	erase := func(container uint64, action evaluation.Action) {
-		n, st := s.datanode(action.Node), &step{Action: action, container: container}
+		n := s.datanode(action.Node)
 		works := n.Health == fleet.Healthy && n.State == ompb.InService
-		if works && !s.taken[st.replica()] && len(results) < maxErased {
-			results = append(results, s.remove(ctx, s.at, st))
+		if works && !s.load.IsTaken(container, n.ID) && len(results) < maxErased {
+			results = append(results, s.remove(ctx, s.at, &planner.Step{Action: action, Container: container}))
 		}
 	}
 	for _, id := range containers {

@@ -3,7 +3,6 @@ package repair
 import (
 	"cmp"
 	"slices"
-	"sort"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
@@ -13,11 +12,7 @@ import (
 
 // schemes is the part of a survey that says which schemes the buckets want and which the cluster can provide.
 type schemes struct {
-	// cluster lists the permanent datanodes regardless of health, so that an outage does not change any scheme. A dead
-	// datanode counts until it has been replaced in all non-empty containers, or while its whole machine is down.
-	cluster    []fleet.Candidate
 	replicated fleet.Tolerance // of three replicas in the cluster
-	layouts    map[ompb.Scheme]layout
 
 	fallback string // the default of the cluster
 	auto     ompb.Scheme
@@ -29,25 +24,40 @@ type schemes struct {
 	common wish
 }
 
-// layout says how the shards of a scheme can be placed now.
-type layout struct {
-	exposure  int             // the lowest exposure that a placement can achieve
-	tolerance fleet.Tolerance // required of new shards; the highest that the cluster allows
-	room      uint64          // the size of the largest shard that fits; 0 if the shards cannot be placed
-}
-
-func (s *survey) surveySchemes() {
-	last, down := s.last.Load(), s.machinesDown()
+// permanentDatanodes lists the datanodes that stay, regardless of health, so that an outage does not change any scheme.
+// A dead datanode counts until it has been replaced in all non-empty containers, or while its whole machine is down.
+func (s *survey) permanentDatanodes() (list []fleet.Candidate) {
+	last := s.last.Load()
+	down := s.machinesDown()
 	for _, registered := range s.nodes.All() {
 		n := s.datanode(registered.Node.Id)
-		replaced := n.Health == fleet.Dead && !last.made.IsZero() && last.needed[n.ID] == 0 && !down[n.Domain]
-		if n.State != ompb.Decommissioning && n.State != ompb.Decommissioned && !replaced {
-			s.cluster = append(s.cluster, fleet.Candidate{ID: n.ID, Domain: n.Domain})
+		isUnneeded := !last.made.IsZero() && last.needed[n.ID] == 0
+		isReplaced := n.Health == fleet.Dead && isUnneeded && !down[n.Domain]
+		leaves := n.State == ompb.Decommissioning || n.State == ompb.Decommissioned
+		if !leaves && !isReplaced {
+			list = append(list, fleet.Candidate{ID: n.ID, Domain: n.Domain})
 		}
 	}
+	return list
+}
+
+// uploadPolicy returns how new objects of a bucket with the default redundancy are stored.
+func (s *survey) uploadPolicy() fleet.Policy {
+	usual := choice{replication: fleet.ReplicationName(s.cfg.Replication)}
+	return fleet.Policy{
+		Scheme:         usual.resolve(s.fallback, s.auto).scheme,
+		Replicas:       s.view.Copies(s.cfg.Replication),
+		MinReplicas:    1, // an outage that stops uploads is no reason to hold repairs back
+		AcrossMachines: s.cfg.AcrossMachines,
+	}
+}
+
+func (s *survey) surveySchemes(permanent []fleet.Candidate) {
 	s.fallback, _ = ompb.SchemeName(cmp.Or(s.cfg.Scheme, ompb.SchemeNone)) // validated when om starts
-	s.replicated, s.auto = fleet.ReplicaTolerance(fleet.Domains(s.cluster)), fleet.AutoScheme(s.cluster)
-	s.choices, s.resolved, s.layouts = s.wishes.choices(), map[choice]wish{}, map[ompb.Scheme]layout{}
+	s.replicated = fleet.ReplicaTolerance(fleet.Domains(permanent))
+	s.auto = fleet.AutoScheme(permanent)
+	s.choices = s.wishes.choices()
+	s.resolved = map[choice]wish{}
 	for _, c := range s.choices {
 		s.common = s.resolve(c)
 	}
@@ -82,81 +92,26 @@ func (s *survey) resolve(c choice) wish {
 	return w
 }
 
-// layout returns the layout of a scheme.
-func (s *survey) layout(scheme ompb.Scheme) layout {
-	l, known := s.layouts[scheme]
-	if known {
-		return l
-	}
-	l.exposure = fleet.ShardExposure(fleet.BestDomains(s.targets, scheme), scheme.Parity)
-	l.tolerance = fleet.ToleranceOf(fleet.BestDomains(s.cluster, scheme), scheme.Parity)
-	if scheme.Shards() == 0 {
-		l.room = s.roomOn(s.targets, func(nodes []fleet.Candidate) bool { return len(nodes) >= s.view.Copies(3) })
-	} else {
-		l.room = s.roomOn(s.targets, func(nodes []fleet.Candidate) bool {
-			return l.allows(fleet.BestDomains(nodes, scheme), scheme)
-		})
-	}
-	s.layouts[scheme] = l
-	return l
-}
-
-// allows reports whether new shards may be in these failure domains.
-func (l layout) allows(domains []fleet.FailureDomain, scheme ompb.Scheme) bool {
-	return len(domains) == scheme.Shards() && fleet.ToleranceOf(domains, scheme.Parity).Covers(l.tolerance)
-}
-
-// roomOn returns the largest size in bytes for which the nodes with that much spare room satisfy enough, or 0.
-func (s *survey) roomOn(nodes []fleet.Candidate, enough func([]fleet.Candidate) bool) uint64 {
-	sorted := slices.SortedFunc(slices.Values(nodes), func(a, b fleet.Candidate) int {
-		return cmp.Compare(s.spare(b), s.spare(a))
-	})
-	last := sort.Search(len(sorted), func(i int) bool { return enough(sorted[:i+1]) })
-	if last == len(sorted) {
-		return 0
-	}
-	return s.spare(sorted[last])
-}
-
 // goal returns how a container should be stored.
 func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
 	g := evaluation.Goal{
-		Scheme: c.Scheme(), Unreported: !s.ready, Converting: s.conversions[c.Info.Id],
+		Scheme: c.Scheme(), Unreported: !s.ready, Converting: s.load.Converts(c.Info.Id),
 		Young: s.earliest.Sub(time.Unix(0, c.Info.ModifiedNs)) < s.cfg.EncodeAfter && !c.Info.InBackup(),
 	}
 	var list []wish
 	list, g.Unknown = s.wishesOf(c.Info)
 	if len(list) > 0 { // otherwise none of the container's blocks belongs to a known bucket
 		if w := slices.MaxFunc(list, compareWishes); c.Factor > 1 || w.raises() {
-			g.Scheme, g.Raise = s.worthwhile(c, w.scheme, g.Converting), w.raises()
+			scheme, dependsOnSpace := s.cluster.Worthwhile(c, w.scheme, s.cfg.EncodeMinSize)
+			g.Scheme = scheme
+			g.Raise = w.raises()
+			s.unsteady = s.unsteady || dependsOnSpace
 		}
 	}
 	if g.Scheme != c.Scheme() {
-		g.Fits = s.fits(c, g.Scheme)
+		g.Fits = s.cluster.Fits(c, g.Scheme)
 	}
 	return g
-}
-
-// spareFactor is the headroom needed to widen a container's stripes, as a multiple of the size of the new shards.
-const spareFactor = 4
-
-// worthwhile returns the scheme that a container should get, given the scheme that its buckets want. A container of
-// small blocks keeps full copies. So does a container with little data, unless copies are less safe than the wanted
-// scheme. Narrower stripes with the same parity are just as safe, so they are widened only if there is room to spare.
-func (s *survey) worthwhile(c *evaluation.Container, wanted ompb.Scheme, converting bool) ompb.Scheme {
-	has := c.Scheme()
-	bytes, blocks := c.Size()
-	little := blocks > 0 && bytes < s.cfg.EncodeMinSize
-	if has.Data <= 1 && blocks > 0 && bytes/blocks <= ompb.SmallBlock+1<<10 { // a piece is a little longer
-		wanted = wanted.Copies()
-	}
-	widens := has.Parity == wanted.Parity && has.Data < wanted.Data && !converting && !c.Begun(wanted)
-	s.unsteady = s.unsteady || (widens && !little)
-	if (little && has.Shards() == 0 && wanted.Parity <= 2) ||
-		(widens && (little || s.layout(wanted).room < spareFactor*c.ShardBytes(wanted))) {
-		return has
-	}
-	return wanted
 }
 
 // wishesOf returns the wishes that apply to a container. unknown is true if its buckets have not been looked up yet.

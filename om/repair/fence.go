@@ -53,7 +53,7 @@ func (s *survey) conversionNeedsFence(c *evaluation.Container, v evaluation.Verd
 		n := sh.Node
 		return n.Health != fleet.Healthy && n.State != ompb.Decommissioning && s.silence(n.ID) < earlyFence
 	}
-	return v.NeedsFence && s.lacksSpare(c, v) && !slices.ContainsFunc(c.Shards, mayReturnSoon) &&
+	return v.NeedsFence && s.cluster.LacksSpare(c, v) && !slices.ContainsFunc(c.Shards, mayReturnSoon) &&
 		s.earliest.Sub(time.Unix(0, c.Info.ModifiedNs)) >= s.cfg.Settle
 }
 
@@ -88,7 +88,7 @@ const maxForgotten = 20
 
 // isOver reports whether nothing is left of a container, and no registered datanode can bring anything back.
 func (s *survey) isOver(c *evaluation.Container, v evaluation.Verdict) bool {
-	return v.Health == evaluation.Empty && c.Info.Fenced && len(v.Actions) == 0 && !s.busy[c.Info.Id] && s.ready &&
+	return v.Health == evaluation.Empty && c.Info.Fenced && len(v.Actions) == 0 && !s.load.Busy[c.Info.Id] && s.ready &&
 		!s.view.IsHeld(c.Info.Id) && len(s.mayHold(c.Info, s)) == 0
 }
 

@@ -6,11 +6,13 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// survey is a snapshot of the datanodes and of the orders that they are carrying out.
+// survey collects the values from which a round is planned: the datanodes and their orders at one time, and the
+// containers. It reads the Manager's reports and memory, which the evaluation and the planner never do.
 type survey struct {
 	*Manager
 	at        time.Time
@@ -19,11 +21,10 @@ type survey struct {
 	used      map[string]fleet.Status
 	ready     bool // each node has reported, or is dead
 	unsteady  bool // the container being assessed stays dirty: it is doubtful, or depends on om's list or free space
-	// targets are the datanodes that can take a new replica, and domains are their failure domains.
-	targets []fleet.Candidate
-	domains []fleet.FailureDomain
-	absent  map[fleet.FailureDomain]bool // see findAbsentMachines
-	*load
+
+	cluster *planner.Cluster
+	domains []fleet.FailureDomain // of the datanodes that can take a new replica
+	load    *planner.Load
 	schemes
 }
 
@@ -38,6 +39,7 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 		ready:     true,
 		load:      m.running.load(),
 	}
+	facts := planner.Facts{Datanodes: map[string]planner.Datanode{}, Replicas: m.view.Copies(3), Running: s.load}
 	for _, n := range m.nodes.All() {
 		st := m.view.Status(n.Node.Id)
 		node := evaluation.Node{
@@ -51,17 +53,18 @@ func (m *Manager) survey(at time.Time, states map[string]ompb.NodeState) *survey
 		if to, changed := states[node.ID]; changed {
 			node.State = to
 		}
-		s.datanodes[node.ID], s.used[node.ID] = node, st
+		s.datanodes[node.ID] = node
+		s.used[node.ID] = st
 		s.ready = s.ready && (node.Known || node.Health == fleet.Dead)
-		if node.Health == fleet.Healthy && node.Known && node.State == ompb.InService {
-			s.targets = append(s.targets, fleet.Candidate{ID: node.ID, Domain: node.Domain, Remaining: st.Remaining})
-			if !slices.Contains(s.domains, node.Domain) {
-				s.domains = append(s.domains, node.Domain)
-			}
+		facts.Datanodes[node.ID] = planner.Datanode{
+			Node: node, Address: n.Node, Space: st.Space(m.cfg.MinFree), Failed: fleet.AllFailed(st.Disks),
 		}
 	}
-	s.absent = s.findAbsentMachines()
-	s.surveySchemes()
+	facts.Permanent = s.permanentDatanodes()
+	s.surveySchemes(facts.Permanent)
+	facts.Uploads = s.uploadPolicy()
+	s.cluster = planner.NewCluster(facts)
+	s.domains = s.cluster.Domains()
 	return s
 }
 
@@ -78,9 +81,9 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 		Factor:             s.view.Copies(factor),
 		Domains:            s.domains,
 		MaintenanceMinimum: s.cfg.MaintenanceMinimum,
-		Incomplete:         check != nil && check.urgent,
+		Incomplete:         check != nil && check.Urgent,
 		Settled:            isSuspect && s.at.Sub(since) >= s.cfg.Settle,
-		Arriving:           s.arriving[info.Id],
+		Arriving:           s.load.Arriving(info.Id),
 		Checking:           check != nil,
 		Lacks:              s.missing.has(info.Id),
 		Fruitless:          s.running.isFruitless(info.Id),
@@ -125,10 +128,8 @@ func (s *survey) describeEncoded(c *evaluation.Container, listed func() bool) {
 			c.Replicas = append(c.Replicas, s.replica(c.Info.Id, id, false))
 		}
 	}
-	for _, r := range s.rebuilds[c.Info.Id] {
-		c.Rebuilding = append(c.Rebuilding, r.Shard)
-	}
-	c.LeastExposure = s.layout(c.Scheme()).exposure
+	c.Rebuilding = s.load.Rebuilding(c.Info.Id)
+	c.LeastExposure = s.cluster.LeastExposure(c.Scheme())
 	_, blocks := c.Size()
 	wrong := slices.ContainsFunc(c.Shards, func(sh evaluation.Shard) bool {
 		return !sh.Sound() || sh.Node.State != ompb.InService
@@ -185,7 +186,7 @@ func (s *survey) held(at heldKey, report *dnpb.ContainerReport, member bool) eva
 		Verified:     compared && proof == contentOf(report),
 		Partial:      s.running.isPartial(at),
 		RepairFailed: failures >= hopelessAfter,
-		Busy:         s.taken[at.replicaKey],
+		Busy:         s.load.IsTaken(at.container, at.node),
 	}
 }
 

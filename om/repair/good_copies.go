@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -25,7 +26,7 @@ type copyCount struct {
 	fresh      map[string]bool // see Copies
 	leastAcks  int             // likewise
 	compared   map[string]bool // by datanode, see ReportCompared
-	incomplete map[uint64]*check
+	incomplete map[uint64]*planner.Check
 	badBlocks  map[replicaKey][]uint64
 	failed     map[uint64]bool // containers with a failed write
 	lastRound  *assessment
@@ -64,7 +65,7 @@ func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) 
 	}
 	n.incomplete = m.damage.pending()
 	m.running.addChecks(n.incomplete)
-	maps.DeleteFunc(n.incomplete, func(_ uint64, k *check) bool { return !k.urgent })
+	maps.DeleteFunc(n.incomplete, func(_ uint64, k *planner.Check) bool { return !k.Urgent })
 	n.badBlocks = m.running.badBlocks()
 	n.failed = m.damage.failedWrites()
 	n.lastRound = m.last.Load()

@@ -198,7 +198,7 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 	checks := m.damage.pending()
 	m.running.addChecks(checks)
 	for id, k := range checks {
-		if !k.urgent || m.missing.has(id) || fetching || (checking && k.backup == nil) {
+		if !k.Urgent || m.missing.has(id) || fetching || (checking && k.Backup == nil) {
 			continue
 		}
 		c, known, err := s.find(id)
@@ -206,7 +206,7 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 			return false, false, err
 		}
 		if known && evaluation.Evaluate(c).Health != evaluation.Missing {
-			checking, fetching = true, k.backup != nil
+			checking, fetching = true, k.Backup != nil
 		}
 	}
 	return checking, fetching, nil

@@ -19,7 +19,7 @@ func (r *running) progressOf(container uint64) (copying, failed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for at, t := range r.tasks {
-		copying = copying || (at.container == container && t.isHeavy())
+		copying = copying || (at.container == container && t.IsHeavy())
 	}
 	for at := range r.failures {
 		failed = failed || at.container == container

@@ -6,7 +6,6 @@ package repair
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,7 +38,6 @@ type Manager struct {
 	loadContainer   func(id uint64, f func(info *ompb.ContainerInfo, listed func() bool)) error // for one container
 	catalog         catalog
 	now             func() time.Time
-	intn            func(int) int
 	replicasChanged func(container uint64, added, removed []string)
 	closeContainer  func(context.Context, uint64) error // begins to close an open container
 	forgotten       func(node string)                   // called after a node was removed
@@ -93,7 +91,6 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		propose:         propose,
 		loadContainers:  load,
 		now:             time.Now,
-		intn:            rand.IntN,
 		replicasChanged: func(uint64, []string, []string) {},
 		closeContainer:  func(context.Context, uint64) error { return nil },
 		forgotten:       orders.Forget,
@@ -154,14 +151,14 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	if stopped { // only checks continue
 		bal = nil
 		for i := range a.work {
-			a.work[i].verdict.Actions = nil
+			a.work[i].Verdict.Actions = nil
 		}
 	}
 	p, err := s.plan(a, bal, false)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	errs = append(errs, m.carryOut(ctx, p), m.fenceOld(ctx, a.fence), m.forgetOver(ctx, a.over),
+	errs = append(errs, s.carryOut(ctx, p, bal), m.fenceOld(ctx, a.fence), m.forgetOver(ctx, a.over),
 		s.eraseRetired(ctx, a.retired), m.moveStates(ctx, s, a))
 	news, err := m.wishes.readBucketsOf(m.catalog, a.unread, now, m.cfg.Interval)
 	m.assessing.Lock()

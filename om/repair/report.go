@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -210,20 +211,20 @@ func (m *Manager) Report(op *ompb.GetReplication) (*ompb.ReplicationReport, erro
 	if err != nil {
 		return nil, err
 	}
-	for _, step := range p.steps {
-		a.Steps = append(a.Steps, step.describe())
+	for _, step := range p.Steps {
+		a.Steps = append(a.Steps, describeStep(step))
 	}
 	return m.withOrders(a.ReplicationReport), nil
 }
 
-func (s *step) describe() *ompb.PlannedStep {
+func describeStep(s *planner.Step) *ompb.PlannedStep {
 	out := &ompb.PlannedStep{
 		What:      s.Kind.String(),
-		Container: s.container,
+		Container: s.Container,
 		Node:      s.Node,
-		Source:    s.source(),
+		Source:    s.FirstSource(),
 		Replaces:  s.Replaces,
-		Bytes:     s.bytes,
+		Bytes:     s.Bytes,
 		Nodes:     s.Nodes,
 	}
 	switch s.Kind {

@@ -39,7 +39,7 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 		r.WaitingFor[string(v.Waits)]++
 	}
 	st.exposed = s.exposed(c)
-	if s.lacksSpare(c, v) || s.removalWaitsForRoom(c, v) {
+	if s.cluster.LacksSpare(c, v) {
 		r.WithoutSpare++
 	}
 	if c.Info.Encoding == nil {
@@ -98,26 +98,6 @@ func diskBytes(c *evaluation.Container) (sum uint64) {
 		}
 	}
 	return sum
-}
-
-// lacksSpare reports whether more shards need another datanode than there are datanodes with room for them.
-func (s *survey) lacksSpare(c *evaluation.Container, v evaluation.Verdict) bool {
-	need := 0
-	for _, a := range v.Actions {
-		if isConversion(c, a) {
-			return false
-		}
-		if a.Kind == evaluation.Rebuild && a.Node == "" && !a.Safer {
-			need++
-		}
-	}
-	for _, n := range s.targets {
-		if need > 0 && !slices.Contains(c.Info.Nodes, n.ID) && s.nearlyFits(n, c.RebuildBytes()) &&
-			!fleet.AllFailed(s.used[n.ID].Disks) {
-			need--
-		}
-	}
-	return need > 0 && !c.Goal.Converting && c.Arriving == 0
 }
 
 // exposed reports whether the loss of one machine would destroy a container that should have redundancy, although three

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -31,11 +32,11 @@ func TestBadBlockReportedDuringARound(t *testing.T) {
 	for _, local := range []uint64{1, 2} {
 		c.repl.ReportBadBlock(node, &commonpb.BlockID{Container: id, Local: local})
 	}
-	planned := &step{Action: evaluation.Action{Kind: evaluation.Repair, Node: node}, container: id, locals: []uint64{1}}
+	planned := &planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: node}, Container: id, Locals: []uint64{1}}
 	if err := c.repl.do(t.Context(), c.now, planned); err != nil {
 		t.Fatal(err)
 	}
-	if left := c.repl.damage.noted()[planned.replica()]; !slices.Equal(left, []uint64{2}) {
+	if left := c.repl.damage.noted()[replicaOf(planned)]; !slices.Equal(left, []uint64{2}) {
 		t.Errorf("blocks %v are still to be repaired, want 2", left)
 	}
 }

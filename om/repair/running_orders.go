@@ -13,6 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
@@ -50,7 +51,7 @@ func contentOf(r *dnpb.ContainerReport) contentID { return contentID{r.GetConten
 
 // task is a running order.
 type task struct {
-	step
+	planner.Step
 	progress time.Time // time of the order, or of the last progress of its datanode
 	withdraw func()
 	lost     []uint64 // the blocks that the failure of the order has named
@@ -72,18 +73,15 @@ const (
 )
 
 // load returns the running orders, for the limits of a plan.
-func (r *running) load() *load {
+func (r *running) load() *planner.Load {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l := newLoad()
+	l := planner.NewLoad()
 	for _, t := range r.tasks {
-		l.add(&t.step)
+		l.Add(&t.Step)
 	}
 	for p, f := range r.failures {
-		l.busy[p.container] = true
-		if r.now().Before(f.until) {
-			l.taken[p] = true
-		}
+		l.AddFailure(p.container, p.node, r.now().Before(f.until))
 	}
 	return l
 }
@@ -121,11 +119,11 @@ func (r *running) has(p replicaKey) bool {
 }
 
 // addChecks adds the urgent checks whose orders are running, by container.
-func (r *running) addChecks(to map[uint64]*check) {
+func (r *running) addChecks(to map[uint64]*planner.Check) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for p, t := range r.tasks {
-		if k := t.check; k != nil && k.urgent && (to[p.container] == nil || to[p.container].backup == nil) {
+		if k := t.Check; k != nil && k.Urgent && (to[p.container] == nil || to[p.container].Backup == nil) {
 			to[p.container] = k
 		}
 	}
@@ -138,8 +136,8 @@ func (r *running) badBlocks() map[replicaKey][]uint64 {
 	defer r.mu.Unlock()
 	bad := r.damage.noted()
 	for p, t := range r.tasks {
-		if len(t.locals) > 0 {
-			bad[p] = append(bad[p], t.locals...)
+		if len(t.Locals) > 0 {
+			bad[p] = append(bad[p], t.Locals...)
 			slices.Sort(bad[p])
 		}
 	}
@@ -151,22 +149,22 @@ func (r *running) size() (tasks int, bytes uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range r.tasks {
-		bytes += t.bytes
+		bytes += t.Bytes
 	}
 	return len(r.tasks), bytes
 }
 
 // order sends an order to a datanode, unless another order for the same replica is running.
-func (r *running) order(ctx context.Context, now time.Time, s *step, msg *dnpb.Order) error {
-	p, t := s.replica(), &task{step: *s, progress: now, withdraw: func() {}}
+func (r *running) order(ctx context.Context, now time.Time, s *planner.Step, msg *dnpb.Order) error {
+	p, t := replicaOf(s), &task{Step: *s, progress: now, withdraw: func() {}}
 	r.mu.Lock()
 	taken := r.tasks[p] != nil
 	if !taken {
 		r.tasks[p] = t
-		r.damage.take(p, s.locals)
+		r.damage.take(p, s.Locals)
 	}
 	if s.Kind == evaluation.Delete || s.Kind == evaluation.Discard { // even a failed order may delete the data
-		delete(r.verified, s.subject())
+		delete(r.verified, heldBy(s))
 	}
 	r.mu.Unlock()
 	if taken {
@@ -178,7 +176,7 @@ func (r *running) order(ctx context.Context, now time.Time, s *step, msg *dnpb.O
 	defer r.mu.Unlock()
 	if err != nil {
 		delete(r.tasks, p)
-		r.damage.note(p, s.locals)
+		r.damage.note(p, s.Locals)
 		return err
 	}
 	t.withdraw = withdraw
@@ -187,12 +185,12 @@ func (r *running) order(ctx context.Context, now time.Time, s *step, msg *dnpb.O
 
 // carriedOut handles a datanode's report of a finished order.
 func (r *running) carriedOut(p replicaKey, t *task) {
-	report, known := r.view.Report(p.node, p.container, t.subject().id)
+	report, known := r.view.Report(p.node, p.container, heldBy(&t.Step).id)
 	if t.Kind == evaluation.Delete {
 		r.view.Gone(p.node, p.container)
 	}
 	if t.Kind == evaluation.Discard {
-		r.view.ShardGone(p.node, p.container, t.subject().id)
+		r.view.ShardGone(p.node, p.container, heldBy(&t.Step).id)
 	}
 	defer r.ended()
 	r.mu.Lock()
@@ -200,28 +198,28 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 	if r.tasks[p] != t {
 		return
 	}
-	whole := t.Kind == evaluation.Repair && t.locals == nil
+	whole := t.Kind == evaluation.Repair && t.Locals == nil
 	if whole && report == nil && known {
 		r.giveUp(p, t, r.now()) // no source had any block, and the next round would find the same
 		return
 	}
-	if whole && !t.verifies() { // the lost blocks are present, but only reading them shows whether they are intact
+	if whole && !verifies(&t.Step) { // the lost blocks are present, but only reading them shows whether they are intact
 		r.damage.note(p, r.missing.of(p.container))
 	}
-	if t.isHeavy() {
-		r.missing.note(p.container, t.locals, r.lostElsewhere(p, t))
+	if t.IsHeavy() {
+		r.missing.note(p.container, t.Locals, r.lostElsewhere(p, t))
 	}
 	delete(r.failures, p)
-	if whole || t.adds() {
-		delete(r.partial, t.subject())
+	if whole || t.Adds() {
+		delete(r.partial, heldBy(&t.Step))
 	}
-	if t.adds() {
+	if t.Adds() {
 		t.done = true // see Manager.arrivals
 		return
 	}
 	delete(r.tasks, p)
 	if whole && report != nil {
-		r.verified[t.subject()] = contentOf(report)
+		r.verified[heldBy(&t.Step)] = contentOf(report)
 	}
 }
 
@@ -229,7 +227,7 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 // lacked anything has only shown its own pieces, which do not make a block readable. So a block stays missing while
 // the repair of another shard fails because of that block. The caller holds mu.
 func (r *running) lostElsewhere(p replicaKey, t *task) (lost []uint64) {
-	missing, hasLacked := r.missing.of(p.container), r.failures[p].count > 0 || r.partial[t.subject()]
+	missing, hasLacked := r.missing.of(p.container), r.failures[p].count > 0 || r.partial[heldBy(&t.Step)]
 	if len(missing) == 0 || t.Kind != evaluation.Repair || t.Encoding == nil || hasLacked {
 		return nil
 	}
@@ -249,22 +247,22 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 		Str("code", f.GetCode()).Str("reason", f.GetReason()).Msg("order failed")
 	lost := f.GetCode() == string(ozerr.BlockNotFound)
 	if len(f.GetLost()) > 0 {
-		r.missing.note(p.container, t.locals, f.Lost)
+		r.missing.note(p.container, t.Locals, f.Lost)
 	} else if f.GetReadable() && t.Encoding == nil { // the pieces of one shard do not make a block readable
 		r.missing.note(p.container, nil, nil)
 	}
 	defer r.ended()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if t.isHeavy() && t.locals == nil {
-		r.partial[t.subject()] = true
+	if t.IsHeavy() && t.Locals == nil {
+		r.partial[heldBy(&t.Step)] = true
 	}
 	if lost && t.Encoding != nil {
-		delete(r.verified, t.subject())
+		delete(r.verified, heldBy(&t.Step))
 	}
 	switch {
 	case r.tasks[p] != t:
-	case lost && t.adds() && !t.balance && !t.converts:
+	case lost && t.Adds() && !t.Balances && !t.Converts:
 		// The new replica holds every block that living nodes have, so it is no worse than the one it
 		// replaces. It is not sound, so no other replica is removed because of it.
 		r.log.Error().Uint64("container", p.container).Str("node", p.node).Str("reason", f.GetReason()).
@@ -282,8 +280,8 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 // checkAgain repeats the urgent check of a task that was given up, because it is still unknown whether blocks are
 // missing. The caller holds mu.
 func (r *running) checkAgain(p replicaKey, t *task) {
-	if k := t.check; k != nil && k.urgent && !r.missing.has(p.container) && r.failures[p].count < hopelessAfter {
-		r.damage.begin([]uint64{p.container}, true, k.backup)
+	if k := t.Check; k != nil && k.Urgent && !r.missing.has(p.container) && r.failures[p].count < hopelessAfter {
+		r.damage.begin([]uint64{p.container}, true, k.Backup)
 	}
 }
 
@@ -295,7 +293,7 @@ func (r *running) giveUp(p replicaKey, t *task, now time.Time) {
 	wait := r.cfg.Interval << min(f.count-1, 10)
 	f.until = now.Add(min(wait, max(maxRetryDelay, r.cfg.Interval)))
 	r.failures[p] = f
-	r.damage.note(p, t.locals)
+	r.damage.note(p, t.Locals)
 }
 
 // retryForNewDamage shortens the delay of a replica whose repairs have failed because other blocks are lost. If very
@@ -337,7 +335,7 @@ func (r *running) progress(node string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range r.tasks {
-		if t.Node == node && t.isHeavy() && !t.done {
+		if t.Node == node && t.IsHeavy() && !t.done {
 			t.progress = r.now()
 		}
 	}
@@ -392,7 +390,7 @@ func (r *running) arrived(p replicaKey, t *task, report *dnpb.ContainerReport) {
 	defer r.mu.Unlock()
 	delete(r.tasks, p)
 	if !t.lacks {
-		r.verified[t.subject()] = contentOf(report)
+		r.verified[heldBy(&t.Step)] = contentOf(report)
 	}
 }
 

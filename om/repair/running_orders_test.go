@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -27,7 +28,7 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 	reg.Put(&ompb.NodeInfo{Node: node})
 	r := newManager(&cfg, zerolog.Nop(), view, reg, fleet.NewOrders(nil), nil, nil)
 	r.now = clock
-	r.running.tasks[replicaKey{1, "dn1"}] = &task{step: step{Action: evaluation.Action{Kind: evaluation.Copy, Node: "dn1"}}, progress: now, withdraw: func() {}}
+	r.running.tasks[replicaKey{1, "dn1"}] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Copy, Node: "dn1"}}, progress: now, withdraw: func() {}}
 	wait := func() {
 		now = now.Add(cfg.Timeout/2 + time.Second)
 		view.Heartbeat(&dnpb.Heartbeat{Node: node})
@@ -53,10 +54,10 @@ func TestCheckWithoutAnAnswerIsRepeated(t *testing.T) {
 	cfg := DefaultConfig()
 	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
 	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
-	repair := step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}, check: &check{urgent: true}}
-	m.running.tasks[replicaKey{1, "dn1"}] = &task{step: repair, withdraw: func() {}}
+	repair := planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}, Check: &planner.Check{Urgent: true}}
+	m.running.tasks[replicaKey{1, "dn1"}] = &task{Step: repair, withdraw: func() {}}
 	m.running.expire(time.Now())
-	if k := m.damage.check(1); k == nil || !k.urgent {
+	if k := m.damage.check(1); k == nil || !k.Urgent {
 		t.Errorf("after the order was given up, the check is %+v", k)
 	}
 }
@@ -68,7 +69,7 @@ func TestAComparisonDoesNotAcquitLostBlocks(t *testing.T) {
 	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
 	m.missing.note(1, nil, []uint64{7})
 	at := replicaKey{1, "dn1"}
-	m.running.tasks[at] = &task{step: step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}}}
+	m.running.tasks[at] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}}}
 	m.running.carriedOut(at, m.running.tasks[at])
 	if bad := m.running.badBlocks()[at]; !slices.Equal(bad, []uint64{7}) {
 		t.Errorf("the blocks %v will be read again, want the lost one", bad)
@@ -83,7 +84,7 @@ func TestAnIntactShardDoesNotAcquitLostBlocks(t *testing.T) {
 	fetch := func(node string) (replicaKey, *task) {
 		view.Heartbeat(&dnpb.Heartbeat{Node: &commonpb.Node{Id: node}})
 		at, scheme := replicaKey{1, node}, ompb.Scheme{Data: 2, Parity: 2}
-		m.running.tasks[at] = &task{step: step{container: 1, check: &check{backup: &commonpb.Node{}},
+		m.running.tasks[at] = &task{Step: planner.Step{Container: 1, Check: &planner.Check{Backup: &commonpb.Node{}},
 			Action: evaluation.Action{Kind: evaluation.Repair, Node: node, Encoding: scheme.Encoding()}}}
 		return at, m.running.tasks[at]
 	}

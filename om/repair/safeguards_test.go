@@ -58,6 +58,6 @@ func TestDatanodeThatRegistersDuringARoundIsNotDead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, f := range a.work {
-		t.Errorf("the new container is %v, and gets the actions %v", f.verdict.Health, f.verdict.Actions)
+		t.Errorf("the new container is %v, and gets the actions %v", f.Verdict.Health, f.Verdict.Actions)
 	}
 }

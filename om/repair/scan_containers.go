@@ -6,6 +6,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -26,9 +27,11 @@ type assessment struct {
 	over     []uint64              // containers to forget
 	retired  []uint64              // forgotten containers that a datanode has brought back
 	unread   []uint64              // containers whose buckets have to be looked up
-	work     []finding
-	offers   offers // for the balancer
-	unknown  int    // reported containers that the metadata does not have
+	work     []planner.Finding
+	checked  map[uint64]bool // containers of work whose members are to be compared with om's list
+	forecast planner.Forecast
+	offers   *planner.Offers // for the balancer
+	unknown  int             // reported containers that the metadata does not have
 
 	rebuildable int // see noteRebuildable
 }
@@ -44,17 +47,25 @@ func subjectOf(container uint64, a evaluation.Action) heldKey {
 	return heldKey{replicaKey{container, a.Node}, fleet.IDOf(a.Encoding, a.Shard)}
 }
 
-// finding is a container that needs work.
-type finding struct {
-	container evaluation.Container
-	verdict   evaluation.Verdict
-	check     bool // compare every replica with om's list
-}
-
 // assess looks at all containers, and changes nothing. Only a balancer needs the offers.
 func (s *survey) assess(withOffers bool) (*assessment, error) {
 	a := s.newAssessment()
-	return a, s.loadContainers(s.assessor(a, nil, withOffers))
+	err := s.loadContainers(s.assessor(a, nil, withOffers))
+	s.addForecast(a)
+	return a, err
+}
+
+// addForecast completes an assessment with what its repairs lack in space.
+func (s *survey) addForecast(a *assessment) {
+	a.forecast = s.cluster.TryRepairs(a.work)
+	for _, f := range a.work {
+		if a.forecast.Waiting[f.Container.Info.Id] && !s.cluster.LacksSpare(&f.Container, f.Verdict) {
+			a.Encoding.WithoutSpare++
+		}
+	}
+	for _, short := range a.forecast.Shortfalls {
+		a.Encoding.Shortfalls = append(a.Encoding.Shortfalls, &ompb.Shortfall{Node: short.Node, Bytes: short.Bytes})
+	}
 }
 
 func (s *survey) newAssessment() *assessment {
@@ -67,7 +78,8 @@ func (s *survey) newAssessment() *assessment {
 		waiting:  map[string]int{},
 		late:     map[uint64]bool{},
 		doubtful: map[uint64]bool{},
-		offers:   offers{leaving: map[string]uint64{}, byNode: map[string][]offer{}},
+		checked:  map[uint64]bool{},
+		offers:   planner.NewOffers(),
 	}
 }
 
@@ -101,11 +113,15 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 				a.waiting[id]++
 			}
 		}
-		if f := (finding{container: c, verdict: v, check: a.checks(s, c, v, last)}); len(v.Actions) > 0 || f.check {
-			a.work = append(a.work, f)
+		if a.checks(s, c, v, last) {
+			a.checked[info.Id] = true
+		}
+		isChanging := v.Suspect || c.Goal.Converting || c.Arriving+len(c.Rebuilding) > 0 // matters for the forecast
+		if len(v.Actions) > 0 || a.checked[info.Id] || isChanging {
+			a.work = append(a.work, planner.Finding{Container: c, Verdict: v})
 		}
 		if withOffers {
-			a.offers.add(s, c, v)
+			a.offers.Add(&c, v)
 		}
 		a.noteLookups(s, &c, v)
 		a.noteRebuildable(copies, &c, v)
@@ -139,7 +155,7 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 // interval is derived from the container's id, so the work is spread out and a new leader keeps the same schedule.
 func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
 	id := c.Info.Id
-	if k := s.damage.check(id); c.Incomplete && v.Health == evaluation.Missing && k != nil && k.backup != nil {
+	if k := s.damage.check(id); c.Incomplete && v.Health == evaluation.Missing && k != nil && k.Backup != nil {
 		return c.Info.State != dnpb.ContainerState_OPEN // a container stays CLOSING while all its members are dead
 	}
 	if c.Info.State < dnpb.ContainerState_CLOSED {
@@ -153,7 +169,7 @@ func (a *assessment) checks(s *survey, c evaluation.Container, v evaluation.Verd
 		due = due || begins(id, last.made, a.made, s.lostBlocksInterval())
 	}
 	// A check waits for the repairs, unless the lost blocks hold up the conversion that must replace those repairs.
-	isStuck := c.Lacks && v.Waits == evaluation.ForRepair && s.lacksSpare(&c, v)
+	isStuck := c.Lacks && v.Waits == evaluation.ForRepair && s.cluster.LacksSpare(&c, v)
 	if (v.Health != evaluation.Healthy || len(v.Actions) > 0) && !isStuck {
 		if due {
 			a.late[id] = true

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -92,7 +91,6 @@ func newSimulation(t *rapid.T) *simulation {
 	s.repl.loadContainer, s.repl.now = s.one, func() time.Time { return s.now }
 	s.audit = &audit{cluster: &cluster{}, m: s.repl, rows: &s.log, skip: true} // without buckets
 	s.repl.catalog = s.audit
-	s.repl.intn = rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)).IntN
 	racks := rapid.IntRange(1, 2).Draw(t, "racks")
 	for i := range rapid.IntRange(3, 6).Draw(t, "nodes") {
 		n := &simNode{id: fmt.Sprintf("dn%d", i), up: true, replicas: map[uint64]*simReplica{}}

@@ -58,9 +58,6 @@ func (m *Manager) balancing() *balancer {
 	return nil
 }
 
-// A datanode with less than this share of its capacity left is about to refuse blocks.
-const nearlyFull = 0.05
-
 // balanceAgain is the time after which the balancer gets another try. It cannot move the containers that are being
 // closed or repaired, which may be all of them just after a disk or a machine was added.
 const balanceAgain = 5 * time.Minute
@@ -70,15 +67,12 @@ const balanceAgain = 5 * time.Minute
 // difference alone is enough, unless an administrator has stopped the balancer and no disk has been added since.
 // A running balancer ends its pause for a full datanode, or if the capacity has changed.
 func (s *survey) balanceIfDue() {
-	capacity, full := uint64(0), false
-	for _, n := range s.targets {
-		size := s.used[n.ID].Capacity
-		capacity, full = capacity+size, full || float64(n.Remaining) < nearlyFull*float64(size)
-	}
+	capacity := s.cluster.Capacity()
+	full := s.cluster.AnyBackfillFull()
 	resized := capacity != s.balancedCapacity
 	wanted := full || (s.cfg.AlwaysBalance && (capacity > s.balancedCapacity || !s.balancerHeld.Load()))
 	due := wanted && (resized || s.at.Sub(s.balancedAt) >= balanceAgain)
-	if !due || !s.ready || s.stopped.Load() || !s.uses(nil).far(s.cfg.BalancerThreshold/100) {
+	if !due || !s.ready || s.stopped.Load() || !s.cluster.IsUneven(s.cfg.BalancerThreshold/100) {
 		return
 	}
 	s.balancedCapacity, s.balancedAt = capacity, s.at

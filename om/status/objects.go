@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
@@ -108,7 +109,7 @@ func writable(f *Facts) *ompb.Problem {
 	usable, full := 0, 0
 	var withoutRoom []string
 	for _, n := range f.working() {
-		if n.Remaining >= max(fleet.LeastRoom(n.Capacity, f.MinFree), 1) {
+		if n.Remaining > 0 && n.Space(f.MinFree).Available(diskspace.Upload) >= 0 {
 			usable++
 		} else {
 			full++
@@ -176,14 +177,19 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 	if !f.Judged || n == 0 {
 		return nil
 	}
-	return ofContainers("no-spare-disk", ompb.Problem_WARNING, n, "container", "without a spare disk",
-		"Each shard needs a disk of its own. "+
-			"Repairs, moves and conversions to the scheme of a bucket wait for a disk with free space. "+
-			"Unless they are urgent, they leave 15% of each disk for uploads.",
+	meaning := "Each copy or shard needs a disk of its own. " +
+		"Repairs, removals and conversions to the scheme of a bucket wait for a disk with free space."
+	short := f.shortfalls()
+	if len(short) > 0 {
+		meaning += " They do not all fit, so they stop before they take the space for uploads."
+	}
+	p := problem("no-spare-disk", ompb.Problem_WARNING, plural(int(n), "container")+" without a spare disk", meaning,
 		f.bringBack()+"If a disk has failed, replace the disk. Otherwise free space, or add a disk"+
 			f.choose(", on a machine and in a rack with few shards. ", ". ")+
 			"To go on with fewer, choose a smaller scheme; auto does so after "+
-			f.choose(`"ozone admin datanode decommission".`, `"ozone admin disk remove".`))
+			f.choose(`"ozone admin datanode decommission".`, `"ozone admin disk remove".`), short)
+	p.Count = n
+	return p
 }
 
 func exposedShards(f *Facts) *ompb.Problem {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -116,10 +117,12 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		action+" Until then, make backups: ozone admin om backup DIRECTORY.", lacking)
 }
 
-// isTooSmallForBackups reports whether no deletion can make room for a backup on a datanode. The reserve and om's files
-// take up to a fifth of a small disk.
+// isTooSmallForBackups reports whether no deletion can make room for a backup on a datanode.
 func isTooSmallForBackups(n fleet.Status) bool {
-	mayFit := func(d *dnpb.Disk) bool { return d.Failed || d.Capacity == 0 || d.Capacity/5*4 >= ombackup.MinRoom }
+	mayFit := func(d *dnpb.Disk) bool {
+		isUnknown := d.Failed || d.Capacity == 0
+		return isUnknown || diskspace.FreeWhenEmpty(d.Capacity) >= ombackup.MinRoom
+	}
 	return len(n.Disks) > 0 && !n.HasDisk(ombackup.MinRoom) && !slices.ContainsFunc(n.Disks, mayFit)
 }
 

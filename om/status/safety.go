@@ -29,8 +29,7 @@ func underReplicated(f *Facts) *ompb.Problem {
 				`If a whole machine is down, start or replace it. "ozone admin datanode decommission HOST" has its `+
 				"data rebuilt on machines that hold them already.",
 			"Nothing, if enough disks work: the copies are being made. Otherwise replace the lost disks, or add one.")+
-			" A repair needs room for a copy of the container, and leaves 15% of each disk for uploads unless it is "+
-			"urgent: if the disks are that full, free space or add a disk.")
+			` If a repair lacks space, the problem "without a spare disk" names the disk: free space or add a disk.`)
 }
 
 const askBeforeStopping = `Wait, and ask "ozone admin ok-to-stop" before you take anything away. `

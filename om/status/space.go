@@ -1,8 +1,10 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -12,51 +14,59 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Thresholds of the warning about space.
-const (
-	lowSpace = 0.1 // part of the capacity that is free
-	soonFull = 14 * 24 * time.Hour
-)
+// soonFull is how long before the forecast's date the status warns: enough to buy a disk.
+const soonFull = 14 * 24 * time.Hour
 
 // diskSpace returns the size and the free space of the disks that are in service. A replaced disk is not.
 func (f *Facts) diskSpace() (capacity, free uint64) {
 	return fleet.Space(slices.DeleteFunc(slices.Clone(f.Datanodes), func(n fleet.Status) bool { return f.OutOf[n.ID] }))
 }
 
-// fullAt returns when the disks will be full at the present rate, in Unix nanoseconds; 0: not within ten years.
+// fullAt returns when uploads will fail at the present rate, in Unix nanoseconds; 0: not within ten years.
 func (f *Facts) fullAt() int64 {
-	capacity, free := f.diskSpace()
-	if capacity == 0 || f.Growth <= 0 {
+	if f.Growth <= 0 {
 		return 0
 	}
-	left := time.Duration(float64(free) / f.Growth * float64(time.Second))
-	if left <= 0 || left >= 10*365*24*time.Hour {
+	seconds := float64(f.Usable.OnDisks) / f.Growth
+	if seconds <= 0 || seconds >= 10*365*24*3600 {
 		return 0
 	}
-	return f.Now.Add(left).UnixNano()
+	return f.Now.Add(time.Duration(seconds * float64(time.Second))).UnixNano()
 }
 
 func space(f *Facts) *ompb.Problem {
-	if f.Room.Uneven && float64(f.Room.Free) <= lowSpace*float64(f.Room.Capacity) {
-		meaning := fmt.Sprintf("There is room for %s of objects. Each object needs space on several machines, "+
-			"and most of the free space is on one. New disks help only in the other machines.",
-			humanize.IBytes(f.Room.Free))
-		return problem("low-space", ompb.Problem_WARNING, "Space is running out", meaning, f.makeRoom(), nil)
-	}
-	capacity, free := f.diskSpace()
 	full := f.fullAt()
-	soon := full != 0 && time.Duration(full-f.Now.UnixNano()) < soonFull
-	if capacity == 0 || (!soon && float64(free) > lowSpace*float64(capacity)) {
+	isSoonFull := full != 0 && time.Duration(full-f.Now.UnixNano()) < soonFull
+	if !f.Usable.NearFull() && !isSoonFull {
 		return nil
 	}
-	meaning := fmt.Sprintf("%s of %s are free.", humanize.IBytes(free), humanize.IBytes(capacity))
-	if soon {
-		meaning += fmt.Sprintf(" At the present rate the disks will be full %s.", f.relative(time.Unix(0, full)))
+	meaning := fmt.Sprintf("There is space for %s of objects, out of %s.",
+		humanize.IBytes(f.Usable.Free), humanize.IBytes(f.Usable.Capacity))
+	if isSoonFull {
+		meaning += fmt.Sprintf(" At the present rate the store will be full %s.", f.relative(time.Unix(0, full)))
+	}
+	if f.Usable.Stranded > f.Usable.OnDisks {
+		meaning += fmt.Sprintf(" Another %s of the disks are free, but cannot be used: each object needs space on "+
+			"several %s, and that space is on too few.", humanize.IBytes(f.Usable.Stranded),
+			f.choose("disks and machines", "disks"))
 	}
 	if f.Past > 0 {
 		meaning += fmt.Sprintf(" The history keeps %s of deleted and overwritten objects.", humanize.IBytes(f.Past))
 	}
 	return problem("low-space", ompb.Problem_WARNING, "Space is running out", meaning, f.makeRoom(), nil)
+}
+
+// shortfalls names the disks for whose space repairs and removals wait, each with the missing bytes.
+func (f *Facts) shortfalls() (items []string) {
+	for _, short := range f.Encoding.GetShortfalls() {
+		for _, n := range f.Datanodes {
+			if n.ID == short.Node {
+				disks := cmp.Or(strings.Join(workingDisks(n), ", "), n.Node.GetHost())
+				items = append(items, fmt.Sprintf("%s lacks %s", disks, humanize.IBytes(short.Bytes)))
+			}
+		}
+	}
+	return items
 }
 
 func fullDisks(f *Facts) *ompb.Problem {

@@ -29,7 +29,7 @@ type Facts struct {
 	Leaving     map[string]bool         // those of them that will not return
 	Left        map[string]bool         // those of them whose decommissioning has finished
 	Silent      map[string]bool         // datanodes that have not answered just now
-	Room        fleet.Room              // for objects with the default redundancy
+	Usable      fleet.Usable            // for objects with the default redundancy
 	Refusal     error                   // why an upload would get no blocks now
 	Replicas    int                     // copies that new blocks get
 	Least       int                     // copies that a write needs at least
@@ -90,12 +90,14 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		CheckPassedNs: f.Check.GetPassedNs(), DataCheckPassedNs: f.Check.GetDataPassedNs(),
 	}
 	for _, n := range f.Datanodes {
-		if n.Health != fleet.Dead {
+		if n.Health != fleet.Dead && !f.Leaving[n.ID] { // a leaving disk keeps what has been copied from it
 			s.UsedBytes += n.Used
 		}
 	}
 	s.CapacityBytes, s.FreeBytes = f.diskSpace()
 	s.ObjectBytes = f.Stored - min(f.Stored, f.Space.total((*ompb.BucketSpace).GetUploads))
+	s.RoomBytes = f.Usable.Free
+	s.RoomWhenEmptyBytes = f.Usable.Capacity
 	s.FullNs = f.fullAt()
 	if f.Unused != nil { // everything else would be judged without the datanodes
 		s.Problems, s.Safety = []*ompb.Problem{unadoptedDatanodes(f)}, safety.Unknown()

@@ -25,6 +25,7 @@ func healthy() *Facts {
 		})
 		f.OMs = append(f.OMs, OM{ID: "om" + id, Member: true, Configured: true, Reachable: true})
 	}
+	f.Usable = new(fleet.Estimator).Usable(fleet.Policy{Replicas: 3}, nil, f.Datanodes, 0)
 	return f
 }
 
@@ -124,27 +125,31 @@ func TestAssess(t *testing.T) {
 		"failed disk in maintenance": {func(f *Facts) {
 			f.Datanodes[0].Health, f.Datanodes[0].Disks[0].Failed, f.OutOf["1"] = fleet.Dead, true, true
 		}, "1 disk failed", "", false},
-		"silent in maintenance":    {func(f *Facts) { f.Silent, f.OutOf["1"] = map[string]bool{"1": true}, true }, "", "", false},
-		"failed write":             {func(f *Facts) { f.Safety = &ompb.Safety{UnconfirmedContainers: 2} }, "may have too few copies", "", false},
-		"all holders are away":     {func(f *Facts) { f.Safety, f.Judged = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers out of reach", "", true},
-		"an om without a vote":     {func(f *Facts) { f.Safety = &ompb.Safety{ShortMetadata: true} }, "has not caught up", "", false},
-		"lost container":           {func(f *Facts) { f.Containers[string(evaluation.Missing)] = 1 }, "1 container without a good copy", "", true},
-		"unreadable object":        {func(f *Facts) { f.Missing = []string{"vol/photos/cat.jpg"} }, "1 object cannot be read", "vol/photos/cat.jpg", true},
-		"many unreadable":          {func(f *Facts) { f.Missing, f.MoreMissing = []string{"a/b/c", "a/b/d"}, true }, "More than 2 objects", "a/b/c", true},
-		"om down":                  {func(f *Facts) { f.OMs[2].Reachable = false }, "1 metadata server down", "om3", false},
-		"om of another cluster":    {func(f *Facts) { f.OMs[2].Reachable, f.OMs[2].Foreign = false, "CID-2" }, "1 metadata server of another cluster", "om3: CID-2", false},
-		"om never joined":          {func(f *Facts) { f.OMs[2].Member = false }, "1 metadata server down", "om3 has not joined", false},
-		"om replaced":              {func(f *Facts) { f.OMs[2].Configured, f.OMs[2].Reachable = false, false }, "1 metadata server not in the settings", "decommission -nodeid om3", false},
-		"om not added":             {func(f *Facts) { f.OMs[2].Configured = false }, "1 metadata server not in the settings", "om3 is running", false},
-		"foreign datanode":         {func(f *Facts) { f.Foreign = []string{"dn9 (9): CID-2"} }, "1 datanode of another cluster", "dn9 (9): CID-2", false},
-		"wrong clock":              {func(f *Facts) { f.OMs[1].Clock = "its clock is 2 h ahead" }, "Clocks disagree", "om2: its clock", false},
-		"unconfirmed date":         {func(f *Facts) { f.Clock, f.Unconfirmed = "40 days later", true }, "The date may be wrong", "40 days later", false},
-		"datanode ahead":           {func(f *Facts) { f.Offsets = map[string]time.Duration{"2": 2 * time.Hour} }, "Clocks disagree", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
-		"datanodes behind":         {func(f *Facts) { f.Offsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "Clocks disagree", "dn1 (1) is 1m0s behind the metadata server", false},
-		"follower's disk full":     {func(f *Facts) { f.OMs[1].Disk = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
-		"no inodes":                {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes (df -i)" }, "1 disk without room for new data", "/d1 on dn2: no free inodes", false},
-		"metadata disk full":       {func(f *Facts) { f.OMFull = true }, "disk with the metadata is full", "", true},
-		"full soon":                {func(f *Facts) { f.Growth = float64(240<<30) / (24 * 3600) }, "Space is running out", "", false},
+		"silent in maintenance":           {func(f *Facts) { f.Silent, f.OutOf["1"] = map[string]bool{"1": true}, true }, "", "", false},
+		"failed write":                    {func(f *Facts) { f.Safety = &ompb.Safety{UnconfirmedContainers: 2} }, "may have too few copies", "", false},
+		"all holders are away":            {func(f *Facts) { f.Safety, f.Judged = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers out of reach", "", true},
+		"an om without a vote":            {func(f *Facts) { f.Safety = &ompb.Safety{ShortMetadata: true} }, "has not caught up", "", false},
+		"lost container":                  {func(f *Facts) { f.Containers[string(evaluation.Missing)] = 1 }, "1 container without a good copy", "", true},
+		"unreadable object":               {func(f *Facts) { f.Missing = []string{"vol/photos/cat.jpg"} }, "1 object cannot be read", "vol/photos/cat.jpg", true},
+		"many unreadable":                 {func(f *Facts) { f.Missing, f.MoreMissing = []string{"a/b/c", "a/b/d"}, true }, "More than 2 objects", "a/b/c", true},
+		"om down":                         {func(f *Facts) { f.OMs[2].Reachable = false }, "1 metadata server down", "om3", false},
+		"om of another cluster":           {func(f *Facts) { f.OMs[2].Reachable, f.OMs[2].Foreign = false, "CID-2" }, "1 metadata server of another cluster", "om3: CID-2", false},
+		"om never joined":                 {func(f *Facts) { f.OMs[2].Member = false }, "1 metadata server down", "om3 has not joined", false},
+		"om replaced":                     {func(f *Facts) { f.OMs[2].Configured, f.OMs[2].Reachable = false, false }, "1 metadata server not in the settings", "decommission -nodeid om3", false},
+		"om not added":                    {func(f *Facts) { f.OMs[2].Configured = false }, "1 metadata server not in the settings", "om3 is running", false},
+		"foreign datanode":                {func(f *Facts) { f.Foreign = []string{"dn9 (9): CID-2"} }, "1 datanode of another cluster", "dn9 (9): CID-2", false},
+		"wrong clock":                     {func(f *Facts) { f.OMs[1].Clock = "its clock is 2 h ahead" }, "Clocks disagree", "om2: its clock", false},
+		"unconfirmed date":                {func(f *Facts) { f.Clock, f.Unconfirmed = "40 days later", true }, "The date may be wrong", "40 days later", false},
+		"datanode ahead":                  {func(f *Facts) { f.Offsets = map[string]time.Duration{"2": 2 * time.Hour} }, "Clocks disagree", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
+		"datanodes behind":                {func(f *Facts) { f.Offsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "Clocks disagree", "dn1 (1) is 1m0s behind the metadata server", false},
+		"follower's disk full":            {func(f *Facts) { f.OMs[1].Disk = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
+		"no inodes":                       {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes (df -i)" }, "1 disk without room for new data", "/d1 on dn2: no free inodes", false},
+		"metadata disk full":              {func(f *Facts) { f.OMFull = true }, "disk with the metadata is full", "", true},
+		"full soon":                       {func(f *Facts) { f.Growth = float64(f.Usable.OnDisks) / (24 * 3600) }, "Space is running out", "", false},
+		"nearly full beside a large disk": {func(f *Facts) { f.Usable.Free = f.Usable.Capacity / 10 }, "Space is running out", "", false},
+		"a repair lacks space": {func(f *Facts) {
+			f.Encoding = &ompb.EncodingReport{WithoutSpare: 2, Shortfalls: []*ompb.Shortfall{{Node: "2", Bytes: 3 << 30}}}
+		}, "2 containers without a spare disk", "/d1 on dn2 lacks 3.0 GiB", false},
 		"full in years":            {func(f *Facts) { f.Growth = 1000 }, "", "", false},
 		"different rows":           {func(f *Facts) { f.OMs[1].Differs = "it has 3 rows" }, "The metadata servers have different metadata", "om2: it has 3 rows", true},
 		"damaged metadata":         {func(f *Facts) { f.OMs[1].Replaced = []string{"/data/damaged-1 (x)"} }, "Metadata was replaced", "om2: /data/damaged-1 (x)", false},

@@ -137,7 +137,7 @@ func (x ControlReplication_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlReplication_Action.Descriptor instead.
 func (ControlReplication_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{103, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{104, 0}
 }
 
 type Problem_Severity int32
@@ -186,7 +186,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119, 0}
 }
 
 type ChangeGroup_Action int32
@@ -241,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125, 0}
 }
 
 type GetSecret_Action int32
@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161, 0}
 }
 
 type Request struct {
@@ -11714,6 +11714,7 @@ type EncodingReport struct {
 	ByScheme      map[string]*Stored `protobuf:"bytes,10,rep,name=by_scheme,json=byScheme,proto3" json:"by_scheme,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // containers with shards, by the name of their present scheme
 	WithoutSpare  uint64             `protobuf:"varint,11,opt,name=without_spare,json=withoutSpare,proto3" json:"without_spare,omitempty"`                                                              // containers with a shard that is lost or has to move, and no datanode for it
 	Exposed       uint64             `protobuf:"varint,12,opt,name=exposed,proto3" json:"exposed,omitempty"`                                                                                            // containers with more shards in one of several racks or machines than they can lose
+	Shortfalls    []*Shortfall       `protobuf:"bytes,13,rep,name=shortfalls,proto3" json:"shortfalls,omitempty"`                                                                                       // what keeps repairs and removals from finishing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11832,6 +11833,66 @@ func (x *EncodingReport) GetExposed() uint64 {
 	return 0
 }
 
+func (x *EncodingReport) GetShortfalls() []*Shortfall {
+	if x != nil {
+		return x.Shortfalls
+	}
+	return nil
+}
+
+// Shortfall is how many more free bytes a datanode needs.
+type Shortfall struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shortfall) Reset() {
+	*x = Shortfall{}
+	mi := &file_ompb_om_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shortfall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shortfall) ProtoMessage() {}
+
+func (x *Shortfall) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shortfall.ProtoReflect.Descriptor instead.
+func (*Shortfall) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *Shortfall) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Shortfall) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // Stored is an amount of containers.
 type Stored struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11844,7 +11905,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11856,7 +11917,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11869,7 +11930,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{97}
+	return file_ompb_om_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Stored) GetContainers() uint64 {
@@ -11907,7 +11968,7 @@ type ListMissingObjects struct {
 
 func (x *ListMissingObjects) Reset() {
 	*x = ListMissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11919,7 +11980,7 @@ func (x *ListMissingObjects) String() string {
 func (*ListMissingObjects) ProtoMessage() {}
 
 func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11932,7 +11993,7 @@ func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMissingObjects.ProtoReflect.Descriptor instead.
 func (*ListMissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{98}
+	return file_ompb_om_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListMissingObjects) GetAfter() []byte {
@@ -11966,7 +12027,7 @@ type MissingObjects struct {
 
 func (x *MissingObjects) Reset() {
 	*x = MissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11978,7 +12039,7 @@ func (x *MissingObjects) String() string {
 func (*MissingObjects) ProtoMessage() {}
 
 func (x *MissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11991,7 +12052,7 @@ func (x *MissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObjects.ProtoReflect.Descriptor instead.
 func (*MissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{99}
+	return file_ompb_om_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MissingObjects) GetObjects() []*MissingObject {
@@ -12026,7 +12087,7 @@ type MissingObject struct {
 
 func (x *MissingObject) Reset() {
 	*x = MissingObject{}
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12038,7 +12099,7 @@ func (x *MissingObject) String() string {
 func (*MissingObject) ProtoMessage() {}
 
 func (x *MissingObject) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12051,7 +12112,7 @@ func (x *MissingObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObject.ProtoReflect.Descriptor instead.
 func (*MissingObject) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{100}
+	return file_ompb_om_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *MissingObject) GetVolume() string {
@@ -12126,7 +12187,7 @@ type SampleIDs struct {
 
 func (x *SampleIDs) Reset() {
 	*x = SampleIDs{}
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12138,7 +12199,7 @@ func (x *SampleIDs) String() string {
 func (*SampleIDs) ProtoMessage() {}
 
 func (x *SampleIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12151,7 +12212,7 @@ func (x *SampleIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleIDs.ProtoReflect.Descriptor instead.
 func (*SampleIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{101}
+	return file_ompb_om_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SampleIDs) GetIds() []uint64 {
@@ -12176,7 +12237,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12188,7 +12249,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12201,7 +12262,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{102}
+	return file_ompb_om_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Balancer) GetRunning() bool {
@@ -12263,7 +12324,7 @@ type ControlReplication struct {
 
 func (x *ControlReplication) Reset() {
 	*x = ControlReplication{}
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12275,7 +12336,7 @@ func (x *ControlReplication) String() string {
 func (*ControlReplication) ProtoMessage() {}
 
 func (x *ControlReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12288,7 +12349,7 @@ func (x *ControlReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlReplication.ProtoReflect.Descriptor instead.
 func (*ControlReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{103}
+	return file_ompb_om_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ControlReplication) GetAction() ControlReplication_Action {
@@ -12315,7 +12376,7 @@ type ListContainers struct {
 
 func (x *ListContainers) Reset() {
 	*x = ListContainers{}
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12327,7 +12388,7 @@ func (x *ListContainers) String() string {
 func (*ListContainers) ProtoMessage() {}
 
 func (x *ListContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12340,7 +12401,7 @@ func (x *ListContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainers.ProtoReflect.Descriptor instead.
 func (*ListContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{104}
+	return file_ompb_om_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListContainers) GetAfter() uint64 {
@@ -12367,7 +12428,7 @@ type ContainerList struct {
 
 func (x *ContainerList) Reset() {
 	*x = ContainerList{}
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12379,7 +12440,7 @@ func (x *ContainerList) String() string {
 func (*ContainerList) ProtoMessage() {}
 
 func (x *ContainerList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12392,7 +12453,7 @@ func (x *ContainerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerList.ProtoReflect.Descriptor instead.
 func (*ContainerList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{105}
+	return file_ompb_om_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ContainerList) GetContainers() []*ContainerInfo {
@@ -12433,7 +12494,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12445,7 +12506,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12458,7 +12519,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{106}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *NodeInfo) GetNode() *commonpb.Node {
@@ -12566,7 +12627,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12578,7 +12639,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12591,7 +12652,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107}
+	return file_ompb_om_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *NodeDisk) GetPath() string {
@@ -12644,7 +12705,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12656,7 +12717,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12669,7 +12730,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{108}
+	return file_ompb_om_proto_rawDescGZIP(), []int{109}
 }
 
 type NodeList struct {
@@ -12681,7 +12742,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12693,7 +12754,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12706,7 +12767,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109}
+	return file_ompb_om_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *NodeList) GetNodes() []*NodeInfo {
@@ -12729,7 +12790,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12741,7 +12802,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12754,7 +12815,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{110}
+	return file_ompb_om_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *GetStatus) GetRoomFor() *ReplicationConfig {
@@ -12803,7 +12864,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12815,7 +12876,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12828,7 +12889,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{111}
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ClusterStatus) GetSafety() *Safety {
@@ -13014,7 +13075,7 @@ type SpaceUse struct {
 
 func (x *SpaceUse) Reset() {
 	*x = SpaceUse{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13026,7 +13087,7 @@ func (x *SpaceUse) String() string {
 func (*SpaceUse) ProtoMessage() {}
 
 func (x *SpaceUse) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13039,7 +13100,7 @@ func (x *SpaceUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceUse.ProtoReflect.Descriptor instead.
 func (*SpaceUse) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SpaceUse) GetObjects() uint64 {
@@ -13098,7 +13159,7 @@ type BucketSpace struct {
 
 func (x *BucketSpace) Reset() {
 	*x = BucketSpace{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13110,7 +13171,7 @@ func (x *BucketSpace) String() string {
 func (*BucketSpace) ProtoMessage() {}
 
 func (x *BucketSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13123,7 +13184,7 @@ func (x *BucketSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSpace.ProtoReflect.Descriptor instead.
 func (*BucketSpace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *BucketSpace) GetPath() string {
@@ -13172,7 +13233,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13184,7 +13245,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13197,7 +13258,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Note) GetKind() string {
@@ -13231,7 +13292,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13243,7 +13304,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13256,7 +13317,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -13327,7 +13388,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13339,7 +13400,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13352,7 +13413,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -13386,7 +13447,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13398,7 +13459,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13411,7 +13472,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -13443,7 +13504,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13455,7 +13516,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13468,7 +13529,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -13533,7 +13594,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13545,7 +13606,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13558,7 +13619,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -13586,7 +13647,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13598,7 +13659,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13611,7 +13672,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GetGroup) GetScrub() bool {
@@ -13659,7 +13720,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13671,7 +13732,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13684,7 +13745,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -13889,7 +13950,7 @@ type RowSum struct {
 
 func (x *RowSum) Reset() {
 	*x = RowSum{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13901,7 +13962,7 @@ func (x *RowSum) String() string {
 func (*RowSum) ProtoMessage() {}
 
 func (x *RowSum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13914,7 +13975,7 @@ func (x *RowSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowSum.ProtoReflect.Descriptor instead.
 func (*RowSum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *RowSum) GetIndex() uint64 {
@@ -13961,7 +14022,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13973,7 +14034,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13986,7 +14047,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -14037,7 +14098,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14049,7 +14110,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14062,7 +14123,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -14101,7 +14162,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14113,7 +14174,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14126,7 +14187,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 type RoleList struct {
@@ -14142,7 +14203,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14154,7 +14215,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14167,7 +14228,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -14219,7 +14280,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14231,7 +14292,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14244,7 +14305,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Role) GetId() string {
@@ -14318,7 +14379,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14330,7 +14391,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14343,7 +14404,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *GetBackup) GetId() string {
@@ -14435,7 +14496,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14447,7 +14508,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14460,7 +14521,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *BackupPart) GetId() string {
@@ -14505,7 +14566,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14517,7 +14578,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14530,7 +14591,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -14551,7 +14612,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14563,7 +14624,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14576,7 +14637,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -14604,7 +14665,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14616,7 +14677,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14629,7 +14690,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -14664,7 +14725,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14676,7 +14737,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14689,7 +14750,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -14723,7 +14784,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14735,7 +14796,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14748,7 +14809,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -14776,7 +14837,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14788,7 +14849,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14801,7 +14862,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -14824,7 +14885,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14836,7 +14897,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14849,7 +14910,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -14897,7 +14958,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14909,7 +14970,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14922,7 +14983,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -14948,7 +15009,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14960,7 +15021,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14973,7 +15034,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -14996,7 +15057,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15008,7 +15069,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15021,7 +15082,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -15059,7 +15120,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15071,7 +15132,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15084,7 +15145,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -15127,7 +15188,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15139,7 +15200,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15152,7 +15213,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -15186,7 +15247,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15198,7 +15259,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15211,7 +15272,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -15231,7 +15292,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15243,7 +15304,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15256,7 +15317,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -15276,7 +15337,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15288,7 +15349,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15301,7 +15362,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -15322,7 +15383,7 @@ type SetMissingBlocks struct {
 
 func (x *SetMissingBlocks) Reset() {
 	*x = SetMissingBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15334,7 +15395,7 @@ func (x *SetMissingBlocks) String() string {
 func (*SetMissingBlocks) ProtoMessage() {}
 
 func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15347,7 +15408,7 @@ func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMissingBlocks.ProtoReflect.Descriptor instead.
 func (*SetMissingBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SetMissingBlocks) GetContainer() uint64 {
@@ -15376,7 +15437,7 @@ type SetBadBlocks struct {
 
 func (x *SetBadBlocks) Reset() {
 	*x = SetBadBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15388,7 +15449,7 @@ func (x *SetBadBlocks) String() string {
 func (*SetBadBlocks) ProtoMessage() {}
 
 func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15401,7 +15462,7 @@ func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBadBlocks.ProtoReflect.Descriptor instead.
 func (*SetBadBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SetBadBlocks) GetContainer() uint64 {
@@ -15435,7 +15496,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15447,7 +15508,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15460,7 +15521,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -15482,7 +15543,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15494,7 +15555,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15507,7 +15568,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -15552,7 +15613,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15564,7 +15625,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15577,7 +15638,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -15624,7 +15685,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15636,7 +15697,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15649,7 +15710,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -15668,7 +15729,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15680,7 +15741,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15693,7 +15754,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -15713,7 +15774,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15725,7 +15786,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15738,7 +15799,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -15765,7 +15826,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15777,7 +15838,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15790,7 +15851,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -15819,7 +15880,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15831,7 +15892,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15844,7 +15905,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *UserInfo) GetName() string {
@@ -15933,7 +15994,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15945,7 +16006,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15958,7 +16019,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SetUser) GetName() string {
@@ -16019,7 +16080,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16031,7 +16092,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16044,7 +16105,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -16066,7 +16127,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16078,7 +16139,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16091,7 +16152,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *FindUser) GetName() string {
@@ -16126,7 +16187,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16138,7 +16199,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16151,7 +16212,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -16185,7 +16246,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16197,7 +16258,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16210,7 +16271,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -16240,7 +16301,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16252,7 +16313,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16265,7 +16326,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *GetSecret) GetName() string {
@@ -16318,7 +16379,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16330,7 +16391,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16343,7 +16404,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -16387,7 +16448,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16399,7 +16460,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16412,7 +16473,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AccessKey) GetId() string {
@@ -16462,7 +16523,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16474,7 +16535,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16487,7 +16548,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -16516,7 +16577,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16528,7 +16589,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16541,7 +16602,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -16574,7 +16635,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16586,7 +16647,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16599,7 +16660,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -16656,7 +16717,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16668,7 +16729,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16681,7 +16742,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -16715,7 +16776,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16727,7 +16788,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16740,7 +16801,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -16786,7 +16847,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16798,7 +16859,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16811,7 +16872,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -16962,7 +17023,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16974,7 +17035,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16987,7 +17048,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -17044,7 +17105,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17056,7 +17117,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17069,7 +17130,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -17095,7 +17156,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17107,7 +17168,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17120,7 +17181,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -17148,7 +17209,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17160,7 +17221,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17173,7 +17234,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -17258,7 +17319,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17270,7 +17331,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17283,7 +17344,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -17388,7 +17449,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17400,7 +17461,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17413,7 +17474,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -17485,7 +17546,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17497,7 +17558,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17510,7 +17571,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -17556,7 +17617,7 @@ type Series struct {
 
 func (x *Series) Reset() {
 	*x = Series{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17568,7 +17629,7 @@ func (x *Series) String() string {
 func (*Series) ProtoMessage() {}
 
 func (x *Series) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17581,7 +17642,7 @@ func (x *Series) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Series.ProtoReflect.Descriptor instead.
 func (*Series) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *Series) GetWhole() *Accident {
@@ -17639,7 +17700,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17651,7 +17712,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17664,7 +17725,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *Accident) GetUser() string {
@@ -17760,7 +17821,7 @@ type FindUndoPlace struct {
 
 func (x *FindUndoPlace) Reset() {
 	*x = FindUndoPlace{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17772,7 +17833,7 @@ func (x *FindUndoPlace) String() string {
 func (*FindUndoPlace) ProtoMessage() {}
 
 func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17785,7 +17846,7 @@ func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUndoPlace.ProtoReflect.Descriptor instead.
 func (*FindUndoPlace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *FindUndoPlace) GetRef() *BucketRef {
@@ -17848,7 +17909,7 @@ type UndoPlace struct {
 
 func (x *UndoPlace) Reset() {
 	*x = UndoPlace{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17860,7 +17921,7 @@ func (x *UndoPlace) String() string {
 func (*UndoPlace) ProtoMessage() {}
 
 func (x *UndoPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17873,7 +17934,7 @@ func (x *UndoPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlace.ProtoReflect.Descriptor instead.
 func (*UndoPlace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *UndoPlace) GetExists() bool {
@@ -17938,7 +17999,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17950,7 +18011,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17963,7 +18024,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -18097,7 +18158,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18109,7 +18170,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18122,7 +18183,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -18214,7 +18275,7 @@ type UndoWarning struct {
 
 func (x *UndoWarning) Reset() {
 	*x = UndoWarning{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18226,7 +18287,7 @@ func (x *UndoWarning) String() string {
 func (*UndoWarning) ProtoMessage() {}
 
 func (x *UndoWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18239,7 +18300,7 @@ func (x *UndoWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoWarning.ProtoReflect.Descriptor instead.
 func (*UndoWarning) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *UndoWarning) GetKind() string {
@@ -18278,7 +18339,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18290,7 +18351,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18303,7 +18364,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -18375,7 +18436,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18387,7 +18448,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18400,7 +18461,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -18496,7 +18557,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18508,7 +18569,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18521,7 +18582,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -18567,7 +18628,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18579,7 +18640,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18592,7 +18653,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -18634,7 +18695,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18646,7 +18707,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18659,7 +18720,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -18721,7 +18782,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18733,7 +18794,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18746,7 +18807,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -18821,7 +18882,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18833,7 +18894,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18846,7 +18907,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -18898,7 +18959,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18910,7 +18971,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18923,7 +18984,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -18957,7 +19018,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18969,7 +19030,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18982,7 +19043,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -19034,7 +19095,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19046,7 +19107,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19059,7 +19120,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -19103,7 +19164,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19115,7 +19176,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19128,7 +19189,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -19172,7 +19233,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19184,7 +19245,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19197,7 +19258,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -19242,7 +19303,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19254,7 +19315,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19267,7 +19328,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -19307,7 +19368,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19319,7 +19380,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19332,7 +19393,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -19361,7 +19422,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19373,7 +19434,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19386,7 +19447,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -19479,7 +19540,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19491,7 +19552,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19504,7 +19565,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -19538,7 +19599,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19550,7 +19611,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19563,7 +19624,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -19625,7 +19686,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19637,7 +19698,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19650,7 +19711,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -19678,7 +19739,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19690,7 +19751,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19703,7 +19764,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -19739,7 +19800,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19751,7 +19812,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19764,7 +19825,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -19820,7 +19881,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19832,7 +19893,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19845,7 +19906,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -19875,7 +19936,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19887,7 +19948,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19900,7 +19961,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -19949,7 +20010,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19961,7 +20022,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19974,7 +20035,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -20003,7 +20064,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20015,7 +20076,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20028,7 +20089,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -20098,7 +20159,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20110,7 +20171,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20123,7 +20184,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207}
+	return file_ompb_om_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -20154,7 +20215,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20166,7 +20227,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20179,7 +20240,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{208}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *Author) GetUser() string {
@@ -20233,7 +20294,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20245,7 +20306,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20258,7 +20319,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -20345,7 +20406,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20357,7 +20418,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20370,7 +20431,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -20418,7 +20479,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20430,7 +20491,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20443,7 +20504,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{211}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -20510,7 +20571,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20522,7 +20583,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20535,7 +20596,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -20600,7 +20661,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20612,7 +20673,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20625,7 +20686,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213}
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -20674,7 +20735,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20686,7 +20747,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20699,7 +20760,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -20770,7 +20831,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20782,7 +20843,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20795,7 +20856,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -20838,7 +20899,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20850,7 +20911,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20863,7 +20924,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216}
+	return file_ompb_om_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -20893,7 +20954,7 @@ type IAMChange struct {
 
 func (x *IAMChange) Reset() {
 	*x = IAMChange{}
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20905,7 +20966,7 @@ func (x *IAMChange) String() string {
 func (*IAMChange) ProtoMessage() {}
 
 func (x *IAMChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20918,7 +20979,7 @@ func (x *IAMChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMChange.ProtoReflect.Descriptor instead.
 func (*IAMChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+	return file_ompb_om_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *IAMChange) GetBefore() *IAMDocument {
@@ -20960,7 +21021,7 @@ type ListIAMChanges struct {
 
 func (x *ListIAMChanges) Reset() {
 	*x = ListIAMChanges{}
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20972,7 +21033,7 @@ func (x *ListIAMChanges) String() string {
 func (*ListIAMChanges) ProtoMessage() {}
 
 func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20985,7 +21046,7 @@ func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIAMChanges.ProtoReflect.Descriptor instead.
 func (*ListIAMChanges) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+	return file_ompb_om_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ListIAMChanges) GetSinceNs() int64 {
@@ -21013,7 +21074,7 @@ type IAMHistory struct {
 
 func (x *IAMHistory) Reset() {
 	*x = IAMHistory{}
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21025,7 +21086,7 @@ func (x *IAMHistory) String() string {
 func (*IAMHistory) ProtoMessage() {}
 
 func (x *IAMHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21038,7 +21099,7 @@ func (x *IAMHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHistory.ProtoReflect.Descriptor instead.
 func (*IAMHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{219}
+	return file_ompb_om_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *IAMHistory) GetChanges() []*SettingChange {
@@ -21073,7 +21134,7 @@ type Labels struct {
 
 func (x *Labels) Reset() {
 	*x = Labels{}
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21085,7 +21146,7 @@ func (x *Labels) String() string {
 func (*Labels) ProtoMessage() {}
 
 func (x *Labels) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21098,7 +21159,7 @@ func (x *Labels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Labels.ProtoReflect.Descriptor instead.
 func (*Labels) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{220}
+	return file_ompb_om_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *Labels) GetAcl() *ACL {
@@ -21127,7 +21188,7 @@ type LabelChange struct {
 
 func (x *LabelChange) Reset() {
 	*x = LabelChange{}
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21139,7 +21200,7 @@ func (x *LabelChange) String() string {
 func (*LabelChange) ProtoMessage() {}
 
 func (x *LabelChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21152,7 +21213,7 @@ func (x *LabelChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelChange.ProtoReflect.Descriptor instead.
 func (*LabelChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{221}
+	return file_ompb_om_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *LabelChange) GetBy() []*Author {
@@ -21189,7 +21250,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21201,7 +21262,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21214,7 +21275,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{222}
+	return file_ompb_om_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *Suspect) GetAccessKey() string {
@@ -21261,7 +21322,7 @@ type ListOpenings struct {
 
 func (x *ListOpenings) Reset() {
 	*x = ListOpenings{}
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21273,7 +21334,7 @@ func (x *ListOpenings) String() string {
 func (*ListOpenings) ProtoMessage() {}
 
 func (x *ListOpenings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21286,7 +21347,7 @@ func (x *ListOpenings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenings.ProtoReflect.Descriptor instead.
 func (*ListOpenings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{223}
+	return file_ompb_om_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *ListOpenings) GetRef() *BucketRef {
@@ -21347,7 +21408,7 @@ type Openings struct {
 
 func (x *Openings) Reset() {
 	*x = Openings{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21359,7 +21420,7 @@ func (x *Openings) String() string {
 func (*Openings) ProtoMessage() {}
 
 func (x *Openings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21372,7 +21433,7 @@ func (x *Openings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Openings.ProtoReflect.Descriptor instead.
 func (*Openings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{224}
+	return file_ompb_om_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *Openings) GetCreated() bool {
@@ -21443,7 +21504,7 @@ type ChangedItems struct {
 
 func (x *ChangedItems) Reset() {
 	*x = ChangedItems{}
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21455,7 +21516,7 @@ func (x *ChangedItems) String() string {
 func (*ChangedItems) ProtoMessage() {}
 
 func (x *ChangedItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21468,7 +21529,7 @@ func (x *ChangedItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedItems.ProtoReflect.Descriptor instead.
 func (*ChangedItems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{225}
+	return file_ompb_om_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ChangedItems) GetAdded() []string {
@@ -21504,7 +21565,7 @@ type OpenSetting struct {
 
 func (x *OpenSetting) Reset() {
 	*x = OpenSetting{}
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21516,7 +21577,7 @@ func (x *OpenSetting) String() string {
 func (*OpenSetting) ProtoMessage() {}
 
 func (x *OpenSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21529,7 +21590,7 @@ func (x *OpenSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSetting.ProtoReflect.Descriptor instead.
 func (*OpenSetting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{226}
+	return file_ompb_om_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *OpenSetting) GetName() string {
@@ -21573,7 +21634,7 @@ type OpenVersion struct {
 
 func (x *OpenVersion) Reset() {
 	*x = OpenVersion{}
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21585,7 +21646,7 @@ func (x *OpenVersion) String() string {
 func (*OpenVersion) ProtoMessage() {}
 
 func (x *OpenVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21598,7 +21659,7 @@ func (x *OpenVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVersion.ProtoReflect.Descriptor instead.
 func (*OpenVersion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{227}
+	return file_ompb_om_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *OpenVersion) GetKey() string {
@@ -21647,7 +21708,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21659,7 +21720,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21672,7 +21733,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{228}
+	return file_ompb_om_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -21703,7 +21764,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21715,7 +21776,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21728,7 +21789,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{229}
+	return file_ompb_om_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -21798,7 +21859,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21810,7 +21871,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21823,7 +21884,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{230}
+	return file_ompb_om_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -22038,7 +22099,7 @@ type Routine struct {
 
 func (x *Routine) Reset() {
 	*x = Routine{}
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22050,7 +22111,7 @@ func (x *Routine) String() string {
 func (*Routine) ProtoMessage() {}
 
 func (x *Routine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22063,7 +22124,7 @@ func (x *Routine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routine.ProtoReflect.Descriptor instead.
 func (*Routine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{231}
+	return file_ompb_om_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Routine) GetUser() string {
@@ -22119,7 +22180,7 @@ type NoteRoutine struct {
 
 func (x *NoteRoutine) Reset() {
 	*x = NoteRoutine{}
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22131,7 +22192,7 @@ func (x *NoteRoutine) String() string {
 func (*NoteRoutine) ProtoMessage() {}
 
 func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22144,7 +22205,7 @@ func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRoutine.ProtoReflect.Descriptor instead.
 func (*NoteRoutine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{232}
+	return file_ompb_om_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *NoteRoutine) GetBucketId() uint64 {
@@ -22183,7 +22244,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22195,7 +22256,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22208,7 +22269,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{233}
+	return file_ompb_om_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *Removal) GetKey() string {
@@ -22311,7 +22372,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22323,7 +22384,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22336,7 +22397,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{234}
+	return file_ompb_om_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -22398,7 +22459,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22410,7 +22471,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[236]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22453,7 +22514,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[253]
+	mi := &file_ompb_om_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22465,7 +22526,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[253]
+	mi := &file_ompb_om_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22478,7 +22539,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -22526,7 +22587,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[254]
+	mi := &file_ompb_om_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22538,7 +22599,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[254]
+	mi := &file_ompb_om_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22551,7 +22612,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -22581,7 +22642,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[255]
+	mi := &file_ompb_om_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22593,7 +22654,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[255]
+	mi := &file_ompb_om_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22606,7 +22667,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -22657,7 +22718,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[256]
+	mi := &file_ompb_om_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22669,7 +22730,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[256]
+	mi := &file_ompb_om_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22682,7 +22743,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{217, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -23852,7 +23913,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aO\n" +
 	"\fSamplesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12)\n" +
-	"\x05value\x18\x02 \x01(\v2\x13.ozone.om.SampleIDsR\x05value:\x028\x01\"\xb0\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x13.ozone.om.SampleIDsR\x05value:\x028\x01\"\xe5\x05\n" +
 	"\x0eEncodingReport\x12%\n" +
 	"\x0edefault_scheme\x18\x01 \x01(\tR\rdefaultScheme\x12\x1f\n" +
 	"\vauto_scheme\x18\x02 \x01(\tR\n" +
@@ -23871,13 +23932,19 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tby_scheme\x18\n" +
 	" \x03(\v2&.ozone.om.EncodingReport.BySchemeEntryR\bbyScheme\x12#\n" +
 	"\rwithout_spare\x18\v \x01(\x04R\fwithoutSpare\x12\x18\n" +
-	"\aexposed\x18\f \x01(\x04R\aexposed\x1a=\n" +
+	"\aexposed\x18\f \x01(\x04R\aexposed\x123\n" +
+	"\n" +
+	"shortfalls\x18\r \x03(\v2\x13.ozone.om.ShortfallR\n" +
+	"shortfalls\x1a=\n" +
 	"\x0fWaitingForEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aM\n" +
 	"\rBySchemeEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12&\n" +
-	"\x05value\x18\x02 \x01(\v2\x10.ozone.om.StoredR\x05value:\x028\x01\"]\n" +
+	"\x05value\x18\x02 \x01(\v2\x10.ozone.om.StoredR\x05value:\x028\x01\"5\n" +
+	"\tShortfall\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"]\n" +
 	"\x06Stored\x12\x1e\n" +
 	"\n" +
 	"containers\x18\x01 \x01(\x04R\n" +
@@ -24886,7 +24953,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 258)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 259)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -24990,205 +25057,206 @@ var file_ompb_om_proto_goTypes = []any{
 	(*PlannedStep)(nil),               // 99: ozone.om.PlannedStep
 	(*ReplicationReport)(nil),         // 100: ozone.om.ReplicationReport
 	(*EncodingReport)(nil),            // 101: ozone.om.EncodingReport
-	(*Stored)(nil),                    // 102: ozone.om.Stored
-	(*ListMissingObjects)(nil),        // 103: ozone.om.ListMissingObjects
-	(*MissingObjects)(nil),            // 104: ozone.om.MissingObjects
-	(*MissingObject)(nil),             // 105: ozone.om.MissingObject
-	(*SampleIDs)(nil),                 // 106: ozone.om.SampleIDs
-	(*Balancer)(nil),                  // 107: ozone.om.Balancer
-	(*ControlReplication)(nil),        // 108: ozone.om.ControlReplication
-	(*ListContainers)(nil),            // 109: ozone.om.ListContainers
-	(*ContainerList)(nil),             // 110: ozone.om.ContainerList
-	(*NodeInfo)(nil),                  // 111: ozone.om.NodeInfo
-	(*NodeDisk)(nil),                  // 112: ozone.om.NodeDisk
-	(*ListNodes)(nil),                 // 113: ozone.om.ListNodes
-	(*NodeList)(nil),                  // 114: ozone.om.NodeList
-	(*GetStatus)(nil),                 // 115: ozone.om.GetStatus
-	(*ClusterStatus)(nil),             // 116: ozone.om.ClusterStatus
-	(*SpaceUse)(nil),                  // 117: ozone.om.SpaceUse
-	(*BucketSpace)(nil),               // 118: ozone.om.BucketSpace
-	(*Note)(nil),                      // 119: ozone.om.Note
-	(*StoreDisk)(nil),                 // 120: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 121: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 122: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 123: ozone.om.Problem
-	(*ReportProblems)(nil),            // 124: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 125: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 126: ozone.om.GroupInfo
-	(*RowSum)(nil),                    // 127: ozone.om.RowSum
-	(*JoinGroup)(nil),                 // 128: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 129: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 130: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 131: ozone.om.RoleList
-	(*Role)(nil),                      // 132: ozone.om.Role
-	(*GetBackup)(nil),                 // 133: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 134: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 135: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 136: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 137: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 138: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 139: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 140: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 141: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 142: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 143: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 144: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 145: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 146: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 147: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 148: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 149: ozone.om.ForgetContainers
-	(*SetMissingBlocks)(nil),          // 150: ozone.om.SetMissingBlocks
-	(*SetBadBlocks)(nil),              // 151: ozone.om.SetBadBlocks
-	(*SetTokenKeys)(nil),              // 152: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 153: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 154: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 155: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 156: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 157: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 158: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 159: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 160: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 161: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 162: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 163: ozone.om.ListUsers
-	(*UserList)(nil),                  // 164: ozone.om.UserList
-	(*GetSecret)(nil),                 // 165: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 166: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 167: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 168: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 169: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 170: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 171: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 172: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 173: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 174: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 175: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 176: ozone.om.ForgetEvents
-	(*At)(nil),                        // 177: ozone.om.At
-	(*HistoryInfo)(nil),               // 178: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 179: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 180: ozone.om.AccidentList
-	(*Series)(nil),                    // 181: ozone.om.Series
-	(*Accident)(nil),                  // 182: ozone.om.Accident
-	(*FindUndoPlace)(nil),             // 183: ozone.om.FindUndoPlace
-	(*UndoPlace)(nil),                 // 184: ozone.om.UndoPlace
-	(*PlanUndo)(nil),                  // 185: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 186: ozone.om.UndoPlan
-	(*UndoWarning)(nil),               // 187: ozone.om.UndoWarning
-	(*UndoStep)(nil),                  // 188: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 189: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 190: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 191: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 192: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 193: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 194: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 195: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 196: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 197: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 198: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 199: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 200: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 201: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 202: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 203: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 204: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 205: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 206: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 207: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 208: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 209: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 210: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 211: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 212: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 213: ozone.om.Author
-	(*Setting)(nil),                   // 214: ozone.om.Setting
-	(*SettingChange)(nil),             // 215: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 216: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 217: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 218: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 219: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 220: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 221: ozone.om.ReplaceLocks
-	(*IAMChange)(nil),                 // 222: ozone.om.IAMChange
-	(*ListIAMChanges)(nil),            // 223: ozone.om.ListIAMChanges
-	(*IAMHistory)(nil),                // 224: ozone.om.IAMHistory
-	(*Labels)(nil),                    // 225: ozone.om.Labels
-	(*LabelChange)(nil),               // 226: ozone.om.LabelChange
-	(*Suspect)(nil),                   // 227: ozone.om.Suspect
-	(*ListOpenings)(nil),              // 228: ozone.om.ListOpenings
-	(*Openings)(nil),                  // 229: ozone.om.Openings
-	(*ChangedItems)(nil),              // 230: ozone.om.ChangedItems
-	(*OpenSetting)(nil),               // 231: ozone.om.OpenSetting
-	(*OpenVersion)(nil),               // 232: ozone.om.OpenVersion
-	(*CopyFork)(nil),                  // 233: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 234: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 235: ozone.om.BucketHistory
-	(*Routine)(nil),                   // 236: ozone.om.Routine
-	(*NoteRoutine)(nil),               // 237: ozone.om.NoteRoutine
-	(*Removal)(nil),                   // 238: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 239: ozone.om.BeforeAppend
-	nil,                               // 240: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 241: ozone.om.ChangeTargets.Rules
-	nil,                               // 242: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 243: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 244: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 245: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 246: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 247: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 248: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 249: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 250: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 251: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 252: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 253: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 254: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 255: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 256: ozone.om.EncodingReport.BySchemeEntry
-	nil,                               // 257: ozone.om.GroupInfo.JoinedEntry
-	(*SettingsUndo_Step)(nil),         // 258: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 259: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 260: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 261: ozone.om.ReplaceLocks.Version
-	nil,                               // 262: ozone.om.Labels.TagsEntry
-	(*ListUnsent)(nil),                // 263: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 264: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 265: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 266: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 267: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 268: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 269: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 270: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 271: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 272: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 273: ozone.om.Mend
-	(*ReplaceDataKeys)(nil),           // 274: ozone.om.ReplaceDataKeys
-	(*CountKeyUses)(nil),              // 275: ozone.om.CountKeyUses
-	(*RecordKeyUses)(nil),             // 276: ozone.om.RecordKeyUses
-	(*ResealSecrets)(nil),             // 277: ozone.om.ResealSecrets
-	(*ReplaceSecrets)(nil),            // 278: ozone.om.ReplaceSecrets
-	(*commonpb.Error)(nil),            // 279: ozone.common.Error
-	(*BackupState)(nil),               // 280: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 281: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 282: ozone.om.KeyTrial
-	(*KeyUses)(nil),                   // 283: ozone.om.KeyUses
-	(*ResealedSecrets)(nil),           // 284: ozone.om.ResealedSecrets
-	(*JobLease)(nil),                  // 285: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 286: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 287: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 288: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 289: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 290: ozone.common.Block
-	(*commonpb.Node)(nil),             // 291: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 292: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 293: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 294: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 295: ozone.om.Safety
-	(*JobStatus)(nil),                 // 296: ozone.om.JobStatus
-	(*Finding)(nil),                   // 297: ozone.om.Finding
-	(*Place)(nil),                     // 298: ozone.om.Place
-	(*ReplicationRule)(nil),           // 299: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 300: google.protobuf.FieldOptions
+	(*Shortfall)(nil),                 // 102: ozone.om.Shortfall
+	(*Stored)(nil),                    // 103: ozone.om.Stored
+	(*ListMissingObjects)(nil),        // 104: ozone.om.ListMissingObjects
+	(*MissingObjects)(nil),            // 105: ozone.om.MissingObjects
+	(*MissingObject)(nil),             // 106: ozone.om.MissingObject
+	(*SampleIDs)(nil),                 // 107: ozone.om.SampleIDs
+	(*Balancer)(nil),                  // 108: ozone.om.Balancer
+	(*ControlReplication)(nil),        // 109: ozone.om.ControlReplication
+	(*ListContainers)(nil),            // 110: ozone.om.ListContainers
+	(*ContainerList)(nil),             // 111: ozone.om.ContainerList
+	(*NodeInfo)(nil),                  // 112: ozone.om.NodeInfo
+	(*NodeDisk)(nil),                  // 113: ozone.om.NodeDisk
+	(*ListNodes)(nil),                 // 114: ozone.om.ListNodes
+	(*NodeList)(nil),                  // 115: ozone.om.NodeList
+	(*GetStatus)(nil),                 // 116: ozone.om.GetStatus
+	(*ClusterStatus)(nil),             // 117: ozone.om.ClusterStatus
+	(*SpaceUse)(nil),                  // 118: ozone.om.SpaceUse
+	(*BucketSpace)(nil),               // 119: ozone.om.BucketSpace
+	(*Note)(nil),                      // 120: ozone.om.Note
+	(*StoreDisk)(nil),                 // 121: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 122: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 123: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 124: ozone.om.Problem
+	(*ReportProblems)(nil),            // 125: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 126: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 127: ozone.om.GroupInfo
+	(*RowSum)(nil),                    // 128: ozone.om.RowSum
+	(*JoinGroup)(nil),                 // 129: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 130: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 131: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 132: ozone.om.RoleList
+	(*Role)(nil),                      // 133: ozone.om.Role
+	(*GetBackup)(nil),                 // 134: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 135: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 136: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 137: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 138: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 139: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 140: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 141: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 142: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 143: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 144: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 145: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 146: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 147: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 148: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 149: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 150: ozone.om.ForgetContainers
+	(*SetMissingBlocks)(nil),          // 151: ozone.om.SetMissingBlocks
+	(*SetBadBlocks)(nil),              // 152: ozone.om.SetBadBlocks
+	(*SetTokenKeys)(nil),              // 153: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 154: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 155: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 156: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 157: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 158: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 159: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 160: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 161: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 162: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 163: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 164: ozone.om.ListUsers
+	(*UserList)(nil),                  // 165: ozone.om.UserList
+	(*GetSecret)(nil),                 // 166: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 167: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 168: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 169: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 170: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 171: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 172: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 173: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 174: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 175: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 176: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 177: ozone.om.ForgetEvents
+	(*At)(nil),                        // 178: ozone.om.At
+	(*HistoryInfo)(nil),               // 179: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 180: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 181: ozone.om.AccidentList
+	(*Series)(nil),                    // 182: ozone.om.Series
+	(*Accident)(nil),                  // 183: ozone.om.Accident
+	(*FindUndoPlace)(nil),             // 184: ozone.om.FindUndoPlace
+	(*UndoPlace)(nil),                 // 185: ozone.om.UndoPlace
+	(*PlanUndo)(nil),                  // 186: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 187: ozone.om.UndoPlan
+	(*UndoWarning)(nil),               // 188: ozone.om.UndoWarning
+	(*UndoStep)(nil),                  // 189: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 190: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 191: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 192: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 193: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 194: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 195: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 196: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 197: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 198: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 199: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 200: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 201: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 202: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 203: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 204: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 205: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 206: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 207: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 208: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 209: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 210: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 211: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 212: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 213: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 214: ozone.om.Author
+	(*Setting)(nil),                   // 215: ozone.om.Setting
+	(*SettingChange)(nil),             // 216: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 217: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 218: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 219: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 220: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 221: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 222: ozone.om.ReplaceLocks
+	(*IAMChange)(nil),                 // 223: ozone.om.IAMChange
+	(*ListIAMChanges)(nil),            // 224: ozone.om.ListIAMChanges
+	(*IAMHistory)(nil),                // 225: ozone.om.IAMHistory
+	(*Labels)(nil),                    // 226: ozone.om.Labels
+	(*LabelChange)(nil),               // 227: ozone.om.LabelChange
+	(*Suspect)(nil),                   // 228: ozone.om.Suspect
+	(*ListOpenings)(nil),              // 229: ozone.om.ListOpenings
+	(*Openings)(nil),                  // 230: ozone.om.Openings
+	(*ChangedItems)(nil),              // 231: ozone.om.ChangedItems
+	(*OpenSetting)(nil),               // 232: ozone.om.OpenSetting
+	(*OpenVersion)(nil),               // 233: ozone.om.OpenVersion
+	(*CopyFork)(nil),                  // 234: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 235: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 236: ozone.om.BucketHistory
+	(*Routine)(nil),                   // 237: ozone.om.Routine
+	(*NoteRoutine)(nil),               // 238: ozone.om.NoteRoutine
+	(*Removal)(nil),                   // 239: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 240: ozone.om.BeforeAppend
+	nil,                               // 241: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 242: ozone.om.ChangeTargets.Rules
+	nil,                               // 243: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 244: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 245: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 246: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 247: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 248: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 249: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 250: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 251: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 252: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 253: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 254: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 255: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 256: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 257: ozone.om.EncodingReport.BySchemeEntry
+	nil,                               // 258: ozone.om.GroupInfo.JoinedEntry
+	(*SettingsUndo_Step)(nil),         // 259: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 260: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 261: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 262: ozone.om.ReplaceLocks.Version
+	nil,                               // 263: ozone.om.Labels.TagsEntry
+	(*ListUnsent)(nil),                // 264: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 265: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 266: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 267: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 268: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 269: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 270: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 271: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 272: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 273: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 274: ozone.om.Mend
+	(*ReplaceDataKeys)(nil),           // 275: ozone.om.ReplaceDataKeys
+	(*CountKeyUses)(nil),              // 276: ozone.om.CountKeyUses
+	(*RecordKeyUses)(nil),             // 277: ozone.om.RecordKeyUses
+	(*ResealSecrets)(nil),             // 278: ozone.om.ResealSecrets
+	(*ReplaceSecrets)(nil),            // 279: ozone.om.ReplaceSecrets
+	(*commonpb.Error)(nil),            // 280: ozone.common.Error
+	(*BackupState)(nil),               // 281: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 282: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 283: ozone.om.KeyTrial
+	(*KeyUses)(nil),                   // 284: ozone.om.KeyUses
+	(*ResealedSecrets)(nil),           // 285: ozone.om.ResealedSecrets
+	(*JobLease)(nil),                  // 286: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 287: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 288: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 289: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 290: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 291: ozone.common.Block
+	(*commonpb.Node)(nil),             // 292: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 293: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 294: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 295: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 296: ozone.om.Safety
+	(*JobStatus)(nil),                 // 297: ozone.om.JobStatus
+	(*Finding)(nil),                   // 298: ozone.om.Finding
+	(*Place)(nil),                     // 299: ozone.om.Place
+	(*ReplicationRule)(nil),           // 300: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 301: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -25203,8 +25271,8 @@ var file_ompb_om_proto_depIdxs = []int32{
 	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	263, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	264, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	264, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	265, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
 	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
 	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
 	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
@@ -25228,94 +25296,94 @@ var file_ompb_om_proto_depIdxs = []int32{
 	87,  // 34: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
 	88,  // 35: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
 	89,  // 36: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
-	113, // 37: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
-	109, // 38: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	130, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	114, // 37: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
+	110, // 38: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
+	131, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
 	94,  // 40: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
 	92,  // 41: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
 	97,  // 42: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
-	108, // 43: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
+	109, // 43: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
 	93,  // 44: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
-	103, // 45: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	125, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	128, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	129, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	160, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	161, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	162, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	163, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	165, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	169, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	168, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	138, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	140, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	141, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	142, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	143, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	104, // 45: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
+	126, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	129, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	130, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	161, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	162, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	163, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	164, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	166, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	170, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	169, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	139, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	141, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	142, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	143, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	144, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
 	59,  // 61: ozone.om.Request.forget_layouts:type_name -> ozone.om.ForgetLayouts
-	155, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	156, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	157, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	174, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	176, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	144, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	146, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	147, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	148, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	149, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	145, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	152, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	156, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	157, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	158, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	175, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	177, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	145, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	147, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	148, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	149, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	150, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	146, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	153, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
 	23,  // 74: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
 	22,  // 75: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	136, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
-	115, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	124, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	265, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	266, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	267, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	121, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	135, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	158, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	133, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	268, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	269, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	150, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	151, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	270, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	271, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	272, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	273, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	274, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
-	275, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
-	276, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
-	277, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
-	278, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
-	185, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	183, // 100: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
-	179, // 101: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	190, // 102: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	192, // 103: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	194, // 104: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	195, // 105: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	196, // 106: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	197, // 107: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	198, // 108: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	199, // 109: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	200, // 110: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	204, // 111: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	207, // 112: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	216, // 113: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	219, // 114: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	221, // 115: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	223, // 116: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
-	228, // 117: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
-	210, // 118: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	237, // 119: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
-	211, // 120: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	212, // 121: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	233, // 122: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	137, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	116, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
+	125, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	266, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	267, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	268, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	122, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	136, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	159, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	134, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	269, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	270, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	151, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
+	152, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
+	271, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	272, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	273, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	274, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	275, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
+	276, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
+	277, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
+	278, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
+	279, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
+	186, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	184, // 100: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
+	180, // 101: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	191, // 102: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	193, // 103: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	195, // 104: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	196, // 105: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	197, // 106: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	198, // 107: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	199, // 108: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	200, // 109: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	201, // 110: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	205, // 111: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	208, // 112: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	217, // 113: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	220, // 114: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	222, // 115: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	224, // 116: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
+	229, // 117: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
+	211, // 118: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	238, // 119: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
+	212, // 120: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	213, // 121: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	234, // 122: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
 	0,   // 123: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	279, // 124: ozone.om.Response.error:type_name -> ozone.common.Error
+	280, // 124: ozone.om.Response.error:type_name -> ozone.common.Error
 	12,  // 125: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
 	13,  // 126: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
 	19,  // 127: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
@@ -25330,46 +25398,46 @@ var file_ompb_om_proto_depIdxs = []int32{
 	79,  // 136: ozone.om.Response.parts:type_name -> ozone.om.PartList
 	83,  // 137: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
 	85,  // 138: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	114, // 139: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	110, // 140: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	131, // 141: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	159, // 142: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	164, // 143: ozone.om.Response.users:type_name -> ozone.om.UserList
-	139, // 144: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	115, // 139: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	111, // 140: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	132, // 141: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	160, // 142: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	165, // 143: ozone.om.Response.users:type_name -> ozone.om.UserList
+	140, // 144: ozone.om.Response.ids:type_name -> ozone.om.IDRange
 	90,  // 145: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
 	95,  // 146: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
 	55,  // 147: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
 	57,  // 148: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
 	100, // 149: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	126, // 150: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	134, // 151: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	280, // 152: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	175, // 153: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	104, // 154: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	170, // 155: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	127, // 150: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	135, // 151: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	281, // 152: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	176, // 153: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	105, // 154: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	171, // 155: ozone.om.Response.iam:type_name -> ozone.om.IAMState
 	20,  // 156: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	116, // 157: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	281, // 158: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	282, // 159: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	283, // 160: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
-	284, // 161: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
-	285, // 162: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	286, // 163: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	287, // 164: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	137, // 165: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	186, // 166: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	184, // 167: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
-	180, // 168: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	191, // 169: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	193, // 170: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	202, // 171: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	201, // 172: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	205, // 173: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	217, // 174: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	220, // 175: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	224, // 176: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
-	229, // 177: ozone.om.Response.openings:type_name -> ozone.om.Openings
-	288, // 178: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	117, // 157: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	282, // 158: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	283, // 159: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	284, // 160: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
+	285, // 161: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
+	286, // 162: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	287, // 163: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	288, // 164: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	138, // 165: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	187, // 166: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	185, // 167: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
+	181, // 168: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	192, // 169: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	194, // 170: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	203, // 171: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	202, // 172: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	206, // 173: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	218, // 174: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	221, // 175: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	225, // 176: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
+	230, // 177: ozone.om.Response.openings:type_name -> ozone.om.Openings
+	289, // 178: ozone.om.Response.check:type_name -> ozone.om.CheckReport
 	20,  // 179: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
 	12,  // 180: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
 	27,  // 181: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
@@ -25380,10 +25448,10 @@ var file_ompb_om_proto_depIdxs = []int32{
 	25,  // 186: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
 	27,  // 187: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
 	26,  // 188: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	240, // 189: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	241, // 189: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
 	20,  // 190: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	178, // 191: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	209, // 192: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	179, // 191: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	210, // 192: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
 	14,  // 193: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
 	21,  // 194: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
 	21,  // 195: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
@@ -25395,53 +25463,53 @@ var file_ompb_om_proto_depIdxs = []int32{
 	26,  // 201: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
 	33,  // 202: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
 	30,  // 203: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	203, // 204: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	204, // 204: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
 	14,  // 205: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	289, // 206: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	241, // 207: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	290, // 206: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	242, // 207: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
 	14,  // 208: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	242, // 209: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	243, // 209: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
 	14,  // 210: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
 	36,  // 211: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	243, // 212: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	244, // 212: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
 	38,  // 213: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
 	19,  // 214: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	244, // 215: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	245, // 216: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	246, // 217: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	245, // 215: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	246, // 216: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	247, // 217: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
 	41,  // 218: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	239, // 219: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	240, // 219: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
 	40,  // 220: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
 	41,  // 221: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	290, // 222: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	291, // 222: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
 	42,  // 223: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
 	27,  // 224: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
 	45,  // 225: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
 	46,  // 226: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
 	44,  // 227: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
 	52,  // 228: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	218, // 229: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	226, // 230: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
+	219, // 229: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	227, // 230: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
 	14,  // 231: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
 	40,  // 232: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
 	41,  // 233: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	290, // 234: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	291, // 234: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
 	47,  // 235: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
 	27,  // 236: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
 	45,  // 237: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
 	46,  // 238: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
 	14,  // 239: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	177, // 240: ozone.om.GetKey.at:type_name -> ozone.om.At
+	178, // 240: ozone.om.GetKey.at:type_name -> ozone.om.At
 	43,  // 241: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
 	19,  // 242: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	247, // 243: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	291, // 244: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	292, // 245: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	293, // 246: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	248, // 243: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	292, // 244: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	293, // 245: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	294, // 246: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
 	52,  // 247: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
 	54,  // 248: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	290, // 249: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	248, // 250: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	291, // 249: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	249, // 250: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
 	54,  // 251: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
 	52,  // 252: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
 	46,  // 253: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
@@ -25449,7 +25517,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	52,  // 255: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
 	52,  // 256: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
 	14,  // 257: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 258: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	178, // 258: ozone.om.ListKeys.at:type_name -> ozone.om.At
 	43,  // 259: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
 	14,  // 260: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
 	43,  // 261: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
@@ -25457,7 +25525,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	65,  // 263: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
 	47,  // 264: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
 	67,  // 265: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	279, // 266: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	280, // 266: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
 	14,  // 267: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
 	47,  // 268: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 269: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
@@ -25467,12 +25535,12 @@ var file_ompb_om_proto_depIdxs = []int32{
 	45,  // 273: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
 	46,  // 274: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
 	41,  // 275: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	177, // 276: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	178, // 276: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
 	14,  // 277: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
 	47,  // 278: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
 	47,  // 279: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
 	14,  // 280: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	249, // 281: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	250, // 281: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
 	14,  // 282: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
 	27,  // 283: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
 	14,  // 284: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
@@ -25488,13 +25556,13 @@ var file_ompb_om_proto_depIdxs = []int32{
 	27,  // 294: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
 	45,  // 295: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
 	46,  // 296: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	213, // 297: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	214, // 297: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
 	14,  // 298: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 299: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
 	41,  // 300: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	290, // 301: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	291, // 301: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
 	41,  // 302: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	290, // 303: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	291, // 303: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
 	14,  // 304: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
 	77,  // 305: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
 	74,  // 306: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
@@ -25506,177 +25574,178 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 312: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
 	14,  // 313: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
 	74,  // 314: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	250, // 315: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	251, // 315: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
 	86,  // 316: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	293, // 317: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	291, // 318: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	292, // 319: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	293, // 320: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	293, // 321: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	294, // 317: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	292, // 318: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	293, // 319: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	294, // 320: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	294, // 321: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
 	52,  // 322: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	290, // 323: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	294, // 324: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	291, // 323: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	295, // 324: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
 	91,  // 325: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	292, // 326: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	294, // 327: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	293, // 326: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	295, // 327: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
 	90,  // 328: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
 	96,  // 329: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	291, // 330: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	292, // 330: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
 	98,  // 331: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	251, // 332: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	107, // 333: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	252, // 334: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	253, // 335: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	254, // 336: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	107, // 337: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	252, // 332: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	108, // 333: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	253, // 334: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	254, // 335: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	255, // 336: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	108, // 337: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
 	99,  // 338: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
 	101, // 339: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	102, // 340: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	102, // 341: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	102, // 342: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	102, // 343: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	255, // 344: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	256, // 345: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	105, // 346: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	293, // 347: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 348: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	107, // 349: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	90,  // 350: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	291, // 351: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	112, // 352: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	111, // 353: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 354: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	295, // 355: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	123, // 356: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	122, // 357: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	101, // 358: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	296, // 359: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	120, // 360: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	119, // 361: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	117, // 362: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
-	118, // 363: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
-	2,   // 364: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	123, // 365: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	132, // 366: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	127, // 367: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	297, // 368: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	298, // 369: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	257, // 370: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
-	3,   // 371: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	132, // 372: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	292, // 373: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	294, // 374: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	291, // 375: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	292, // 376: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	153, // 377: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	293, // 378: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	154, // 379: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	159, // 380: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 381: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	167, // 382: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	166, // 383: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	166, // 384: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	172, // 385: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 386: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 387: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	173, // 388: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	203, // 389: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 390: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	180, // 391: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	177, // 392: ozone.om.ListAccidents.until:type_name -> ozone.om.At
-	182, // 393: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	181, // 394: ozone.om.AccidentList.open:type_name -> ozone.om.Series
-	182, // 395: ozone.om.Series.whole:type_name -> ozone.om.Accident
-	182, // 396: ozone.om.Series.burst:type_name -> ozone.om.Accident
-	182, // 397: ozone.om.Series.waiting:type_name -> ozone.om.Accident
-	14,  // 398: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
-	14,  // 399: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	177, // 400: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	177, // 401: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	188, // 402: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	187, // 403: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
-	189, // 404: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 405: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	279, // 406: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	189, // 407: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 408: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	189, // 409: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	279, // 410: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 411: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 412: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	177, // 413: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 414: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 415: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 416: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 417: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	202, // 418: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	213, // 419: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 420: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	177, // 421: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	177, // 422: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	206, // 423: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 424: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 425: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 426: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	177, // 427: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 428: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	208, // 429: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	208, // 430: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 431: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 432: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	241, // 433: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	286, // 434: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	213, // 435: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	214, // 436: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	222, // 437: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 438: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	177, // 439: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	177, // 440: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	258, // 441: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	259, // 442: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	213, // 443: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 444: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 445: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	260, // 446: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 447: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	261, // 448: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	166, // 449: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	166, // 450: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	215, // 451: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	27,  // 452: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	262, // 453: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	213, // 454: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	225, // 455: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 456: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	227, // 457: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	231, // 458: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
-	232, // 459: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	230, // 460: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
-	214, // 461: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
-	214, // 462: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
-	230, // 463: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
-	14,  // 464: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	203, // 465: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 466: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	236, // 467: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	236, // 468: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	299, // 469: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 470: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 471: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	106, // 472: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	102, // 473: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	279, // 474: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	213, // 475: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	218, // 476: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	218, // 477: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	300, // 478: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	300, // 479: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 480: ozone.om.operation:type_name -> ozone.om.Operation
-	481, // [481:481] is the sub-list for method output_type
-	481, // [481:481] is the sub-list for method input_type
-	480, // [480:481] is the sub-list for extension type_name
-	478, // [478:480] is the sub-list for extension extendee
-	0,   // [0:478] is the sub-list for field type_name
+	103, // 340: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	103, // 341: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	103, // 342: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	103, // 343: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	256, // 344: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	257, // 345: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	102, // 346: ozone.om.EncodingReport.shortfalls:type_name -> ozone.om.Shortfall
+	106, // 347: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	294, // 348: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 349: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	108, // 350: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	90,  // 351: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	292, // 352: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	113, // 353: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	112, // 354: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 355: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	296, // 356: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	124, // 357: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	123, // 358: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	101, // 359: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	297, // 360: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	121, // 361: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	120, // 362: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	118, // 363: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	119, // 364: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 365: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	124, // 366: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	133, // 367: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	128, // 368: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	298, // 369: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	299, // 370: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	258, // 371: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	3,   // 372: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	133, // 373: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	293, // 374: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	295, // 375: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	292, // 376: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	293, // 377: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	154, // 378: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	294, // 379: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	155, // 380: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	160, // 381: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 382: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	168, // 383: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	167, // 384: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	167, // 385: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	173, // 386: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	40,  // 387: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 388: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	174, // 389: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	204, // 390: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 391: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	181, // 392: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	178, // 393: ozone.om.ListAccidents.until:type_name -> ozone.om.At
+	183, // 394: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	182, // 395: ozone.om.AccidentList.open:type_name -> ozone.om.Series
+	183, // 396: ozone.om.Series.whole:type_name -> ozone.om.Accident
+	183, // 397: ozone.om.Series.burst:type_name -> ozone.om.Accident
+	183, // 398: ozone.om.Series.waiting:type_name -> ozone.om.Accident
+	14,  // 399: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
+	14,  // 400: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	178, // 401: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	178, // 402: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	189, // 403: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	188, // 404: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	190, // 405: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	43,  // 406: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	280, // 407: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	190, // 408: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 409: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	190, // 410: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	280, // 411: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 412: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 413: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	178, // 414: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 415: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 416: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 417: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 418: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	203, // 419: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	214, // 420: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 421: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	178, // 422: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	178, // 423: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	207, // 424: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	43,  // 425: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	43,  // 426: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 427: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	178, // 428: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 429: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	209, // 430: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	209, // 431: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 432: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 433: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	242, // 434: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	287, // 435: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	214, // 436: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	215, // 437: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	223, // 438: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 439: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	178, // 440: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	178, // 441: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	259, // 442: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	260, // 443: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	214, // 444: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	45,  // 445: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 446: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	261, // 447: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 448: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	262, // 449: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	167, // 450: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	167, // 451: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	216, // 452: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	27,  // 453: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	263, // 454: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	214, // 455: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	226, // 456: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 457: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	228, // 458: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	232, // 459: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
+	233, // 460: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	231, // 461: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
+	215, // 462: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	215, // 463: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	231, // 464: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
+	14,  // 465: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	204, // 466: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 467: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	237, // 468: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	237, // 469: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	300, // 470: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	51,  // 471: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	51,  // 472: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	107, // 473: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	103, // 474: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	280, // 475: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	214, // 476: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	219, // 477: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	219, // 478: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	301, // 479: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	301, // 480: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 481: ozone.om.operation:type_name -> ozone.om.Operation
+	482, // [482:482] is the sub-list for method output_type
+	482, // [482:482] is the sub-list for method input_type
+	481, // [481:482] is the sub-list for extension type_name
+	479, // [479:481] is the sub-list for extension extendee
+	0,   // [0:479] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -25910,27 +25979,27 @@ func file_ompb_om_proto_init() {
 	file_ompb_om_proto_msgTypes[75].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
 	file_ompb_om_proto_msgTypes[94].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[155].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[172].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[156].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[173].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[209].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[210].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[213].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[230].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[214].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[231].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   258,
+			NumMessages:   259,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

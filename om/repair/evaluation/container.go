@@ -73,7 +73,8 @@ func (c *Container) AllMayLackBlocks() bool {
 }
 
 // DomainsWithout returns the failure domains of all members but the dead ones and the given node.
-func (c *Container) DomainsWithout(node string) (domains []fleet.FailureDomain) {
+func (c *Container) DomainsWithout(node string) []fleet.FailureDomain {
+	domains := make([]fleet.FailureDomain, 0, len(c.Replicas)+len(c.Shards)+1) // callers add one
 	for _, r := range c.Replicas {
 		if r.Member && r.Node.Health != fleet.Dead && r.Node.ID != node {
 			domains = append(domains, r.Node.Domain)
@@ -96,7 +97,8 @@ func (c *Container) Exposure(domains []fleet.FailureDomain) int {
 }
 
 // Members returns the replicas or the shards of which the container consists.
-func (c *Container) Members() (list []Replica) {
+func (c *Container) Members() []Replica {
+	list := make([]Replica, 0, len(c.Replicas)+len(c.Shards))
 	for _, r := range c.Replicas {
 		if r.Member {
 			list = append(list, r)

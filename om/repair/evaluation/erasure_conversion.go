@@ -40,8 +40,17 @@ const (
 
 // Size returns the bytes and the number of the container's blocks, according to its members.
 func (c *Container) Size() (bytes, blocks uint64) {
-	for _, r := range c.Members() {
-		bytes, blocks = max(bytes, r.Report.GetUsedBytes()), max(blocks, r.Report.GetBlocks())
+	add := func(r *dnpb.ContainerReport) {
+		bytes = max(bytes, r.GetUsedBytes())
+		blocks = max(blocks, r.GetBlocks())
+	}
+	for _, r := range c.Replicas {
+		if r.Member {
+			add(r.Report)
+		}
+	}
+	for _, sh := range c.Shards {
+		add(sh.Report)
 	}
 	return bytes * uint64(max(c.Scheme().Data, 1)), blocks
 }
@@ -253,7 +262,8 @@ func (j *evaluator) removeOld() {
 	converts := j.differs() && j.Health != Empty
 	for _, sh := range j.Strays {
 		waits := j.Health == Empty && sh.Report.Quarantined > 0 // removed by the datanode after the quarantine
-		if sh.Node.inService() && sh.readable() && !waits && !(converts && sh.of(j.Wanted.Encoding())) {
+		isNeeded := (converts && sh.of(j.Wanted.Encoding())) || j.replacesLeavingMember(sh)
+		if sh.Node.inService() && sh.readable() && !waits && !isNeeded {
 			j.do(Action{Kind: Discard, Node: sh.Node.ID, Shard: sh.Number, Encoding: sh.Encoding})
 		}
 	}
@@ -264,11 +274,23 @@ func (j *evaluator) removeOld() {
 	}
 }
 
-// proven reports whether the members certainly have all blocks, with full redundancy.
+// replacesLeavingMember reports whether a stray can take the place of a member that is being decommissioned.
+func (j *evaluator) replacesLeavingMember(stray Shard) bool {
+	isSameShard := func(member Shard) bool { return member.ID() == stray.ID() && member.Node.leaving() }
+	return slices.ContainsFunc(j.Shards, isSameShard) && !slices.Contains(j.Info.Nodes, stray.Node.ID)
+}
+
+// proven reports whether the members certainly have all blocks, with full redundancy. The shard of a member that is
+// being decommissioned counts, because the space of an old shard may be just what its move waits for.
 func (j *evaluator) proven() bool {
 	if j.Health == Empty {
 		return j.Info.Fenced && j.Info.Encoding == nil
 	}
-	return !j.Incomplete && j.sound >= max(len(j.Shards), 1) && (j.Info.Encoding != nil || j.sound >= j.Factor) &&
-		!slices.ContainsFunc(j.members, func(r Replica) bool { return r.condition() == present && !r.Compared })
+	isComplete := j.sound >= max(j.Factor, 1)
+	if j.Info.Encoding != nil {
+		counts := func(sh Shard) bool { return j.isSound(sh.Replica) && (sh.Node.inService() || sh.Node.leaving()) }
+		isComplete = count(j.Shards, counts) == len(j.Shards)
+	}
+	isUncompared := func(r Replica) bool { return r.condition() == present && !r.Compared }
+	return isComplete && !j.Incomplete && !slices.ContainsFunc(j.members, isUncompared)
 }

@@ -105,6 +105,7 @@ func (j *evaluator) countReplicas() {
 	if j.Info.Encoding != nil {
 		all = append(j.Members(), all...)
 	}
+	j.members = make([]Replica, 0, len(all))
 	for _, r := range all {
 		at := r.condition()
 		if r.Member {

@@ -169,9 +169,12 @@ func unfinishedWork(status client.ClusterStatus, removed bool) string {
 	if slices.ContainsFunc(status.Disks, isEmptied) {
 		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n" +
 			"That needs room on the other disks: see \"ozone admin status\".\n\n"
-	} else if removed || status.Safety.IncompleteContainers > 0 {
+	} else if removed {
 		return "The data of a lost disk are rebuilt in the background. Keep the old disk, and take no other disk " +
 			"away,\nuntil \"ozone admin status --check\" succeeds.\n\n"
+	} else if status.Safety.IncompleteContainers > 0 { // also the third copies after a disk was added to a mirror
+		return "Missing copies are rebuilt in the background. Take no disk away, and keep any old disk,\n" +
+			"until \"ozone admin status --check\" succeeds.\n\n"
 	}
 	return ""
 }

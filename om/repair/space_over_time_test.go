@@ -9,6 +9,7 @@ import (
 )
 
 func TestOnlyAnUrgentRepairTakesTheLastRoom(t *testing.T) {
+	t.Parallel()
 	c := encoded(t, "aaaaaa", rs22, 60)
 	c.fillTo(80)
 	c.disks[0].power(false)
@@ -23,6 +24,7 @@ func TestOnlyAnUrgentRepairTakesTheLastRoom(t *testing.T) {
 
 // After the removal of a disk, the data need more room on the others than there is.
 func TestANarrowerSchemeLeavesRoomForUploads(t *testing.T) {
+	t.Parallel()
 	for machines, schemes := range map[string][2]string{"aaaa": {rs22, "none"}, "aaaaa": {rs32, rs22}} {
 		c := encoded(t, machines, schemes[0], 40)
 		c.setScheme("auto")
@@ -44,6 +46,7 @@ func TestANarrowerSchemeLeavesRoomForUploads(t *testing.T) {
 
 // The old replicas or shards stay for some minutes, so converting all containers at once would fill the disks.
 func TestAConversionThatSavesSpaceLeavesRoomForUploads(t *testing.T) {
+	t.Parallel()
 	for machines, schemes := range map[string][2]string{"abc": {"none", rs22}, "aaaa": {rs22, rs32}} {
 		for _, percent := range []uint64{80, 88} {
 			c := encoded(t, machines, schemes[0], 40)
@@ -61,10 +64,11 @@ func TestAConversionThatSavesSpaceLeavesRoomForUploads(t *testing.T) {
 }
 
 func TestTheRemovalOfADiskLeavesRoomForUploads(t *testing.T) {
+	t.Parallel()
 	for _, scheme := range []string{"none", rs22} {
 		for _, works := range []bool{true, false} {
 			c := encoded(t, "aaaaa", scheme, 60)
-			c.fillTo(78)
+			c.fillTo(81) // four disks cannot hold that
 			leaving := c.disks[0]
 			leaving.power(works)
 			c.setState(leaving, ompb.Decommissioning)
@@ -81,6 +85,7 @@ func TestTheRemovalOfADiskLeavesRoomForUploads(t *testing.T) {
 }
 
 func TestAReplacementTakesAllDataOfANearlyFullDisk(t *testing.T) {
+	t.Parallel()
 	for _, works := range []bool{true, false} {
 		c := encoded(t, "aaaa", rs22, 60)
 		c.fillTo(92)
@@ -111,6 +116,7 @@ func (c *cluster) peakDuring(span time.Duration) (percent uint64) {
 }
 
 func TestAConversionThatWaitsForOneFullMachineIsReported(t *testing.T) {
+	t.Parallel()
 	c := encoded(t, "aaaabb", rs42, 10)
 	for _, d := range c.disks[4:] {
 		d.capacity = d.used() * 100 / 70
@@ -123,6 +129,7 @@ func TestAConversionThatWaitsForOneFullMachineIsReported(t *testing.T) {
 }
 
 func TestANewLeaderFinishesAConversionNearTheLimit(t *testing.T) {
+	t.Parallel()
 	c := encoded(t, "aaaa", rs22, 1)
 	c.fillTo(22)
 	c.setScheme("none")
@@ -134,6 +141,7 @@ func TestANewLeaderFinishesAConversionNearTheLimit(t *testing.T) {
 }
 
 func TestSingleCopiesOnAFullDiskDoNotWaitForDeletions(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "a", 1)
 	c.cfg.DeleteGrace = 5 * time.Minute
 	c.elect()

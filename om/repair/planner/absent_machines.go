@@ -1,7 +1,7 @@
 // A machine that is off usually comes back with its data. A further copy on a machine that already has one would not
 // protect against the loss of that machine, and would take the space that uploads and the undo window need.
 
-package repair
+package planner
 
 import (
 	"github.com/mini-ozone/mini-ozone/om/fleet"
@@ -10,12 +10,12 @@ import (
 )
 
 // findAbsentMachines returns the machines without a healthy datanode.
-func (s *survey) findAbsentMachines() map[fleet.FailureDomain]bool {
+func findAbsentMachines(datanodes map[string]Datanode) map[fleet.FailureDomain]bool {
 	absent := map[fleet.FailureDomain]bool{}
-	for _, n := range s.datanodes {
+	for _, n := range datanodes {
 		absent[n.Domain] = true
 	}
-	for _, n := range s.datanodes {
+	for _, n := range datanodes {
 		if n.Health == fleet.Healthy {
 			delete(absent, n.Domain)
 		}
@@ -26,9 +26,9 @@ func (s *survey) findAbsentMachines() map[fleet.FailureDomain]bool {
 // barredMachines returns the machines that must not get a copy or shard of a container in place of a member. If that
 // member is in service on an absent machine, these are the machines that hold the container already. No machine is
 // barred if one more failed disk would lose the container, even after the orders that are running or planned.
-func (s *survey) barredMachines(c *evaluation.Container, member string) []fleet.FailureDomain {
-	n := s.datanodes[member]
-	if !s.absent[n.Domain] || n.State != ompb.InService || s.isUrgent(c) {
+func (p *plan) barredMachines(c *evaluation.Container, member string) []fleet.FailureDomain {
+	n := p.Datanodes[member]
+	if !p.absent[n.Domain] || n.State != ompb.InService || p.load.isUrgent(c) {
 		return nil
 	}
 	return c.DomainsWithout(member)

@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-func TestRoomOn(t *testing.T) {
+func TestUsableSpace(t *testing.T) {
 	const minFree = 10
 	rs42 := ompb.Scheme{Data: 4, Parity: 2}
 	for name, c := range map[string]struct {
@@ -28,7 +28,7 @@ func TestRoomOn(t *testing.T) {
 			nodes = append(nodes, Status{ID: strconv.FormatUint(i, 10), Machine: "one", Capacity: 1200,
 				Remaining: c.remaining, Disks: []*dnpb.Disk{{Device: 1 + i%c.fileSystems}}})
 		}
-		if got := RoomOn(nodes, c.scheme, 3, minFree, false).Free; got != c.wants {
+		if got := new(Estimator).Usable(Policy{Scheme: c.scheme, Replicas: 3}, nil, nodes, minFree).Free; got > c.wants || got < c.wants*97/100 {
 			t.Errorf("%s: room for %d bytes, want %d", name, got, c.wants)
 		}
 	}
@@ -43,24 +43,27 @@ func TestDiskThatDoesNotRespondIsNotFull(t *testing.T) {
 }
 
 // The oracle is the placement itself, which stores objects until they would depend on one machine.
-func TestRoomOnUnequalMachinesIsWhatPlacementCanUse(t *testing.T) {
+func TestUsableSpaceOnUnequalMachinesIsWhatPlacementCanUse(t *testing.T) {
 	for _, machines := range []string{"abc", "aabbcc", "aabc", "aaaabc", "aaaaaaaabc", "aaaabbc", "abbbbcccc",
 		"aaaaaaaaabcd", "aabbccdd", "aaaabbbbcd", "aaaaaabcdef"} {
 		var nodes []Status
 		var disks []Candidate
 		for i, machine := range machines {
 			n := Status{ID: strconv.Itoa(i), Node: &commonpb.Node{Host: string(machine)}, Capacity: 600, Remaining: 600}
-			nodes, disks = append(nodes, n), append(disks, Candidate{n.ID, DomainOf(n.Node), n.Remaining})
+			nodes, disks = append(nodes, n), append(disks, Candidate{ID: n.ID, Domain: DomainOf(n.Node), Remaining: n.Remaining})
 		}
 		scheme := AutoScheme(disks)
-		promised, stored := RoomOn(nodes, scheme, 3, 0, true).Free, placeUntilFull(disks, scheme)
-		if promised > stored*12/10 || promised < stored*8/10 {
+		policy := Policy{Scheme: scheme, Replicas: 3, AcrossMachines: true}
+		cluster := slices.Clone(disks)
+		promised := new(Estimator).Usable(policy, cluster, nodes, 0).Free
+		stored := placeUntilFull(disks, scheme)
+		if promised > stored*11/10 || promised < stored*9/10 {
 			t.Errorf("%s: room for %d bytes, but %d fit", machines, promised, stored)
 		}
 		for i := range nodes {
 			nodes[i].Remaining = disks[i].Remaining
 		}
-		if left := RoomOn(nodes, scheme, 3, 0, true).Free; left > 0 {
+		if left := new(Estimator).Usable(policy, cluster, nodes, 0).Free; left > 0 {
 			t.Errorf("%s: room for %d bytes in a full store", machines, left)
 		}
 	}
@@ -83,5 +86,30 @@ func placeUntilFull(disks []Candidate, wanted ompb.Scheme) (stored uint64) {
 			disks[slices.Index(disks, chosen)].Remaining--
 		}
 		stored += uint64(scheme.Data)
+	}
+}
+
+func TestEstimateFollowsTheDisks(t *testing.T) {
+	var e Estimator
+	for _, remaining := range []uint64{1 << 20, 1 << 19, 1 << 20, 1, 0} {
+		nodes := []Status{{ID: "a", Capacity: 1 << 20, Remaining: remaining}}
+		if got := e.Usable(Policy{Replicas: 1}, nil, nodes, 0).Free; got != remaining {
+			t.Errorf("got %d usable bytes, want %d", got, remaining)
+		}
+	}
+}
+
+func BenchmarkFill(b *testing.B) {
+	for _, count := range []int{6, 60, 600} {
+		var disks []Candidate
+		for i := range count {
+			machine := FailureDomain{Machine: strconv.Itoa(i / 6)}
+			disks = append(disks, Candidate{strconv.Itoa(i), machine, uint64(1+i%5) << 40, 5 << 40})
+		}
+		b.Run(strconv.Itoa(count), func(b *testing.B) {
+			for b.Loop() {
+				Policy{Scheme: AutoScheme(disks), Replicas: 3}.Fill(disks, disks)
+			}
+		})
 	}
 }

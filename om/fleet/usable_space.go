@@ -1,0 +1,167 @@
+// The usable space of a store is found by running placement until it fails. A formula would be a second statement of
+// the rules for placement, and earlier ones were wrong for unequal disks and machines.
+
+package fleet
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+)
+
+// Filling is the result of filling datanodes, in bytes.
+type Filling struct {
+	Objects uint64 // without their copies and parity
+	OnDisks uint64 // with their copies and parity
+	Left    uint64 // free space that placement cannot use
+}
+
+// Fill stores large objects on working datanodes until an upload would fail. Each needs its Capacity, and its Remaining
+// is what uploads may use there. cluster is as in Datanodes.
+func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
+	var capacity uint64
+	for _, n := range working {
+		f.Left += n.Remaining
+		capacity += n.Capacity
+	}
+	// Like a container, a step takes a share of the smallest chosen disk. The average disk is full after this many
+	// steps. Among many disks the errors of the steps cancel out, so fewer are enough.
+	steps := min(max(1536/max(len(working), 1), 2), 192)
+	share := float64(f.Left) / float64(max(capacity, 1)) / float64(steps)
+	random := rand.New(rand.NewPCG(1, 1)) // the same disks always give the same figure
+	d := Datanodes{Cluster: cluster, Working: len(working), Writable: slices.Clone(working)}
+	for {
+		d.Writable = slices.DeleteFunc(d.Writable, func(n Candidate) bool { return n.Remaining == 0 })
+		layout, ok := p.Layout(d)
+		for hasFilledOne := false; !hasFilledOne; {
+			chosen := p.Place(layout, d, random.IntN)
+			if !ok || chosen == nil {
+				return f
+			}
+			bytes := nextShard(chosen, share, len(chosen) < len(d.Writable))
+			for _, n := range chosen {
+				d.Writable[slices.Index(d.Writable, n)].Remaining -= bytes
+				hasFilledOne = hasFilledOne || n.Remaining == bytes
+			}
+			f.Objects += bytes * uint64(max(layout.Data, 1))
+			f.OnDisks += bytes * uint64(len(chosen))
+			f.Left -= bytes * uint64(len(chosen))
+		}
+	}
+}
+
+// nextShard returns how many bytes Fill writes to each chosen datanode before it chooses again.
+func nextShard(chosen []Candidate, share float64, hasChoice bool) uint64 {
+	bytes := chosen[0].Remaining
+	for _, n := range chosen {
+		bytes = min(bytes, n.Remaining)
+		if hasChoice {
+			bytes = min(bytes, uint64(share*float64(n.Capacity))+1)
+		}
+	}
+	return bytes
+}
+
+// Usable is the one figure for the space of a store. The status and its forecast, the alerts, the console, Veeam,
+// ok-to-stop and the eviction of history all use it.
+type Usable struct {
+	diskspace.Usable
+	OnDisks  uint64 // what the objects of Free take with their copies and parity
+	Stranded uint64 // free bytes of the disks that placement cannot use, because the disks or machines are unequal
+	Margin   uint64 // objects that fit between the levels Full and Reserve; full disks must get that much back
+}
+
+// Estimator computes the usable space, and remembers its last results. The zero value is ready, and is safe for
+// concurrent use.
+type Estimator struct {
+	mu     sync.Mutex
+	recent []estimate // the last one used comes first
+}
+
+type estimate struct {
+	policy           Policy
+	cluster, working []Candidate
+	Filling
+}
+
+// estimatesKept is enough for the three figures of Usable, for each of the status, the history and two other callers.
+const estimatesKept = 12
+
+// Usable returns the usable space on some datanodes. margin is diskspace.Settings.UploadMargin.
+func (e *Estimator) Usable(p Policy, cluster []Candidate, nodes []Status, margin uint64) Usable {
+	var empty, now, margins []Candidate
+	for _, n := range nodes {
+		if n.Capacity == 0 || AllFailed(n.Disks) {
+			continue
+		}
+		sharers := sharersOf(n, nodes)
+		part := func(bytes int64) Candidate {
+			remaining := uint64(max(bytes, 0)) / sharers
+			return Candidate{ID: n.ID, Domain: DomainOf(n.Node), Remaining: remaining, Capacity: n.Capacity / sharers}
+		}
+		available := n.Space(margin).Available(diskspace.Upload)
+		empty = append(empty, part(int64(n.Capacity)))
+		now = append(now, part(available))
+		margins = append(margins, part(int64(n.Remaining)-available))
+	}
+	free := e.fill(p, cluster, now)
+	return Usable{
+		Usable:   diskspace.Usable{Capacity: e.fill(p, cluster, empty).Objects, Free: free.Objects},
+		OnDisks:  free.OnDisks,
+		Stranded: free.Left,
+		Margin:   e.fill(p, cluster, margins).Objects,
+	}
+}
+
+// fill is Policy.Fill, which takes milliseconds for a dozen disks and up to a second for 600. So a result is used again
+// until the free space of a disk has changed noticeably.
+func (e *Estimator) fill(p Policy, cluster, working []Candidate) Filling {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	i := slices.IndexFunc(e.recent, func(old estimate) bool {
+		isSameStore := old.policy == p && slices.Equal(old.cluster, cluster)
+		return isSameStore && slices.EqualFunc(old.working, working, hasNearlySameSpace)
+	})
+	if i < 0 {
+		fresh := estimate{p, cluster, working, p.Fill(cluster, working)}
+		e.recent = append(e.recent[:min(len(e.recent), estimatesKept-1)], fresh)
+		i = len(e.recent) - 1
+	}
+	found := e.recent[i]
+	e.recent = slices.Insert(slices.Delete(e.recent, i, i+1), 0, found)
+	return found.Filling
+}
+
+// hasNearlySameSpace accepts a difference that is far below the error of the estimate.
+func hasNearlySameSpace(a, b Candidate) bool {
+	difference := max(a.Remaining, b.Remaining) - min(a.Remaining, b.Remaining)
+	isSameNode := a.ID == b.ID && a.Domain == b.Domain
+	return isSameNode && difference <= a.Remaining/512
+}
+
+// sharersOf returns how many of the nodes have a file system in common with n, including n itself.
+func sharersOf(n Status, nodes []Status) uint64 {
+	sharers := uint64(1)
+	for _, other := range nodes {
+		if other.ID != n.ID && shareFileSystem(n, other) {
+			sharers++
+		}
+	}
+	return sharers
+}
+
+func shareFileSystem(a, b Status) bool {
+	if a.Machine == "" || a.Machine != b.Machine {
+		return false
+	}
+	for _, x := range a.Disks {
+		for _, y := range b.Disks {
+			if x.Device != 0 && x.Device == y.Device && !x.Failed && !y.Failed {
+				return true
+			}
+		}
+	}
+	return false
+}

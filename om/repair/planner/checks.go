@@ -1,0 +1,136 @@
+// Repairs of single blocks, and comparisons of whole containers with om's list of blocks.
+
+package planner
+
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// checkShare is the share of the limits on orders that regular checks can use. The rest stays free for repairs.
+const checkShare = 0.25
+
+// Check is a comparison of a container's members with om's list of blocks. It can take several rounds.
+type Check struct {
+	Ordered map[string]bool // the members that have got their order
+	Urgent  bool            // a replica is known to be incomplete
+	Backup  *commonpb.Node  // a further source, if set
+}
+
+// CheckSteps is the part of a check that is planned now.
+type CheckSteps struct {
+	Container uint64
+	Check     *Check
+	Steps     []*Step
+	More      bool // other members have to wait
+}
+
+// Damage is the bad blocks of one replica or shard.
+type Damage struct {
+	Container evaluation.Container
+	Node      string   // a member of the container
+	Locals    []uint64 // of the blocks
+	Check     *Check   // of the container, if one is pending
+}
+
+// replaceBlocks plans the repair of bad blocks, which comes before all other work.
+func (p *plan) replaceBlocks(d Damage) {
+	c := &d.Container
+	switch {
+	case p.Datanodes[d.Node].Health == fleet.Dead: // the datanode may come back; if not, it is replaced
+	case d.Check.awaitsBackup(c, d.Node):
+	case p.isBeyondRepair(c, d.Node):
+		p.Irreparable = append(p.Irreparable, d)
+	default: // without sources, the datanode only verifies the blocks and reports those that are lost
+		p.repair(c, d.Node, d.Locals)
+	}
+}
+
+// awaitsBackup reports whether a member's other repairs must let a check that reads from the backup go first. They all
+// share one retry delay, so the failing repair of a lost block would starve the only step that can restore the block.
+// The check may be nil.
+func (k *Check) awaitsBackup(c *evaluation.Container, node string) bool {
+	if k == nil || k.Backup == nil {
+		return false
+	}
+	return !k.Ordered[node] && c.Info.State >= dnpb.ContainerState_CLOSED
+}
+
+// isBeyondRepair reports whether a member's log is damaged or gone as a whole, and has too few sources.
+func (p *plan) isBeyondRepair(c *evaluation.Container, node string) bool {
+	if len(p.sources(c, repairOf(c, node))) >= max(c.Scheme().Data, 1) {
+		return false
+	}
+	return slices.ContainsFunc(c.Members(), func(r evaluation.Replica) bool {
+		isGone := r.Report == nil && c.Info.Encoding != nil
+		return r.Node.ID == node && (isGone || r.Report.GetState() == dnpb.ContainerState_UNHEALTHY)
+	})
+}
+
+// check plans the comparison of every member with om's list, as far as the limits allow. A single
+// replica is compared too, to remove blocks that were never committed.
+func (p *plan) check(c *evaluation.Container, k *Check) {
+	now := CheckSteps{Container: c.Info.Id, Check: k}
+	share := checkShare
+	if k.Urgent {
+		share = 1
+	}
+	for _, member := range c.Members() {
+		if k.Ordered[member.Node.ID] || member.Node.Health == fleet.Dead {
+			continue
+		}
+		var s *Step
+		if !member.Busy && p.withinLimits(member.Node.ID, "", share) {
+			s = p.repair(c, member.Node.ID, nil)
+		}
+		if s == nil {
+			now.More = true
+			continue
+		}
+		s.Check = k
+		if k.Backup != nil {
+			s.Sources = append(s.Sources, Source{Node: k.Backup})
+		}
+		now.Steps = append(now.Steps, s)
+	}
+	if k.Backup != nil && !p.fetchAgain(c, k) {
+		now.More = true
+	}
+	p.Checks = append(p.Checks, now)
+}
+
+// fetchAgain plans to read a container from the backup, because its datanodes have died. It returns false if that has
+// to wait for other orders.
+//
+// Invariant: the container is fenced before the first order. Otherwise a writer could commit a block that only the dead
+// datanodes have after the new members were found complete, and the block would be deleted when those datanodes return.
+func (p *plan) fetchAgain(c *evaluation.Container, k *Check) bool {
+	neverFenced := c.Info.Preserved && !c.Info.Fenced
+	if neverFenced || c.Arriving > 0 || evaluation.Evaluate(*c).Health != evaluation.Missing {
+		return true
+	}
+	before := len(p.Steps)
+	for i, shard := range c.Shards {
+		if shard.Node.Health == fleet.Dead && !slices.Contains(c.Rebuilding, i) {
+			p.rebuild(c, evaluation.Action{Kind: evaluation.Rebuild, Shard: i, Replaces: shard.Node.ID})
+		}
+	}
+	isAlive := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
+	if c.Info.Encoding == nil && !slices.ContainsFunc(c.Members(), isAlive) {
+		a := evaluation.Action{Kind: evaluation.Copy} // the dead members stay, because the backup may lack blocks
+		if a.Node = p.target(c, a, urgent); a.Node != "" {
+			p.order(&Step{Action: a, Container: c.Info.Id, Bytes: copyBytes(c)})
+		}
+	}
+	isLimited := slices.ContainsFunc(p.targets, func(n Datanode) bool { return !p.withinLimits(n.ID, "", 1) })
+	for i, s := range p.Steps[before:] {
+		s.Fences = i == 0 && !c.Info.Fenced // if this step fails, the others are skipped
+		s.Check = k
+		s.Sources = append(s.Sources, Source{Node: k.Backup})
+	}
+	return !isLimited
+}

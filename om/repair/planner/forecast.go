@@ -1,0 +1,231 @@
+// Repairs that cannot be finished must not take the last space of the disks, because that would end uploads and gain
+// little. Repairs that can be finished should be, however full the disks are: the replacement of a full disk is the
+// usual case. So the planner first tries all repairs together, on paper.
+
+package planner
+
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Forecast says whether all repairs and removals together fit on the disks.
+type Forecast struct {
+	// RepairsFit means that at least half of the usable space is left afterwards. Nobody has asked for a repair, so a
+	// repair must not surprise the operator with a full store.
+	RepairsFit bool
+	// RemovalsFit means that uploads are still possible afterwards.
+	RemovalsFit bool
+	// Tight has the datanodes that may go beyond the level Full for that.
+	Tight map[string]bool
+
+	Waiting    map[uint64]bool // the containers that will wait for space
+	Shortfalls []Shortfall     // what they wait for, ordered by datanode
+}
+
+// Shortfall is how many bytes a datanode lacks.
+type Shortfall struct {
+	Node  string
+	Bytes uint64
+}
+
+func (f Forecast) fits(why need) bool {
+	return (why == repair && f.RepairsFit) || (why == removal && f.RemovalsFit)
+}
+
+// trialWrite is a replica or a shard that the trial of all repairs has put on a datanode.
+type trialWrite struct {
+	container uint64
+	node      string
+	bytes     uint64
+	why       need
+	work      func(Forecast) diskspace.Work
+
+	level      diskspace.Level // see levelFor
+	beyondFull int64           // by how many bytes the write has passed that level
+}
+
+// noteWrite records a write of the trial, before its step is added.
+func (p *plan) noteWrite(s *Step, why need, work func(Forecast) diskspace.Work) {
+	if !p.isTrial {
+		return
+	}
+	n := p.Datanodes[s.Node]
+	p.writes = append(p.writes, trialWrite{
+		container: s.Container, node: s.Node, bytes: s.Bytes, why: why, work: work,
+		level: p.levelFor(n, s.Bytes), beyondFull: int64(s.Bytes) - p.available(n, diskspace.Full),
+	})
+}
+
+// TryRepairs tries the repairs and removals among the findings.
+func (c *Cluster) TryRepairs(findings []Finding) Forecast {
+	p := c.newTrial()
+	for _, f := range findings {
+		for _, old := range p.leftovers(&f) {
+			if isDeletedFirst(f.Verdict, old) {
+				p.freed[old.Node.ID] += bytesOnDisk(old.Replica)
+			}
+		}
+	}
+	for _, f := range mostUrgentFirst(findings) {
+		p.try(f)
+	}
+	f := p.judge()
+	p.addShortfalls(&f)
+	return f
+}
+
+// judge returns what follows from a finished trial.
+func (p *plan) judge() Forecast {
+	f := Forecast{RepairsFit: true, RemovalsFit: true, Tight: map[string]bool{}}
+	passesBackfillFull := func(w trialWrite) bool { return w.level > diskspace.BackfillFull }
+	if !slices.ContainsFunc(p.writes, passesBackfillFull) {
+		return f
+	}
+	now := p.usable(func(n Datanode) int64 { return n.Space.Available(diskspace.Upload) })
+	after := p.usable(func(n Datanode) int64 { return p.available(n, diskspace.Full) })
+	for _, n := range p.targets {
+		// A datanode that is beyond the level only for a while would stop uploads that "after" counts on.
+		f.Tight[n.ID] = now == 0 || p.available(n, diskspace.Full) < 0
+	}
+	isPossible := !slices.ContainsFunc(p.writes, func(w trialWrite) bool { return w.level > w.work(f).StopsAt() })
+	f.RepairsFit = isPossible && 2*after >= now
+	f.RemovalsFit = f.RepairsFit || (isPossible && after > 0)
+	return f
+}
+
+// newTrial returns a plan in which repairs may go as far as any forecast could let them.
+func (c *Cluster) newTrial() *plan {
+	best := Forecast{RepairsFit: true, RemovalsFit: true, Tight: map[string]bool{}}
+	for _, n := range c.targets {
+		best.Tight[n.ID] = true
+	}
+	p := c.newPlan(Request{Unlimited: true, Forecast: best})
+	p.isTrial = true
+	return p
+}
+
+// leftovers returns the replicas and shards that earlier moves and conversions have left of a container. They are
+// deleted some minutes after the container is complete.
+func (p *plan) leftovers(f *Finding) []evaluation.Shard {
+	c := &f.Container
+	if c.Info.Preserved {
+		return nil
+	}
+	steps := p.load.additions(c.Info.Id)
+	return slices.DeleteFunc(allCopies(c), func(held evaluation.Shard) bool {
+		isWritten := slices.ContainsFunc(steps, func(s *Step) bool { return concerns(s.Action, held) })
+		isOfNewScheme := f.Verdict.Wanted != c.Scheme() && ompb.SchemeOf(held.Encoding) == f.Verdict.Wanted
+		return held.Member || isWritten || isOfNewScheme
+	})
+}
+
+// isDeletedFirst reports whether a leftover is deleted even if its container gets no further replica or shard.
+func isDeletedFirst(v evaluation.Verdict, old evaluation.Shard) bool {
+	isDue := slices.ContainsFunc(v.Actions, func(a evaluation.Action) bool { return isDeletion(a) && concerns(a, old) })
+	return isDue || !slices.ContainsFunc(v.Actions, adds)
+}
+
+func adds(a evaluation.Action) bool { return a.Kind == evaluation.Copy || a.Kind == evaluation.Rebuild }
+
+// try plans the new replicas and shards of a container, and counts those that are then deleted as free space.
+func (p *plan) try(f *Finding) {
+	c := &f.Container
+	for _, a := range f.Verdict.Actions {
+		if adds(a) && !isConversion(c, a) {
+			p.act(c, a)
+		}
+	}
+	if p.load.needOf(c) != improvement {
+		p.convert(c, f.Verdict.Actions)
+	}
+	steps := p.load.additions(c.Info.Id)
+	isConverted := p.load.Converts(c.Info.Id)
+	if len(steps) == 0 && !isConverted {
+		return
+	}
+	for _, member := range c.Members() {
+		if isConverted || slices.ContainsFunc(steps, func(s *Step) bool { return s.Replaces == member.Node.ID }) {
+			p.freed[member.Node.ID] += bytesOnDisk(member)
+		}
+	}
+	for _, old := range p.leftovers(f) {
+		if !isDeletedFirst(f.Verdict, old) {
+			p.freed[old.Node.ID] += bytesOnDisk(old.Replica)
+		}
+	}
+}
+
+// usable returns how many bytes of objects fit if uploads may use so many bytes of each datanode.
+func (c *Cluster) usable(available func(Datanode) int64) uint64 {
+	var working []fleet.Candidate
+	for _, n := range c.targets {
+		if !n.Failed {
+			working = append(working, fleet.Candidate{
+				ID: n.ID, Domain: n.Domain, Remaining: uint64(max(available(n), 0)), Capacity: n.Space.Capacity,
+			})
+		}
+	}
+	return c.Uploads.Fill(working, working).Objects
+}
+
+// addShortfalls adds what the writes of the trial lack that the forecast does not allow.
+func (p *plan) addShortfalls(f *Forecast) {
+	f.Waiting = map[uint64]bool{}
+	missing := map[string]int64{}
+	for _, w := range p.writes {
+		n := p.Datanodes[w.node]
+		limit := w.work(*f).StopsAt()
+		if n.Space.Remaining == 0 { // a datanode does not report how much of its reserve is left, which may be nothing
+			limit = min(limit, diskspace.Reserve)
+		}
+		if w.level <= limit {
+			continue
+		}
+		f.Waiting[w.container] = true
+		if w.why == removal {
+			limit = diskspace.Full // with that much space, the forecast lets the removal finish
+		}
+		short := -p.available(n, limit)
+		if w.level > diskspace.Full { // the write may need space that is free again in the end
+			short = max(short, w.beyondFull)
+		}
+		if short >= 0 {
+			// The size of one more copy is added, because the next trial may pack the disks in another way.
+			missing[w.node] = max(missing[w.node], short+int64(w.bytes))
+		}
+	}
+	for _, n := range p.targets {
+		if bytes := missing[n.ID]; bytes > 0 {
+			f.Shortfalls = append(f.Shortfalls, Shortfall{n.ID, uint64(bytes)})
+		}
+	}
+}
+
+// LacksSpare reports whether more shards need another datanode than there are datanodes with any space for them.
+func (c *Cluster) LacksSpare(container *evaluation.Container, v evaluation.Verdict) bool {
+	needed := 0
+	for _, a := range v.Actions {
+		if isConversion(container, a) {
+			return false
+		}
+		if a.Kind == evaluation.Rebuild && a.Node == "" && !a.Safer {
+			needed++
+		}
+	}
+	if needed == 0 || container.Goal.Converting || container.Arriving > 0 {
+		return false
+	}
+	bytes := int64(container.RebuildBytes())
+	for _, n := range c.targets {
+		hasSpace := !n.Failed && n.Space.Available(diskspace.UrgentRepair) >= bytes
+		if hasSpace && !isMember(container, n.ID) {
+			needed--
+		}
+	}
+	return needed > 0
+}

@@ -1,0 +1,125 @@
+// Which schemes the datanodes can take now. The evaluation needs that before it asks for a conversion.
+
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// layout says how the shards of a scheme, or the replicas of the zero scheme, can be placed now.
+type layout struct {
+	scheme    ompb.Scheme
+	width     int             // how many datanodes the scheme needs
+	exposure  int             // the lowest exposure that a placement can achieve
+	tolerance fleet.Tolerance // required of new shards; the highest that the cluster allows
+
+	possible bool                      // enough datanodes work, with or without space
+	largest  map[diskspace.Level]int64 // the largest shard that fits before a level, in bytes; filled on demand
+}
+
+func (c *Cluster) layout(scheme ompb.Scheme) *layout {
+	if l := c.layouts[scheme]; l != nil {
+		return l
+	}
+	l := &layout{
+		scheme:    scheme,
+		width:     cmp.Or(scheme.Shards(), c.Replicas),
+		exposure:  fleet.ShardExposure(fleet.BestDomains(candidates(c.targets), scheme), scheme.Parity),
+		tolerance: fleet.ToleranceOf(fleet.BestDomains(c.Permanent, scheme), scheme.Parity),
+		largest:   map[diskspace.Level]int64{},
+	}
+	l.possible = l.fitsOn(c.working())
+	c.layouts[scheme] = l
+	return l
+}
+
+// working returns the targets with a disk that works. The caller may change the result.
+func (c *Cluster) working() []Datanode {
+	return slices.DeleteFunc(slices.Clone(c.targets), func(n Datanode) bool { return n.Failed })
+}
+
+// allows reports whether new shards or replicas may be in these failure domains.
+func (l *layout) allows(domains []fleet.FailureDomain) bool {
+	if l.scheme.Shards() == 0 {
+		return len(domains) >= l.width
+	}
+	return len(domains) == l.width && fleet.ToleranceOf(domains, l.scheme.Parity).Covers(l.tolerance)
+}
+
+// fitsOn reports whether the datanodes are enough, in enough failure domains.
+func (l *layout) fitsOn(nodes []Datanode) bool {
+	if l.scheme.Shards() == 0 {
+		return len(nodes) >= l.width
+	}
+	return l.allows(fleet.BestDomains(candidates(nodes), l.scheme))
+}
+
+// largestShard returns how many bytes each shard of a scheme may have, so that no datanode passes a level. The result
+// is negative if nothing fits.
+func (c *Cluster) largestShard(scheme ompb.Scheme, level diskspace.Level) int64 {
+	l := c.layout(scheme)
+	if bytes, known := l.largest[level]; known {
+		return bytes
+	}
+	nodes := c.working()
+	slices.SortFunc(nodes, func(a, b Datanode) int {
+		return cmp.Compare(b.Space.AvailableBefore(level), a.Space.AvailableBefore(level))
+	})
+	l.largest[level] = -1
+	if last := sort.Search(len(nodes), func(i int) bool { return l.fitsOn(nodes[:i+1]) }); last < len(nodes) {
+		l.largest[level] = nodes[last].Space.AvailableBefore(level)
+	}
+	return l.largest[level]
+}
+
+// LeastExposure returns the lowest exposure that the shards of a scheme can have on the datanodes in service.
+func (c *Cluster) LeastExposure(scheme ompb.Scheme) int { return c.layout(scheme).exposure }
+
+// Fits reports whether the datanodes can take a container in another scheme. If the conversion replaces a repair, space
+// does not count here: the Forecast judges the space for all repairs together, and names what is missing.
+func (c *Cluster) Fits(container *evaluation.Container, to ompb.Scheme) bool {
+	if !c.layout(to).possible {
+		return false
+	}
+	why := c.Running.needOf(container)
+	if why != improvement {
+		return true
+	}
+	work := Forecast{}.conversionWork(why, container, to, c.Replicas)
+	return c.largestShard(to, work.StopsAt()) >= int64(container.ShardBytes(to))
+}
+
+// spareFactor is the headroom needed to widen a container's stripes, as a multiple of the size of the new shards.
+const spareFactor = 4
+
+// Worthwhile returns the scheme that a container should get, given the scheme that its buckets want. A container of
+// small blocks keeps full copies. So does a container with fewer than minBytes, unless copies are less safe than the
+// wanted scheme. Narrower stripes with the same parity are just as safe, so they are widened only if there is space to
+// spare; dependsOnSpace reports that case.
+func (c *Cluster) Worthwhile(container *evaluation.Container, wanted ompb.Scheme,
+	minBytes uint64) (_ ompb.Scheme, dependsOnSpace bool) {
+	has := container.Scheme()
+	bytes, blocks := container.Size()
+	isLittle := blocks > 0 && bytes < minBytes
+	hasSmallBlocks := blocks > 0 && bytes/blocks <= ompb.SmallBlock+1<<10 // a piece is a little longer
+	if has.Data <= 1 && hasSmallBlocks {
+		wanted = wanted.Copies()
+	}
+	hasBegun := c.Running.Converts(container.Info.Id) || container.Begun(wanted)
+	widens := has.Parity == wanted.Parity && has.Data < wanted.Data && !hasBegun
+	copiesAreAsSafe := has.Shards() == 0 && wanted.Parity <= 2
+	switch {
+	case isLittle && (copiesAreAsSafe || widens):
+		return has, false
+	case widens && c.largestShard(wanted, diskspace.Full) < int64(spareFactor*container.ShardBytes(wanted)):
+		return has, true
+	}
+	return wanted, widens
+}

@@ -1,0 +1,146 @@
+// Repairs, removals, conversions and the balancer ask one question about space: which level of a disk would the bytes
+// pass, and may this kind of work go that far? So no kind of work can undo the decision of another. This file says
+// which kind of work an action is. Package diskspace has the levels.
+
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// overdrawn is the result of levelFor if no work may write the bytes.
+const overdrawn = diskspace.UrgentFull + 1
+
+// available returns how many bytes a datanode takes before a level, once the running and planned orders are done.
+func (p *plan) available(n Datanode, level diskspace.Level) int64 {
+	incoming := p.load.incoming[n.ID]
+	n.Space.Used += incoming // an empty datanode keeps nothing for uploads yet, see diskspace.BackfillFull
+	return n.Space.AvailableBefore(level) - int64(incoming) + int64(p.freed[n.ID])
+}
+
+// levelFor returns the first level that a datanode does not pass if it gets more bytes. Work may write the bytes if
+// the work stops at that level or at a later one.
+func (p *plan) levelFor(n Datanode, bytes uint64) diskspace.Level {
+	for level := diskspace.BackfillFull; level < overdrawn; level++ {
+		if p.available(n, level) >= int64(bytes) {
+			return level
+		}
+	}
+	return overdrawn
+}
+
+// awaitsDeletions reports whether a write must wait for the deletion of a datanode's old replicas and shards. Those
+// stay for some minutes after a move or a conversion. Without the wait, work that fits in the end could fill the
+// datanode meanwhile. level is the result of levelFor.
+func (p *plan) awaitsDeletions(n Datanode, level diskspace.Level, why need) bool {
+	return level > diskspace.BackfillFull && p.freeing[n.ID] && why != urgent
+}
+
+// nodesFreeingSpace returns the datanodes with an old replica or shard that will soon be deleted.
+func nodesFreeingSpace(findings []Finding) map[string]bool {
+	nodes := map[string]bool{}
+	for _, f := range findings {
+		v := f.Verdict
+		switches := len(v.Actions) == 1 && v.Actions[0].Kind == evaluation.Switch
+		isComplete := v.Health == evaluation.Healthy || v.Health == evaluation.OverReplicated
+		willDelete := switches || (isComplete && v.Waits == "") || slices.ContainsFunc(v.Actions, isDeletion)
+		if f.Container.Info.Preserved || !willDelete {
+			continue
+		}
+		for _, old := range allCopies(&f.Container) {
+			nodes[old.Node.ID] = nodes[old.Node.ID] || !old.Member
+		}
+	}
+	return nodes
+}
+
+// need is why a container gets a new replica or shard.
+type need int
+
+const (
+	improvement need = iota // the container is complete, and survives the loss of a machine if it can
+	repair                  // a member is lost, or the loss of one machine would destroy the container
+	removal                 // an operator takes a member out of the store
+	urgent                  // one more failed disk would lose the container
+)
+
+// needOf returns why a container needs work, given the orders in l.
+func (l *Load) needOf(c *evaluation.Container) need {
+	members := c.Members()
+	isLeaving := func(r evaluation.Replica) bool { return r.Node.State == ompb.Decommissioning }
+	isAway := func(r evaluation.Replica) bool {
+		return r.Node.State != ompb.InService || !(evaluation.Shard{Replica: r}).Sound()
+	}
+	switch {
+	case l.isUrgent(c):
+		return urgent
+	case slices.ContainsFunc(members, isLeaving):
+		return removal
+	case slices.ContainsFunc(members, isAway), c.Info.Encoding == nil && len(members) < c.Factor:
+		return repair
+	}
+	return improvement
+}
+
+// isUrgent reports whether one more failed disk would lose a container, even after the orders that are running or
+// planned. A member that is being decommissioned protects the container as long as the member works.
+func (l *Load) isUrgent(c *evaluation.Container) bool {
+	rebuilds := l.rebuilds[c.Info.Id]
+	spare := evaluation.Evaluate(*c).Spare + l.Arriving(c.Info.Id) + len(rebuilds)
+	for _, member := range c.Members() {
+		isMoving := slices.ContainsFunc(rebuilds, func(r *Step) bool { return r.Replaces == member.Node.ID })
+		isSound := evaluation.Shard{Replica: member}.Sound()
+		if member.Node.State == ompb.Decommissioning && isSound && !isMoving {
+			spare++
+		}
+	}
+	return spare < 1
+}
+
+// dependsOnOneMachine reports whether the loss of one machine would destroy a container with members in these failure
+// domains.
+func dependsOnOneMachine(c *evaluation.Container, domains []fleet.FailureDomain) bool {
+	if c.Info.Encoding != nil {
+		return fleet.ToleranceOf(domains, c.Scheme().Parity).Machines == 0
+	}
+	return fleet.ReplicaTolerance(domains).Machines == 0
+}
+
+// copyWork returns the kind of work of a further replica or shard on a datanode.
+func (f Forecast) copyWork(why need, node string) diskspace.Work {
+	switch {
+	case why == improvement:
+		return diskspace.Balancing
+	case why == urgent:
+		return diskspace.UrgentRepair
+	case f.fits(why) && f.Tight[node]:
+		return diskspace.TightRepair
+	case f.fits(why):
+		return diskspace.FittingRepair
+	}
+	return diskspace.Repair
+}
+
+// conversionWork returns the kind of work of a container's conversion to another scheme.
+func (f Forecast) conversionWork(why need, c *evaluation.Container, to ompb.Scheme, replicas int) diskspace.Work {
+	switch {
+	case why == urgent, c.Begun(to), f.fits(why):
+		return diskspace.NeededConversion
+	case overhead(to, replicas) <= overhead(c.Scheme(), c.Factor):
+		return diskspace.SavingConversion
+	case why == improvement:
+		return diskspace.GrowingConversion
+	}
+	return diskspace.Repair
+}
+
+// overhead returns the bytes on disk for each byte of data. The zero scheme stands for the given number of replicas.
+func overhead(scheme ompb.Scheme, replicas int) float64 {
+	return float64(cmp.Or(scheme.Shards(), replicas)) / float64(max(scheme.Data, 1))
+}

@@ -1,0 +1,147 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+// Step is one thing to do: an order to a datanode, or a change of the metadata.
+type Step struct {
+	evaluation.Action // with Node filled in; for Adopt, Node takes the place of Replaces
+
+	Container uint64
+	Sources   []Source // Copy, Repair, Rebuild: to read from, the best first
+	Bytes     uint64   // Copy, Rebuild: estimated
+	Locals    []uint64 // Repair: of these blocks only
+	Check     *Check   // Repair: the check that the step belongs to, or nil
+	Balances  bool     // the balancer has planned the step
+	Converts  bool     // Copy, Rebuild: the step is part of a conversion to another scheme
+	Fences    bool     // Copy, Rebuild: the container has to be fenced first
+	Before    []string // Switch: the members until now
+}
+
+// Source is a replica or a shard to read from.
+type Source struct {
+	*commonpb.Node
+	Shard dnpb.Shard
+}
+
+// FirstSource returns the id of the first source, or "".
+func (s *Step) FirstSource() string {
+	if len(s.Sources) == 0 {
+		return ""
+	}
+	return s.Sources[0].Id
+}
+
+// IsHeavy reports whether the step moves many bytes and counts towards the limits.
+func (s *Step) IsHeavy() bool { return s.Adds() || s.Kind == evaluation.Repair }
+
+// Adds reports whether the step writes a new replica or shard.
+func (s *Step) Adds() bool { return adds(s.Action) }
+
+// replica identifies a container on a datanode. A datanode has one order for a container at a time.
+type replica struct {
+	container uint64
+	node      string
+}
+
+// Load holds the running and the planned orders.
+type Load struct {
+	Busy map[uint64]bool // containers with an order, or with a failure that is remembered
+
+	taken    map[replica]bool  // replicas with an order, or that have to wait after a failure
+	to, from map[string]int    // heavy orders, by datanode
+	heavy    int               // in the whole cluster
+	incoming map[string]uint64 // bytes that orders are going to write, by datanode
+
+	copies      map[uint64][]*Step // by container
+	rebuilds    map[uint64][]*Step // by container, without those of conversions
+	moves       []*Step            // of the balancer
+	converting  map[string]bool    // datanodes that carry out a conversion
+	conversions map[uint64]bool    // containers that are being converted
+}
+
+// NewLoad returns a load without orders.
+func NewLoad() *Load {
+	return &Load{
+		Busy: map[uint64]bool{}, taken: map[replica]bool{},
+		to: map[string]int{}, from: map[string]int{}, incoming: map[string]uint64{},
+		copies: map[uint64][]*Step{}, rebuilds: map[uint64][]*Step{},
+		converting: map[string]bool{}, conversions: map[uint64]bool{},
+	}
+}
+
+// clone returns a load to which steps can be added without a change of l.
+func (l *Load) clone() *Load {
+	return &Load{
+		Busy: maps.Clone(l.Busy), taken: maps.Clone(l.taken),
+		to: maps.Clone(l.to), from: maps.Clone(l.from), heavy: l.heavy, incoming: maps.Clone(l.incoming),
+		copies: maps.Clone(l.copies), rebuilds: maps.Clone(l.rebuilds), moves: l.moves,
+		converting: maps.Clone(l.converting), conversions: maps.Clone(l.conversions),
+	}
+}
+
+// with is like append, but never writes to the array of steps, which clones share.
+func with(steps []*Step, s *Step) []*Step { return append(steps[:len(steps):len(steps)], s) }
+
+// Add adds an order.
+func (l *Load) Add(s *Step) {
+	l.taken[replica{s.Container, s.Node}] = true
+	l.Busy[s.Container] = true
+	if s.IsHeavy() {
+		l.heavy++
+		l.to[s.Node]++
+		l.from[s.FirstSource()]++
+	}
+	if s.Adds() {
+		l.incoming[s.Node] += s.Bytes
+	}
+	if s.Kind == evaluation.Copy {
+		l.copies[s.Container] = with(l.copies[s.Container], s)
+	}
+	if s.Kind == evaluation.Rebuild && !s.Converts {
+		l.rebuilds[s.Container] = with(l.rebuilds[s.Container], s)
+	}
+	if s.Converts {
+		l.converting[s.Node] = true
+		l.conversions[s.Container] = true
+	}
+	if s.Balances {
+		l.moves = with(l.moves, s)
+	}
+}
+
+// AddFailure adds a failed order. If mustWait is set, the datanode gets no other order for the container yet.
+func (l *Load) AddFailure(container uint64, node string, mustWait bool) {
+	l.Busy[container] = true
+	if mustWait {
+		l.taken[replica{container, node}] = true
+	}
+}
+
+// IsTaken reports whether a datanode has an order for a container, or has to wait after a failure.
+func (l *Load) IsTaken(container uint64, node string) bool { return l.taken[replica{container, node}] }
+
+// Arriving returns how many further replicas of a container are being written.
+func (l *Load) Arriving(container uint64) int { return len(l.copies[container]) }
+
+// additions returns the orders that write a replica of a container, or a shard of its present scheme.
+func (l *Load) additions(container uint64) []*Step {
+	return slices.Concat(l.copies[container], l.rebuilds[container])
+}
+
+// Rebuilding returns the numbers of a container's shards that are being rebuilt or moved.
+func (l *Load) Rebuilding(container uint64) (shards []int) {
+	for _, s := range l.rebuilds[container] {
+		shards = append(shards, s.Shard)
+	}
+	return shards
+}
+
+// Converts reports whether orders to convert a container are running.
+func (l *Load) Converts(container uint64) bool { return l.conversions[container] }

@@ -1,0 +1,172 @@
+// The choice of the datanode for one new replica or shard.
+
+package planner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+)
+
+// option is a datanode that can take a replica or shard. For the fields up to exposure, lower is better.
+type option struct {
+	overdrawn  int // 1 if the work may not write the bytes; only the trial has such options
+	oneMachine int // 1 if the loss of one machine would destroy the container
+	// Space comes before exposure. Otherwise the data of a lost disk would fill the other disks of its machine.
+	level    diskspace.Level
+	crowded  int // 1 if the datanode is beyond BackfillFull, and another one has more than twice its free bytes
+	exposure int
+
+	node Datanode
+	free int64 // bytes before the level Full, after the write
+}
+
+func compareOptions(a, b option) int {
+	return cmp.Or(a.overdrawn-b.overdrawn, a.oneMachine-b.oneMachine, int(a.level-b.level), a.crowded-b.crowded,
+		a.exposure-b.exposure)
+}
+
+// target returns the datanode for the replica or shard of an action, or "" if the action has to wait. Of the best
+// options, it takes the one with the most free bytes that can get an order now.
+func (p *plan) target(c *evaluation.Container, a evaluation.Action, why need) string {
+	options := p.options(c, a, why)
+	if len(options) == 0 {
+		return ""
+	}
+	best := slices.MinFunc(options, compareOptions)
+	var chosen option
+	for _, o := range options {
+		isEmptier := chosen.node.ID == "" || o.free > chosen.free
+		if compareOptions(o, best) != 0 || !isEmptier {
+			continue
+		}
+		if p.withinLimits(o.node.ID, "", 1) && !p.awaitsDeletions(o.node, o.level, why) {
+			chosen = o
+		}
+	}
+	return chosen.node.ID
+}
+
+// options returns the datanodes that may get the replica or shard of an action, now or in their turn.
+func (p *plan) options(c *evaluation.Container, a evaluation.Action, why need) []option {
+	others := p.domainsBesides(c, a.Replaces)
+	barred := p.barredMachines(c, a.Replaces)
+	bytes := copyBytes(c)
+	byDomain := map[fleet.FailureDomain]option{}
+	options := make([]option, 0, len(p.targets))
+	var mostFree int64
+	for _, n := range p.targets {
+		level := p.levelFor(n, bytes)
+		stop := p.Forecast.copyWork(why, n.ID).StopsAt()
+		isRefused := level > stop && !p.isTrial
+		if isRefused || !p.mayHold(c, n) || slices.Contains(barred, n.Domain) {
+			continue
+		}
+		o, known := byDomain[n.Domain]
+		if !known {
+			domains := append(others, n.Domain)
+			o = option{exposure: c.Exposure(domains), oneMachine: oneIf(dependsOnOneMachine(c, domains))}
+			byDomain[n.Domain] = o
+		}
+		if a.Safer && !isSafer(c, others, n.Domain, o.exposure) {
+			continue
+		}
+		o.node = n
+		o.level = level
+		o.overdrawn = oneIf(level > stop)
+		o.free = p.available(n, diskspace.Full) - int64(bytes)
+		options = append(options, o)
+		mostFree = max(mostFree, o.free)
+	}
+	for i, o := range options {
+		options[i].crowded = oneIf(o.level == diskspace.Full && 2*o.free < mostFree)
+	}
+	return options
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+// isSafer reports whether a container gains from a member in another failure domain. A shard moves there, with the
+// given exposure. A replica is added, and a later round removes the one that is then of the least use.
+func isSafer(c *evaluation.Container, others []fleet.FailureDomain, to fleet.FailureDomain, exposure int) bool {
+	if c.Info.Encoding == nil {
+		return fleet.Safer(others, to)
+	}
+	return exposure < c.Exposure(c.DomainsWithout(""))
+}
+
+// domainsBesides returns the failure domains of a container's living members without one, once its orders are done.
+func (p *plan) domainsBesides(c *evaluation.Container, member string) []fleet.FailureDomain {
+	replaced := []string{member}
+	var domains []fleet.FailureDomain
+	for _, s := range p.load.additions(c.Info.Id) {
+		if !isMember(c, s.Node) {
+			domains = append(domains, p.Datanodes[s.Node].Domain)
+			replaced = append(replaced, s.Replaces)
+		}
+	}
+	for _, r := range c.Members() {
+		if r.Node.Health != fleet.Dead && !slices.Contains(replaced, r.Node.ID) {
+			domains = append(domains, r.Node.Domain)
+		}
+	}
+	return domains
+}
+
+// mayHold reports whether a datanode can become another member of a container, if the datanode has space.
+func (p *plan) mayHold(c *evaluation.Container, n Datanode) bool {
+	if n.Failed || isMember(c, n.ID) || p.load.IsTaken(c.Info.Id, n.ID) {
+		return false
+	}
+	return c.Info.Encoding != nil || !hasReplica(c, n.ID) // the evaluation decides about old replicas
+}
+
+func hasReplica(c *evaluation.Container, node string) bool {
+	return slices.ContainsFunc(c.Replicas, func(r evaluation.Replica) bool { return r.Node.ID == node })
+}
+
+// copyBytes estimates the size of one more replica or shard.
+func copyBytes(c *evaluation.Container) (bytes uint64) {
+	if c.Info.Encoding != nil {
+		return c.RebuildBytes()
+	}
+	for _, r := range c.Replicas {
+		bytes = max(bytes, bytesOnDisk(r))
+	}
+	return cmp.Or(bytes, c.Info.UsedBytes) // only the backup has the container
+}
+
+func bytesOnDisk(r evaluation.Replica) uint64 {
+	return max(r.Report.GetUsedBytes(), r.Report.GetDiskBytes())
+}
+
+// filled returns the nodes of a Switch with each "" replaced by a registered node, or nil if there are too few nodes.
+// It prefers nodes that can rebuild the shard. Any other node is later replaced like a failed member.
+func (p *plan) filled(nodes []string) []string {
+	if !slices.Contains(nodes, "") {
+		return nodes
+	}
+	var preferred []string
+	for _, n := range p.targets {
+		preferred = append(preferred, n.ID)
+	}
+	nodes = slices.Clone(nodes)
+	for _, id := range slices.Concat(preferred, slices.Sorted(maps.Keys(p.Datanodes))) {
+		if gap := slices.Index(nodes, ""); gap >= 0 && !slices.Contains(nodes, id) {
+			nodes[gap] = id
+		}
+	}
+	if slices.Contains(nodes, "") {
+		return nil
+	}
+	return nodes
+}
