@@ -88,6 +88,7 @@ func (s *Server) checkStop(ctx context.Context, t *leaderState, req *ompb.CheckS
 		return nil, err
 	}
 	census.AddGateways(gateways)
+	census.UsableWithout = func(ids ...string) uint64 { return s.usableSpace(t, nil, ids...).Free }
 	answer, err := census.MayStop(req.Names)
 	return &ompb.Response{Result: &ompb.Response_StopAnswer{StopAnswer: answer}}, err
 }

@@ -47,6 +47,8 @@ type StopAnswer struct {
 	Servers    []string `json:"servers,omitempty"`    // what the names stand for
 	Neighbours []string `json:"neighbours,omitempty"` // other servers on the same machines, which must go on running
 	Reasons    []string `json:"reasons,omitempty"`    // why not, in sentences
+	// UsableBytes is the size of the large objects that can be uploaded meanwhile; nil if no datanode stops.
+	UsableBytes *uint64 `json:"usableBytes,omitempty"`
 }
 
 // OKToStop asks whether the store would keep all data and go on working without the named servers, disks and machines.
@@ -56,7 +58,10 @@ func (c *Client) OKToStop(ctx context.Context, names ...string) (StopAnswer, err
 	if a.GetOk() && len(a.StoppingGateways) > 0 {
 		a, err = c.checkStopWithKeys(ctx, names, a)
 	}
-	return StopAnswer{a.GetOk(), a.GetServers(), a.GetNeighbours(), a.GetReasons()}, err
+	if err != nil {
+		return StopAnswer{}, err
+	}
+	return StopAnswer{a.Ok, a.Servers, a.Neighbours, a.Reasons, a.UsableBytes}, nil
 }
 
 func (c *Client) checkStop(ctx context.Context, names []string) (*ompb.StopAnswer, error) {

@@ -14,6 +14,9 @@ type Census struct {
 	Data     []Group // one for each container with blocks in use
 	Metadata Group   // the oms, or the disks with the journal
 	Services []Service
+
+	// UsableWithout returns how many bytes of objects fit on the store without some datanodes. Only MayStop needs it.
+	UsableWithout func(ids ...string) uint64
 }
 
 // Kind is the kind of a server, as messages name it.

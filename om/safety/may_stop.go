@@ -19,6 +19,7 @@ func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
 		return nil, err
 	}
 	answer := &ompb.StopAnswer{Reasons: x.objections(stopped)}
+	x.addUsableSpace(answer, stopped)
 	answer.Ok = len(answer.Reasons) == 0
 	answer.StoppingGateways, answer.RemainingGateways = c.gatewaysToTry(stopped)
 	if silent := x.silent(); !answer.Ok && len(silent) > 0 {
@@ -34,6 +35,24 @@ func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
 		}
 	}
 	return answer, nil
+}
+
+// addUsableSpace says how much can be uploaded while some servers are away, and objects if their absence would leave a
+// store that has space without any.
+func (x *index) addUsableSpace(answer *ompb.StopAnswer, stopped []int) {
+	var datanodes []string
+	for _, i := range stopped {
+		if x.Servers[i].Kind == Datanode {
+			datanodes = append(datanodes, x.Servers[i].ID)
+		}
+	}
+	if len(datanodes) == 0 || x.UsableWithout == nil || len(answer.Reasons) > 0 {
+		return
+	}
+	answer.UsableBytes = new(x.UsableWithout(datanodes...))
+	if *answer.UsableBytes == 0 && x.UsableWithout() > 0 {
+		answer.Reasons = append(answer.Reasons, "The other disks have no space for new objects, so uploads would fail.")
+	}
 }
 
 // objections returns what would be lost or would fail without some servers.

@@ -217,6 +217,28 @@ func TestFullDatanodeRaisesTheNeedOfWrites(t *testing.T) {
 	}
 }
 
+func TestMayStopSaysWhatStillFits(t *testing.T) {
+	for left, wantOK := range map[uint64]bool{0: false, 17 << 20: true} {
+		c := &Census{Servers: []Server{{ID: "a", Kind: Datanode, Names: []string{"a"}, Condition: Good}}}
+		c.UsableWithout = func(ids ...string) uint64 {
+			if len(ids) == 0 {
+				return 1 << 30
+			}
+			return left
+		}
+		answer, err := c.MayStop([]string{"a"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if answer.Ok != wantOK {
+			t.Errorf("with %d bytes left, ok is %t, want %t", left, answer.Ok, wantOK)
+		}
+		if got := answer.GetUsableBytes(); got != left {
+			t.Errorf("got %d usable bytes, want %d", got, left)
+		}
+	}
+}
+
 func TestWritesAcrossMachinesNeedTwoWithRoom(t *testing.T) {
 	c := threeMachines()
 	c.Services = []Service{{Group: Group{GoodCopies([]string{"dn0", "dn3", "dn1", "dn4"}), 2, 2},

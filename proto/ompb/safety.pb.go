@@ -257,6 +257,7 @@ type StopAnswer struct {
 	// only after a KeyTrial, which may take longer than one request.
 	StoppingGateways  []string `protobuf:"bytes,5,rep,name=stopping_gateways,json=stoppingGateways,proto3" json:"stopping_gateways,omitempty"`
 	RemainingGateways []string `protobuf:"bytes,6,rep,name=remaining_gateways,json=remainingGateways,proto3" json:"remaining_gateways,omitempty"`
+	UsableBytes       *uint64  `protobuf:"varint,7,opt,name=usable_bytes,json=usableBytes,proto3,oneof" json:"usable_bytes,omitempty"` // of objects that uploads can store meanwhile; only if a datanode stops
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -331,6 +332,13 @@ func (x *StopAnswer) GetRemainingGateways() []string {
 		return x.RemainingGateways
 	}
 	return nil
+}
+
+func (x *StopAnswer) GetUsableBytes() uint64 {
+	if x != nil && x.UsableBytes != nil {
+		return *x.UsableBytes
+	}
+	return 0
 }
 
 // AnnounceGateway tells the leader that a gateway takes requests.
@@ -589,7 +597,7 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"\bmachines\x18\x02 \x01(\rR\bmachines\x12\x14\n" +
 	"\x05racks\x18\x03 \x01(\rR\x05racks\"!\n" +
 	"\tCheckStop\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\xcc\x01\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\x85\x02\n" +
 	"\n" +
 	"StopAnswer\x12\x0e\n" +
 	"\x02ok\x18\x01 \x01(\bR\x02ok\x12\x18\n" +
@@ -599,7 +607,9 @@ const file_ompb_safety_proto_rawDesc = "" +
 	"neighbours\x12\x18\n" +
 	"\areasons\x18\x04 \x03(\tR\areasons\x12+\n" +
 	"\x11stopping_gateways\x18\x05 \x03(\tR\x10stoppingGateways\x12-\n" +
-	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\"\xfc\x04\n" +
+	"\x12remaining_gateways\x18\x06 \x03(\tR\x11remainingGateways\x12&\n" +
+	"\fusable_bytes\x18\a \x01(\x04H\x00R\vusableBytes\x88\x01\x01B\x0f\n" +
+	"\r_usable_bytes\"\xfc\x04\n" +
 	"\x0fAnnounceGateway\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12#\n" +
@@ -664,6 +674,7 @@ func file_ompb_safety_proto_init() {
 		return
 	}
 	file_ompb_data_keys_proto_init()
+	file_ompb_safety_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

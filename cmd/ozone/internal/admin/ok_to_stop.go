@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
@@ -97,6 +98,9 @@ func printStopAnswer(out io.Writer, a client.StopAnswer) error {
 	if a.OK {
 		text = list("Yes, you may stop:", a.Servers) +
 			list("These are on the same machine, and are not included:", a.Neighbours)
+	}
+	if a.OK && a.UsableBytes != nil {
+		text += "Meanwhile, the other disks have space for " + humanize.IBytes(*a.UsableBytes) + " of objects.\n"
 	}
 	_, err := io.WriteString(out, text)
 	return err
