@@ -27,6 +27,7 @@ func (s *Server) registerGauges() {
 	g.datanodes()
 	g.redundancy()
 	g.encoding()
+	g.usableSpaceOfStore()
 	g.checks()
 	g.limits()
 	g.add("late_jobs", "Backups and replications that have fallen behind (leader).", nil,
@@ -157,6 +158,19 @@ func (g gauges) redundancy() {
 			_, n := t.repair.Running()
 			return int(n)
 		})
+}
+
+// usableSpaceOfStore adds the figures of the status, so that alerts need no threshold of their own.
+func (g gauges) usableSpaceOfStore() {
+	const help = "Bytes of large objects that fit on the datanodes now, and if they were empty (leader)."
+	g.ofLeader("usable_bytes", help, prometheus.Labels{"kind": "free"},
+		func(t *leaderState) int { return int(g.usableSpace(t, nil).Free) })
+	g.ofLeader("usable_bytes", help, prometheus.Labels{"kind": "capacity"},
+		func(t *leaderState) int { return int(g.usableSpace(t, nil).Capacity) })
+	g.flag("near_full", "1 while the status warns that little usable space is left (leader).", func() bool {
+		t := g.currentTerm()
+		return t != nil && g.usableSpace(t, nil).NearFull()
+	})
 }
 
 // encoding adds the metrics of erasure coding.

@@ -101,12 +101,12 @@ groups:
           description: "Add machines or racks, or choose the scheme auto: docs/guides/erasure-coding.md."
       - alert: OzoneDisksFillUp
         expr: >
-          sum(ozone_datanode_disk_bytes{kind="remaining"}) / sum(ozone_datanode_disk_bytes{kind="capacity"}) < 0.15
-          or predict_linear(sum(ozone_datanode_disk_bytes{kind="remaining"})[1d:10m], 7 * 86400) < 0
+          max(ozone_om_near_full) > 0
+          or predict_linear((max(ozone_om_usable_bytes{kind="free"}) > 0)[1d:10m], 7 * 86400) < 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The datanodes are almost full, or will be within a week"
+          summary: "The store is almost full, or will be within a week"
           description: "Add a disk or a datanode: docs/guides/operate.md."
       - alert: OzoneMetadataDiskFull
         expr: ozone_om_disk_full == 1 or ozone_om_disk_free_bytes < 5e9
