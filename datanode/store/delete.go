@@ -171,6 +171,9 @@ func (c *container) delete(ctx context.Context, locals []uint64) error {
 	failpoint.Hit("dn/delete-before-punch")
 	for _, r := range rows {
 		c.punchBlock(r)
+		// A heartbeat with the new free space and the old size would look as if another program had released space.
+		// om would then blame that program when writers take the space, and evict no history for them.
+		c.measureSize()
 	}
 	return nil
 }
