@@ -116,14 +116,14 @@ func (s *Server) repairReplicas(ctx context.Context, t *leaderState) error {
 
 func (s *Server) deletionIsUrgent(time.Time) bool {
 	t := s.currentTerm()
-	return t != nil && t.blocks.SetShort(s.freeSpace().Short())
+	return t != nil && t.blocks.SetShort(s.freeSpace().IsShort())
 }
 
 func (s *Server) deleteFreed(ctx context.Context, t *leaderState) error {
 	if t.lastCheck.Load().GetDeletionsStopped() {
 		return nil
 	}
-	t.blocks.SetShort(s.freeSpace().Short())
+	t.blocks.SetShort(s.freeSpace().IsShort())
 	return t.blocks.DeleteFreed(ctx, time.Now(), s.member.Clocks.Lag())
 }
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
-	"github.com/mini-ozone/mini-ozone/om/blocks"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/history"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -13,9 +12,7 @@ import (
 
 // newHistory returns the service for undo windows, snapshots and forks. The state must be open.
 func (s *Server) newHistory() *history.Service {
-	cfg := s.cfg.History
-	cfg.Settle = blocks.ShortGrace + 5*time.Second // for a round of the collector, and for a heartbeat
-	return history.New(cfg, s.log, s.node, &s.member.Clocks, s.roomForHistory, s.metrics.registry)
+	return history.New(s.cfg.History, s.log, s.node, &s.member.Clocks, s.roomForHistory, s.metrics.registry)
 }
 
 // freeSpace returns the room on om's disk, and on the datanodes that can get new blocks.
@@ -25,6 +22,7 @@ func (s *Server) freeSpace() (r history.Room) {
 	if t == nil {
 		return r
 	}
+	r.Coming = t.blocks.Coming() // before the free space, so that a block that is deleted now is not missing in both
 	var nodes []fleet.Status
 	for _, info := range t.nodes.All() {
 		n := s.view.Status(info.Node.Id)
@@ -39,8 +37,44 @@ func (s *Server) freeSpace() (r history.Room) {
 	usable := t.blocks.Usable(nodes, nil)
 	r.Capacity = usable.Capacity
 	r.Free = usable.Free
-	r.Least = usable.Margin
+	r.Margin = usable.Margin
+	r.Written = t.blocks.Written(usable.Usable)
 	return r
+}
+
+// expectedSpace returns the bytes that writers on full disks are about to get.
+func (s *Server) expectedSpace(t *leaderState) uint64 {
+	if t.lastCheck.Load().GetDeletionsStopped() {
+		return 0
+	}
+	switch r := s.freeSpace(); {
+	case !r.IsShort(): // freed blocks stay for minutes
+		return 0
+	case r.Free > 0: // the history has no reason to yield to this writer
+		return r.Coming
+	default:
+		return r.Coming + s.history.Evictable()
+	}
+}
+
+// withReclaimable adds the freed blocks and the history that may be evicted to the free space of the nodes. Where these
+// blocks are is not known, so each node gets a part in proportion to the blocks that it has.
+func (s *Server) withReclaimable(t *leaderState, nodes []fleet.Status) []fleet.Status {
+	reclaimable := t.blocks.Coming() + s.history.Evictable()
+	if reclaimable == 0 || t.lastCheck.Load().GetDeletionsStopped() {
+		return nodes
+	}
+	use, err := s.measureUse(t)
+	stored := use.Datanodes
+	if err != nil || stored.Blocks == 0 || stored.Live == 0 {
+		return nodes
+	}
+	ofBlocks := min(float64(reclaimable)/float64(stored.Blocks), 1)
+	live := float64(stored.Live) / float64(stored.Live+stored.Dead)
+	for i, n := range nodes {
+		nodes[i].Remaining += uint64(ofBlocks * live * float64(n.Used))
+	}
+	return nodes
 }
 
 // roomForHistory is freeSpace with the causes of a shortage. They are judged last, so that they cover the figures.

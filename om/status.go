@@ -69,7 +69,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		UndoShortage: s.history.Shortage(),
 		UndoHeld:     s.history.Held(),
 		MassChanges:  s.history.MassChanges(),
-		Freeing:      t.blocks.Freeing(),
+		Freeing:      t.blocks.IsFreeing(s.expectedSpace(t)),
 		Balancing:    report.GetBalancer().GetRunning(),
 		LateTasks:    s.tasks.Late(),
 		DisksNamed:   s.cfg.Raft.Journal != nil,
@@ -138,13 +138,13 @@ func (s *Server) getStatus(ctx context.Context, t *leaderState, req *ompb.GetSta
 }
 
 // usableSpace returns the space on the datanodes that take blocks now, apart from those with the ids in without. A nil
-// redundancy stands for the default.
+// redundancy stands for the default. Freed blocks and history that may be evicted count as free.
 func (s *Server) usableSpace(t *leaderState, redundancy *ompb.ReplicationConfig, without ...string) fleet.Usable {
 	working := slices.DeleteFunc(s.view.Nodes(), func(n fleet.Status) bool {
 		takesBlocks := n.Health == fleet.Healthy && t.nodes.State(n.ID) == ompb.InService
 		return !takesBlocks || slices.Contains(without, n.ID)
 	})
-	return t.blocks.Usable(working, redundancy)
+	return t.blocks.Usable(s.withReclaimable(t, working), redundancy)
 }
 
 // describeStore adds the registered datanodes and the size of all buckets.

@@ -166,7 +166,7 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	}
 	switch op := req.Op.(type) {
 	case *ompb.Request_AllocateBlocks:
-		leases, err := t.blocks.AllocateOrWait(ctx, op.AllocateBlocks, s.history.GivingWay)
+		leases, err := t.blocks.AllocateOrWait(ctx, op.AllocateBlocks, func() uint64 { return s.expectedSpace(t) })
 		if err != nil {
 			return nil, s.adviseIfFull(t, err)
 		}

@@ -329,7 +329,7 @@ var keys = []Key{
 		Doc: "Address on which the metadata server serves RPC, and to which clients connect; clients take 0.0.0.0 " +
 			"for localhost. With several metadata servers: ozone.om.address.SERVICE.NODE."},
 	{Name: "ozone.om.block.deleting.grace", Kind: KindDuration, Default: "5m", Min: "0s", Unstable: true,
-		Doc: "How long the blocks of a deleted key are kept; at most 3s while less than 15 % of the space is free. " +
+		Doc: "How long the blocks of a deleted key are kept; at most 3s while space is short. " +
 			"Readers extend this time while they need the blocks, to a day at most."},
 	{Name: "ozone.om.db.dirs", Kind: KindString, Default: "",
 		Doc: "Directory of the metadata database and log; empty: the subdirectory om of ozone.metadata.dirs."},

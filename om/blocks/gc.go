@@ -8,7 +8,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
@@ -47,7 +46,7 @@ type collector struct {
 	kept      []*ompb.DeletedBlock        // rows before that position whose blocks are being read or in use
 	unordered map[string][]*pendingDelete // by node
 
-	freeing atomic.Pointer[time.Time] // see noteFreeing
+	flow flow
 
 	mu        sync.Mutex
 	waiting   map[uint64]map[*pendingDelete]bool // for a node, by container
@@ -59,6 +58,7 @@ type collector struct {
 type pendingDelete struct {
 	row     *ompb.DeletedBlock
 	waiting map[string]bool
+	partOf  *deletion // nil: the deletion has been confirmed before
 }
 
 func newCollector(cfg *Config, v *fleet.View, nodes *fleet.Registry, o *fleet.Orders, propose proposeFunc) *collector {
@@ -136,14 +136,16 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 			add(row)
 		}
 	}
+	var passed uint64
 	for _, row := range table.Deleted.Scan(tx, nil, table.PositionKey(g.index, g.ordinal)) {
-		g.noteFreeing()
 		if g.behind = len(out) >= limit; g.behind || !g.expired(row, tx.Index(), now) {
 			break
 		}
 		g.index, g.ordinal = row.Index, row.Ordinal+1
+		passed += row.Length
 		add(row)
 	}
+	g.flow.order(table.PositionKey(g.index, g.ordinal), passed, out)
 	return out
 }
 
@@ -235,6 +237,7 @@ func (g *collector) deleted(t *pendingDelete, node string) {
 		return
 	}
 	g.confirmed = append(g.confirmed, t.row)
+	g.flow.confirm(t)
 	id := t.row.GetId().GetContainer()
 	delete(g.waiting[id], t)
 	if len(g.waiting[id]) == 0 {
@@ -313,7 +316,6 @@ func (g *collector) forget(ctx context.Context) error {
 		if n == 0 {
 			return nil
 		}
-		g.noteFreeing()
 		failpoint.Hit("om/gc-after-ack")
 		short := make([]*ompb.DeletedBlock, n)
 		for i, row := range batch {

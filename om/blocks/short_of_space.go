@@ -16,12 +16,10 @@ import (
 const (
 	// ShortGrace is the grace period while space is short. A client announces its read after a second (client.keep).
 	ShortGrace = 3 * time.Second
-	// spaceNoticed is how long om needs to notice that space is short, and to free the first blocks.
-	spaceNoticed = 3 * time.Second
-	// spaceReported is how long the space of deleted blocks needs to appear in a heartbeat.
-	spaceReported = 5 * time.Second
-	// spaceWait is the longest wait of a writer, unless the history is giving way. Clients ask again after 15 seconds.
-	spaceWait = 12 * time.Second
+	// spaceNoticed is how long om needs to notice that the disks are full: a heartbeat, and a round of the history.
+	spaceNoticed = 6 * time.Second
+	// allReported is how long all datanodes need to report the space that they have freed.
+	allReported = 3 * time.Second
 )
 
 // SetShort says whether space is short, and reports whether DeleteFreed should run now instead of after its interval:
@@ -39,28 +37,18 @@ func (g *collector) grace() time.Duration {
 	return g.cfg.DeleteGrace
 }
 
-// noteFreeing records that blocks are about to be deleted, or have just been.
-func (g *collector) noteFreeing() {
-	if g.short {
-		g.freeing.Store(new(time.Now()))
-	}
+// IsFreeing reports whether writers have a reason to wait: a considerable amount is about to be freed, or has just been.
+// Otherwise a client that deletes tiny objects could keep all others from learning that the store is full.
+func (m *Manager) IsFreeing(expected uint64) bool {
+	considerable := m.cfg.MinFree / 64 // a full disk needs up to MinFree before it takes blocks again
+	return expected+m.gc.flow.justDeleted() > considerable
 }
 
-// Freeing reports whether space is short, and more is about to become free. If writes have been failing for a while,
-// deletions of blocks are no reason to expect that, because they may be tiny.
-func (m *Manager) Freeing() bool {
-	since := m.fullSince.Load()
-	return isWithin(m.gc.freeing.Load(), spaceReported) && (since == nil || isWithin(since, 2*spaceWait))
-}
-
-func isWithin(last *time.Time, d time.Duration) bool { return last != nil && time.Since(*last) < d }
-
-// AllocateOrWait is Allocate, but waits if the disks are full and space may be about to become free. It fails with
-// DiskFull if that is not so, and with Timeout if the context ends first. givingWay reports whether the history has
-// just freed a considerable amount.
+// AllocateOrWait is Allocate, but waits if the disks are full and space is about to become free. It fails with DiskFull
+// if that is not so, and with Timeout if the context ends first. expected returns the bytes that are about to be freed.
 func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks,
-	givingWay func() bool) (*ompb.BlockLeases, error) {
-	return m.awaitSpace(ctx, givingWay, func() (*ompb.BlockLeases, error) {
+	expected func() uint64) (*ompb.BlockLeases, error) {
+	return m.awaitSpace(ctx, expected, func() (*ompb.BlockLeases, error) {
 		m.awaitAllReports(ctx, m.wouldNarrowStripes)
 		return m.Allocate(ctx, req)
 	})
@@ -70,7 +58,7 @@ func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks,
 // report freed space one after the other. Stripes on the first few of them would need up to twice the space, and a full
 // store has no room to convert such stripes later.
 func (m *Manager) awaitAllReports(ctx context.Context, narrow func() bool) {
-	for began := time.Now(); m.fullSince.Load() != nil && narrow() && time.Since(began) < spaceNoticed; {
+	for began := time.Now(); m.fullSince.Load() != nil && narrow() && time.Since(began) < allReported; {
 		if !ticks.Sleep(ctx, 100*time.Millisecond) {
 			return
 		}
@@ -85,9 +73,9 @@ func (m *Manager) wouldNarrowStripes() bool {
 	return roomy > scheme.Parity && roomy < min(scheme.Shards(), m.view.Usable(nil, 0))
 }
 
-func (m *Manager) awaitSpace(ctx context.Context, givingWay func() bool,
+func (m *Manager) awaitSpace(ctx context.Context, expected func() uint64,
 	try func() (*ompb.BlockLeases, error)) (*ompb.BlockLeases, error) {
-	for began := time.Now(); ; {
+	for {
 		leases, err := try()
 		if err == nil {
 			m.fullSince.Store(nil)
@@ -95,20 +83,14 @@ func (m *Manager) awaitSpace(ctx context.Context, givingWay func() bool,
 		if !errors.Is(err, ozerr.DiskFull) {
 			return leases, err
 		}
-		m.fullSince.CompareAndSwap(nil, &began)
-		if !givingWay() && (time.Since(began) > spaceWait || !m.expectsSpace()) {
+		m.fullSince.CompareAndSwap(nil, new(time.Now()))
+		since := m.fullSince.Load()
+		isNoticed := since != nil && time.Since(*since) >= spaceNoticed
+		if isNoticed && !m.IsFreeing(expected()) {
 			return nil, err
 		}
 		if !ticks.Sleep(ctx, 100*time.Millisecond) {
 			return nil, ozerr.New(ozerr.Timeout, "the datanodes are full, and space is still being freed")
 		}
 	}
-}
-
-// expectsSpace reports whether the disks have only just become full, or blocks have just been deleted. If the freed
-// space was too little, om frees more only after it has been reported. The history may also need another round of
-// heartbeats to see that the disks are full.
-func (m *Manager) expectsSpace() bool {
-	since := m.fullSince.Load()
-	return since == nil || isWithin(since, 2*spaceNoticed) || isWithin(m.gc.freeing.Load(), spaceReported+spaceNoticed)
 }

@@ -11,30 +11,35 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The history gives way in steps, and the first one may be too small. A writer must not get 507 before the next one.
+// A writer must not get 507 while space is expected, however long that takes.
 func TestWritersWaitWhileSpaceIsFreed(t *testing.T) {
-	const never, s = time.Hour, time.Second
+	const never, s, tiny, much = time.Hour, time.Second, 4000, 10 << 20
 	for name, c := range map[string]struct {
-		freeingFor, givingWayFor, roomAfter, patience time.Duration
-		want                                          error
-		within                                        time.Duration
+		expected                          uint64
+		expectedFor, spaceAfter, patience time.Duration
+		want                              error
+		within                            time.Duration
 	}{
 		"nothing is freed":             {0, 0, never, never, ozerr.DiskFull, 7 * s},
-		"tiny blocks are freed":        {never, 0, never, never, ozerr.DiskFull, 13 * s},
-		"the second step is enough":    {13 * s, 16 * s, 14 * s, never, nil, 15 * s},
-		"the client asks again":        {never, never, never, 15 * s, ozerr.Timeout, 16 * s},
-		"the last step was not enough": {13 * s, 14 * s, never, never, ozerr.DiskFull, 15 * s},
+		"om notices the shortage late": {0, 0, 5 * s, never, nil, 6 * s},
+		"tiny blocks are freed":        {tiny, never, never, never, ozerr.DiskFull, 7 * s},
+		"the second step is enough":    {much, 16 * s, 14 * s, never, nil, 15 * s},
+		"the client asks again":        {much, never, never, 15 * s, ozerr.Timeout, 16 * s},
+		"the last step was not enough": {much, 14 * s, never, never, ozerr.DiskFull, 15 * s},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m, began := &Manager{gc: &collector{short: true}}, time.Now()
+			m := &Manager{cfg: DefaultConfig(), gc: &collector{}}
+			began := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), c.patience)
 			defer cancel()
-			givingWay := func() bool { return time.Since(began) < c.givingWayFor }
-			_, err := m.awaitSpace(ctx, givingWay, func() (*ompb.BlockLeases, error) {
-				if time.Since(began) < c.freeingFor {
-					m.gc.noteFreeing()
+			expected := func() uint64 {
+				if time.Since(began) < c.expectedFor {
+					return c.expected
 				}
-				if time.Since(began) < c.roomAfter {
+				return 0
+			}
+			_, err := m.awaitSpace(ctx, expected, func() (*ompb.BlockLeases, error) {
+				if time.Since(began) < c.spaceAfter {
 					return nil, ozerr.New(ozerr.DiskFull, "full")
 				}
 				return &ompb.BlockLeases{}, nil
@@ -47,13 +52,18 @@ func TestWritersWaitWhileSpaceIsFreed(t *testing.T) {
 }
 
 func TestTinyDeletionsDoNotHideAFullStore(t *testing.T) {
-	m := &Manager{gc: &collector{short: true}}
-	m.gc.noteFreeing()
-	for full, want := range map[time.Duration]bool{time.Second: true, time.Minute: false} {
-		m.fullSince.Store(new(time.Now().Add(-full)))
-		if m.Freeing() != want {
-			t.Errorf("full for %v: want %v", full, want)
-		}
+	for bytes, want := range map[uint64]bool{4000: false, 10 << 20: true} {
+		synctest.Test(t, func(t *testing.T) {
+			m := &Manager{cfg: DefaultConfig(), gc: &collector{}}
+			m.gc.flow.order(nil, 0, []*pendingDelete{{row: &ompb.DeletedBlock{Length: bytes}}})
+			if got := m.IsFreeing(0); got != want {
+				t.Errorf("after a deletion of %d bytes: got %v, want %v", bytes, got, want)
+			}
+			time.Sleep(time.Minute)
+			if m.IsFreeing(0) {
+				t.Errorf("a deletion of %d bytes still counts after a minute", bytes)
+			}
+		})
 	}
 }
 
@@ -63,7 +73,7 @@ func TestWritersAfterAFullStoreWaitForAllDatanodes(t *testing.T) {
 		lastReport, want time.Duration
 	}{
 		"a datanode reports late":  {true, 2 * time.Second, 2 * time.Second},
-		"a datanode stays full":    {true, time.Hour, spaceNoticed},
+		"a datanode stays full":    {true, time.Hour, allReported},
 		"only a datanode was full": {false, time.Hour, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
@@ -18,18 +19,18 @@ import (
 type survey struct {
 	of        [3]uint64 // the bucket's Objects, Bytes and first when it was surveyed
 	protected uint64    // bytes
-	again     time.Time // the earliest time of the next survey, which limits surveys to 1% of the time
+	again     time.Time // the earliest time of the next survey, so that surveys take little of the time
 }
 
-// keepBudgets evicts past versions from each bucket whose unprotected history exceeds both its quota
-// and 1% of the capacity. If the unprotected history of all buckets exceeds 25% of the capacity, it
-// also evicts, starting with the bucket that has the most. bytes is the total size of all histories.
-func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes, capacity uint64) (more bool, err error) {
-	if capacity == 0 { // unknown
+// keepBudgets evicts past versions from each bucket whose unprotected history exceeds its quota and is not
+// negligible. If the unprotected history of all buckets exceeds the budget of the store, it also evicts,
+// starting with the bucket that has the most. bytes is the total size of all histories.
+func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes uint64) (more bool, err error) {
+	if a.room.Capacity == 0 { // unknown
 		return false, nil
 	}
-	budget := capacity / 4
-	own := func(b bucket) uint64 { return max(b.quota, capacity/100) }
+	budget := a.room.Budget()
+	own := func(b bucket) uint64 { return max(b.quota, diskspace.Negligible(a.room.Capacity)) }
 	buckets, err := s.byUnprotected(slices.DeleteFunc(slices.Clone(a.buckets), func(b bucket) bool {
 		return b.Bytes == 0 || (bytes <= budget && b.Bytes <= own(b))
 	}))

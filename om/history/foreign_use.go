@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 )
 
 // foreignPatience is how long a shortage that the store has not caused evicts nothing.
@@ -15,9 +17,9 @@ const foreignPatience = 15 * time.Minute
 // ForeignUse finds out whether the free space of some disks has recently gone to something other than the store. The
 // zero value is ready, and all methods are safe for concurrent use.
 type ForeignUse struct {
-	mu       sync.Mutex
-	capacity uint64
-	levels   []level // within foreignPatience, the present one last
+	mu     sync.Mutex
+	disks  diskspace.ForeignUse
+	levels []level // within foreignPatience, the present one last
 }
 
 // level is a state of the disks, in bytes.
@@ -35,7 +37,7 @@ func (f *ForeignUse) Note(now time.Time, capacity, free uint64, own func() uint6
 	next := level{free, own(), now}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.levels) == 0 && free <= capacity/10 && next.own+free < capacity/100*85 {
+	if len(f.levels) == 0 && f.disks.Filled(next.own, free) {
 		// The disks are full of other files, which may have come just before the start.
 		f.levels = append(f.levels, level{capacity - next.own, next.own, now})
 	}
@@ -46,17 +48,17 @@ func (f *ForeignUse) Note(now time.Time, capacity, free uint64, own func() uint6
 func (f *ForeignUse) extend(now time.Time, capacity, free uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if capacity > f.capacity+f.capacity/100 { // further disks have reported, and their data are no growth
+	if capacity > f.disks.Capacity+f.disks.AddedDisk() { // further disks have reported, and their data are no growth
 		f.levels = nil
 	}
-	f.capacity = capacity
+	f.disks.Capacity = capacity
 	f.levels = slices.DeleteFunc(f.levels, func(l level) bool { return now.Sub(l.until) > foreignPatience })
 	if len(f.levels) == 0 {
 		return false
 	}
 	last := &f.levels[len(f.levels)-1]
 	last.until = now
-	return max(free, last.free)-min(free, last.free) <= capacity/200
+	return max(free, last.free)-min(free, last.free) <= f.disks.Noise()
 }
 
 // Recent reports whether the store's own growth explains less than half of a recent loss of free space. The figures
@@ -73,7 +75,7 @@ func (f *ForeignUse) Recent() (unexplained bool) {
 		mostFree, leastOwn = max(mostFree, l.free), min(leastOwn, l.own)
 		lost := mostFree - now.free
 		unexplained = lost > 2*(now.own-leastOwn)
-		if unexplained && lost > f.capacity/20 {
+		if unexplained && lost > f.disks.Certain() {
 			return true
 		}
 	}

@@ -21,6 +21,7 @@ type demand struct {
 	where string // where space is short, or "" if a budget is exceeded
 	rows  bool   // left counts past versions rather than bytes
 	left  uint64
+	freed uint64 // bytes, so far
 }
 
 func (d *demand) measure(objects, bytes uint64) uint64 {
@@ -39,9 +40,10 @@ type pass struct {
 
 // ledger holds the progress of eviction in one bucket. It is kept in memory, so a new leader starts over.
 type ledger struct {
-	pins   uint64          // the sum of the pinned indexes; the ledger is reset when the sum changes
-	resume map[pass][]byte // the removal at which each pass resumes; skipped versions are not revisited
-	survey survey
+	pins    uint64          // the sum of the pinned indexes; the ledger is reset when the sum changes
+	resume  map[pass][]byte // the removal at which each pass resumes; skipped versions are not revisited
+	survey  survey
+	evicted uint64 // the bytes that evictions have freed
 }
 
 func (s *Service) ledgerOf(b bucket) *ledger {
@@ -123,9 +125,8 @@ func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
 		dropped, err = s.expire(ctx, "space", op)
 		d.left -= min(d.left, d.measure(dropped.GetObjects(), dropped.GetFreedBytes()))
 	}
-	if d.where != "" && dropped.GetFreedBytes() >= considerable {
-		s.gaveWay.Store(new(time.Now()))
-	}
+	d.freed += dropped.GetFreedBytes()
+	s.ledgerOf(b).evicted += dropped.GetFreedBytes()
 	if d.where != "" && dropped.GetObjects() > 0 && op.ToIndex > b.due {
 		s.noteShortage(d.where)
 	}

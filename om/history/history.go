@@ -35,8 +35,6 @@ type Config struct {
 	Unwatched []string      `conf:"mini.om.mass.change.ignore"`
 	// WindowIsDefault says that nobody has chosen Window, which then never shortens the window of the store.
 	WindowIsDefault bool
-
-	Settle time.Duration // from the freeing of a block until its datanodes report the space
 }
 
 // Log is the replicated log with its tables, see raftnode.Node.
@@ -52,7 +50,8 @@ type Clock interface {
 	Good() bool // while it is false, nothing is deleted because of its date
 }
 
-// Service does the background work. Configure, Shortage, Held, OwnBytes and PastBytes are safe for concurrent use.
+// Service does the background work. Configure, Shortage, Held, Evictable, OwnBytes and PastBytes are safe for
+// concurrent use.
 type Service struct {
 	cfg     Config
 	log     zerolog.Logger
@@ -63,15 +62,14 @@ type Service struct {
 
 	steps    int                // of the last round, see bucketsPerStep
 	resting  int                // intervals until the next round
-	freed    []freed            // lately, the oldest first
 	ledgers  map[uint64]*ledger // by bucket
 	shortage atomic.Pointer[shortage]
-	gaveWay  atomic.Pointer[time.Time] // see GivingWay
-	held     atomic.Pointer[[]string]  // see Held
-	past     atomic.Pointer[uint64]    // see PastBytes
+	held     atomic.Pointer[[]string] // see Held
+	past     atomic.Pointer[uint64]   // see PastBytes
 
-	sharing sharing
-	shared  atomic.Pointer[map[uint64]uint64] // the result of the last complete measurement, see OwnBytes
+	sharing   sharing
+	shared    atomic.Pointer[map[uint64]measured] // the result of the last complete measurement, see OwnBytes
+	evictable atomic.Uint64                       // see Evictable
 
 	watched     map[uint64]*watched      // by bucket
 	massChanges atomic.Pointer[[]string] // see MassChanges
@@ -87,7 +85,7 @@ func New(cfg Config, log zerolog.Logger, node Log, clock Clock, room func() Room
 
 // Batch does a round if it is due, see Round. The leader calls it at each interval.
 func (s *Service) Batch(ctx context.Context) (more bool, err error) {
-	if s.resting > 0 {
+	if s.resting > 0 && !s.room().endsSoon() {
 		s.resting--
 		return false, s.Configure(ctx)
 	}
@@ -136,6 +134,7 @@ func (b bucket) ref() *ompb.BucketRef { return &ompb.BucketRef{Volume: b.Volume,
 
 // agenda is what a round has to do.
 type agenda struct {
+	room          Room
 	buckets       []bucket
 	applied       uint64
 	dayAgo        uint64 // raft index a day ago; 0: unknown
@@ -155,7 +154,8 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	if err := s.node.View(func(tx *table.Txn) error { a = s.readAgenda(tx); return tx.Err() }); err != nil {
 		return false, err
 	}
-	a.paused = s.room().MetadataFull || a.restored
+	a.room = s.room()
+	a.paused = a.room.MetadataFull || a.restored
 	if bytes := uint64(s.metrics.count(a.buckets, s.OwnBytes)); len(a.buckets) >= bucketsPerStep {
 		s.past.Store(&bytes)
 	} else {

@@ -47,8 +47,7 @@ func newRigInThePast(t testing.TB, ago time.Duration) *rig {
 	r.node = nodetest.OpenWithClock(t, func() truetime.Reading {
 		return truetime.Certain(time.Now().Add(-time.Duration(r.behind.Load())))
 	})
-	r.Service = New(Config{Window: 24 * time.Hour, Settle: time.Hour}, zerolog.Nop(), r.node, r, func() Room { return r.space },
-		prometheus.NewRegistry())
+	r.Service = New(Config{Window: 24 * time.Hour}, zerolog.Nop(), r.node, r, r.room, prometheus.NewRegistry())
 	r.change(&ompb.Request{Op: &ompb.Request_InitCluster{InitCluster: &ompb.InitCluster{ClusterId: "c", FeatureLevel: ompb.FeatureLevel}}})
 	r.change(&ompb.Request{Op: &ompb.Request_RegisterNode{RegisterNode: &ompb.RegisterNode{Node: &commonpb.Node{Id: "n", Address: "h:1"}}}})
 	r.change(&ompb.Request{Op: &ompb.Request_CreateContainer{CreateContainer: &ompb.CreateContainer{Replication: "ONE", Nodes: []string{"n"}}}})
@@ -57,6 +56,21 @@ func newRigInThePast(t testing.TB, ago time.Duration) *rig {
 	}
 	r.work()
 	return r
+}
+
+// room counts all freed blocks as on their way, because no datanode deletes them here.
+func (r *rig) room() Room {
+	room := r.space
+	err := r.node.View(func(tx *table.Txn) error {
+		for _, block := range table.Deleted.Scan(tx, nil, nil) {
+			room.Coming += block.Length
+		}
+		return tx.Err()
+	})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return room
 }
 
 func (r *rig) catchUp() { r.behind.Store(0) }
@@ -185,7 +199,29 @@ func TestWindowShrinksBeforeDatanodesAreFull(t *testing.T) {
 		t.Errorf("space is short on %q", where)
 	}
 	r.space.Capacity, r.space.Free = 5000, 0
+	r.space.Written = 600
 	r.wantPast("when they are full, and more than a twentieth is about to become free", 1, 1)
+}
+
+// Evicted bytes need seconds to become free, so eviction must begin while the free space lasts that long.
+func TestEvictionIsAheadOfTheWriters(t *testing.T) {
+	r := newRig(t)
+	r.churn("one", 20)
+	r.space.Capacity = 10_000
+	r.space.Free = 2000
+	r.space.Written = 1000
+	r.wantPast("while the free space is enough", 20, 0)
+	r.space.Written = 1500
+	r.space.Taken = true
+	r.wantPast("if another program writes", 20, 0)
+	r.space.Taken = false
+	r.wantPast("with faster writers", 15, 0)
+	r.wantPast("while the evicted bytes are on their way", 15, 0)
+	r.space.Written = 5000
+	r.wantPast("with the fastest writers, the young original stays", 1, 0)
+	if held := r.Held(); len(held) > 0 {
+		t.Errorf("the status names %q although there is much space", held)
+	}
 }
 
 // The budgets count neither originals nor snapshots, and keeping them is no reason for a warning.
@@ -227,6 +263,7 @@ func TestUndoCanBeTakenBack(t *testing.T) {
 	r.space.Capacity, r.space.Free = 5000, 300
 	r.wantPast("when space is short", 11, 1)
 	r.space.Free = 0
+	r.space.Written = 1000
 	r.wantPast("on full disks", 1, 1)
 }
 
@@ -282,8 +319,10 @@ func TestWriterCannotEraseOtherHistories(t *testing.T) {
 	r.churn("one", 3)
 	r.churn("two", 20)
 	r.space.Capacity, r.space.Free = 50_000, 0
+	r.space.Written = 2000
 	r.wantPast("on full disks", 3, 0)
 	r.churn("two", 20)
+	r.space.Written = 4000
 	r.wantPast("if the writer goes on", 3, 1)
 }
 
@@ -316,6 +355,7 @@ func TestOriginalsSurviveFullDisks(t *testing.T) {
 		r.put("one", key)
 	}
 	r.space.Capacity, r.space.Free = 700, 0
+	r.space.Written = 600
 	r.wantPast("on full disks", 3, 0)
 	if held := r.Held(); !slices.Equal(held, []string{"/s3v/one"}) {
 		t.Errorf("the status names %q", held)
@@ -349,10 +389,33 @@ func TestYoungOriginalsGoLast(t *testing.T) {
 	r.wantPast("with a twentieth free", 10, 0)
 	r.churn("two", 2)
 	r.space.Free = 0
+	r.space.Written = 1200
 	r.wantPast("on full disks", 8, 1)
 	r.wantPast("before the datanodes have deleted the blocks", 8, 1)
-	r.space.Least = 400
+	r.space.Margin = 400
 	r.wantPast("if the datanodes need more before they take blocks", 4, 1)
+}
+
+// The young originals of a cache would otherwise slow down its writers for a day.
+func TestOnlyACacheLosesYoungOriginalsToWaitingWriters(t *testing.T) {
+	r := newRig(t)
+	for _, bucket := range []string{"one", "two"} {
+		for i := range 3 {
+			r.put(bucket, fmt.Sprint(i))
+		}
+		for i := range 3 {
+			r.remove(bucket, fmt.Sprint(i))
+		}
+	}
+	r.space.Capacity = 2000
+	r.space.Written = 5000
+	r.churn("two", 10)
+	r.wantPast("before the bucket has written as much as the store holds", 3, 3)
+	r.space.Free = 1
+	r.churn("two", 10)
+	r.wantPast("while no writer waits", 3, 3)
+	r.space.Free = 0
+	r.wantPast("while writers wait", 3, 0)
 }
 
 // Forks for test runs have all keys of their source. They must not fill om's disk for a day after their end.

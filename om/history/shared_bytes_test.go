@@ -13,8 +13,8 @@ func (r *rig) copy(bucket, key, toBucket, toKey string) {
 	r.change(ompb.New(&ompb.CopyKey{Source: ref(bucket), SourceKey: key, Ref: ref(toBucket), Key: toKey}))
 }
 
-// wantPastBytes measures without the pause, and checks the size of all histories.
-func (r *rig) wantPastBytes(after string, want uint64) {
+// measure measures without the pause.
+func (r *rig) measure() {
 	r.t.Helper()
 	r.sharing.again = time.Time{}
 	for more := true; more; {
@@ -23,6 +23,12 @@ func (r *rig) wantPastBytes(after string, want uint64) {
 			r.t.Fatal(err)
 		}
 	}
+}
+
+// wantPastBytes measures, and checks the size of all histories.
+func (r *rig) wantPastBytes(after string, want uint64) {
+	r.t.Helper()
+	r.measure()
 	got, err := raftnode.Read(r.node, r.PastBytes)
 	if err != nil {
 		r.t.Fatal(err)
@@ -65,4 +71,41 @@ func TestSharingIsMeasuredOnAllPages(t *testing.T) {
 	r.copy("one", "kept", "one", "last")
 	r.remove("one", "last")
 	r.wantPastBytes("the deletion of 1,001 copies", 0)
+}
+
+func (r *rig) wantEvictable(when string, want uint64) {
+	r.t.Helper()
+	r.measure()
+	r.work()
+	if got := r.Evictable(); got != want {
+		r.t.Errorf("%s, %d bytes may be evicted, want %d", when, got, want)
+	}
+}
+
+func TestOnlyWhatAnEvictionFreesIsEvictable(t *testing.T) {
+	r := newRig(t)
+	r.space.Capacity = 5000
+	r.space.Free = 2500
+	r.put("one", "old")
+	r.age()
+	r.remove("one", "old")
+	r.wantEvictable("with an object that was a day old", 0)
+
+	r.put("one", "in a snapshot")
+	r.change(ompb.New(&ompb.CreateSnapshot{Ref: ref("one")}))
+	r.copy("one", "in a snapshot", "one", "copy")
+	r.remove("one", "copy")
+	r.remove("one", "in a snapshot")
+	r.wantEvictable("with an object of a snapshot, and its copy", 0)
+
+	r.put("one", "draft")
+	r.copy("one", "draft", "one", "final")
+	r.remove("one", "draft")
+	r.wantEvictable("after a rename", 0)
+
+	r.churn("one", 2)
+	r.wantEvictable("with two young objects", 200)
+
+	r.space.Taken = true
+	r.wantEvictable("while another program has the space", 0)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 )
 
 const (
@@ -18,71 +18,62 @@ const (
 
 // Room is the free space of the cluster, in bytes.
 type Room struct {
-	// Capacity and Free measure the space for objects on the datanodes, excluding replicas and parity.
-	// A Capacity of 0 means unknown.
-	Capacity, Free uint64
-	Least          uint64 // what full datanodes must get back before they take blocks again
-	Metadata       uint64 // on om's disk, beyond its reserve
-	MetadataFull   bool   // om refuses requests that make its state grow
+	// The space for objects on the datanodes, excluding replicas and parity. A Capacity of 0 means unknown.
+	diskspace.History
+	Free   uint64
+	Coming uint64 // has been freed, and is not in Free yet
+
+	Metadata     uint64 // on om's disk, beyond its reserve
+	MetadataFull bool   // om refuses requests that make its state grow
 
 	// Whether the space of the datanodes, or of om's disk, has just gone to something else. See ForeignUse.
 	Taken, MetadataTaken bool
 }
 
-// Short reports whether space is so low that freed blocks should be deleted promptly. This threshold
-// is reached before eviction begins.
-func (r Room) Short() bool { return r.Free < r.Capacity*15/100 }
+// IsShort reports whether space is so low that freed blocks should be deleted promptly.
+func (r Room) IsShort() bool { return r.Free < r.Short() }
 
-// excess returns how many past versions and how many of their bytes must be evicted. coming is the bytes
-// that were freed and are not in r.Free yet.
-//
-// The history may use as much space as remains free. On the datanodes, this rule applies only if less than
-// 10% of the capacity is free. If at most 1% is free, the whole history counts as excess.
-func (r Room) excess(objects, bytes, coming uint64) (tooMany, tooLarge uint64) {
-	if fit := r.Metadata / rowBytes; objects > fit && !r.MetadataTaken {
-		tooMany = objects - fit
-	}
-	switch free, wanted := r.Free+coming, r.Capacity/10; {
-	case r.Capacity == 0, r.Taken:
-	case r.Free <= r.Capacity/100:
-		tooLarge = bytes
-	case free < wanted && free < bytes:
-		tooLarge = min(wanted-free, (bytes-free+1)/2)
-	}
-	return tooMany, tooLarge
-}
+// endsSoon reports whether the free space lasts only for seconds.
+func (r Room) endsSoon() bool { return r.Capacity > 0 && r.Free <= r.Written }
 
 // shrink evicts past versions if space is short or a budget is exceeded, and reports whether more work may remain.
 func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	var objects, bytes uint64
 	for _, b := range a.buckets {
-		objects, bytes = objects+b.Objects, bytes+b.Bytes
+		objects += b.Objects
+		bytes += b.Bytes
 	}
-	room := s.roomSoon()
-	switch tooMany, tooLarge := room.excess(objects, bytes, s.coming(time.Now())); {
-	case tooLarge > 0:
-		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: tooLarge}, room.Capacity/100)
-	case tooMany > 0:
-		return s.makeRoom(ctx, a,
-			&demand{where: "the metadata disk", rows: true, left: tooMany}, room.Metadata/rowBytes/100)
+	room := a.room
+	s.noteEvictable(a)
+	if excess := room.Excess(bytes, room.Free+room.Coming); excess > 0 && room.Capacity > 0 && !room.Taken {
+		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: excess}, room.Capacity)
+	}
+	if fit := room.Metadata / rowBytes; objects > fit && !room.MetadataTaken {
+		return s.makeRoom(ctx, a, &demand{where: "the metadata disk", rows: true, left: objects - fit}, fit)
 	}
 	s.held.Store(nil)
-	return s.keepBudgets(ctx, a, bytes, room.Capacity)
+	return s.keepBudgets(ctx, a, bytes)
+}
+
+// worthEvicting returns the buckets with the largest history first, and without the negligible ones. capacity is in the
+// unit of the demand.
+func worthEvicting(buckets []bucket, d *demand, capacity uint64) []bucket {
+	size := func(b bucket) uint64 { return d.measure(b.Objects, b.Bytes) }
+	buckets = slices.Clone(buckets)
+	slices.SortStableFunc(buckets, func(a, b bucket) int { return cmp.Compare(size(b), size(a)) })
+	for spared := uint64(0); len(buckets) > 0; buckets = buckets[:len(buckets)-1] {
+		if spared += size(buckets[len(buckets)-1]); spared > diskspace.Negligible(capacity) {
+			break
+		}
+	}
+	return buckets
 }
 
 // makeRoom evicts past versions in three stages. First come unprotected versions, starting with the
 // bucket that has the most. Next come the versions that undos have replaced, which are what fills the
-// disks after an attack. Originals younger than a day come last. The smallest histories are spared, up
-// to a combined size of negligible, because evicting them would free almost nothing.
-func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, negligible uint64) (more bool, err error) {
-	size := func(b bucket) uint64 { return d.measure(b.Objects, b.Bytes) }
-	buckets := slices.Clone(a.buckets)
-	slices.SortStableFunc(buckets, func(a, b bucket) int { return cmp.Compare(size(b), size(a)) })
-	for spared := uint64(0); len(buckets) > 0; buckets = buckets[:len(buckets)-1] {
-		if spared += size(buckets[len(buckets)-1]); spared > negligible {
-			break
-		}
-	}
+// disks after an attack. Originals younger than a day come last.
+func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, capacity uint64) (more bool, err error) {
+	buckets := worthEvicting(a.buckets, d, capacity)
 	order := buckets
 	if !d.rows {
 		order, err = s.byUnprotected(buckets)
@@ -96,22 +87,33 @@ func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, negligible 
 	if !more && err == nil {
 		more, err = s.dropYoung(ctx, a, buckets, d)
 	}
-	if !more && err == nil {
-		s.noteHeld(buckets)
+	if more || err != nil {
+		return more, err
 	}
-	return more, err
+	if !d.rows && a.room.Free+a.room.Coming+d.freed == 0 { // whatever the last measurement says, writers wait in vain
+		s.evictable.Store(0)
+	}
+	if !d.rows && a.room.Free+a.room.Coming >= a.room.KeptFree() { // the demand was only a precaution
+		buckets = nil
+	}
+	s.noteHeld(buckets)
+	return false, nil
 }
 
 // dropYoung evicts originals that are younger than a day, starting with the short-lived ones. They
 // could be newly imported data that ransomware is overwriting. On the datanodes, eviction therefore
-// stops as soon as 5% of the capacity is free, which is enough for writes to continue.
+// stops as soon as writes can continue, however slowly. Only a bucket that has proved to be a cache
+// gives up its originals to spare the writers a wait.
 func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *demand) (stop bool, err error) {
-	if room := s.roomSoon(); !d.rows {
-		wanted := room.Capacity / 20
-		if wanted < room.Least { // the disks are so small that a twentieth alone lets no write through
-			wanted += room.Least
-		}
-		d.left = min(d.left, wanted-min(wanted, room.Free+s.coming(time.Now())))
+	wanted := a.room.KeptFreeOfOriginals()
+	switch lacking := wanted - min(wanted, a.room.Free+a.room.Coming+d.freed); {
+	case d.rows:
+	case lacking == 0 && a.room.Free == 0:
+		buckets = slices.DeleteFunc(slices.Clone(buckets), func(b bucket) bool {
+			return s.ledgerOf(b).evicted < a.room.TurnoverOfCache()
+		})
+	default:
+		d.left = min(d.left, lacking)
 	}
 	if d.left == 0 || a.old == 0 || !s.clock.Good() {
 		return false, nil
@@ -149,67 +151,6 @@ func (s *Service) Held() []string {
 		return *held
 	}
 	return nil
-}
-
-// freed is the bytes that expiry has freed in about a second.
-type freed struct {
-	at    time.Time
-	bytes uint64
-}
-
-func (s *Service) noteFreed(now time.Time, bytes uint64) {
-	if n := len(s.freed); n > 0 && now.Sub(s.freed[n-1].at) < time.Second {
-		s.freed[n-1].bytes += bytes
-		return
-	}
-	s.freed = append(s.freed, freed{now, bytes})
-}
-
-// coming returns the bytes that were freed so recently that the datanodes may not have deleted them yet. If
-// these bytes were ignored, the whole history would be evicted before any space was reported as free.
-func (s *Service) coming(now time.Time) (bytes uint64) {
-	s.freed = slices.DeleteFunc(s.freed, func(f freed) bool { return now.Sub(f.at) > s.cfg.Settle })
-	for _, f := range s.freed {
-		bytes += f.bytes
-	}
-	return bytes
-}
-
-// considerable is how many bytes one eviction must free before writers wait for that space. Without this
-// minimum, one client could delay the out-of-space errors of all other clients by deleting tiny objects.
-const considerable = 1 << 20
-
-// GivingWay reports whether an eviction has freed space so recently that the space may not be usable yet.
-func (s *Service) GivingWay() bool {
-	last := s.gaveWay.Load()
-	return last != nil && time.Since(*last) < s.cfg.Settle
-}
-
-// maxCountedBlocks limits the rows that roomSoon reads.
-const maxCountedBlocks = 100_000
-
-// roomSoon returns the free space, including blocks that clients have just freed without leaving a
-// past version. Otherwise a client that rewrites one key at full speed would cause evictions in other
-// buckets, although its own garbage is about to be deleted.
-func (s *Service) roomSoon() Room {
-	room, since := s.room(), time.Now().Add(-s.cfg.Settle).UnixNano()
-	if room.Free >= room.Capacity/10 {
-		return room
-	}
-	var freed uint64
-	_ = s.node.View(func(tx *table.Txn) error { // after an error, the next read of the round fails too
-		rows := 0
-		for _, block := range table.Deleted.Scan(tx, nil, nil) {
-			if rows++; rows > maxCountedBlocks {
-				break
-			} else if block.DeletedNs > since {
-				freed += block.Length
-			}
-		}
-		return nil
-	})
-	room.Free += freed - min(freed, s.coming(time.Now()))
-	return room
 }
 
 // shortage records when past versions were last evicted for lack of space, and where space was short.

@@ -55,7 +55,6 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 	resp, err := s.node.Change(ctx, ompb.New(r))
 	dropped := resp.GetDropped()
 	s.metrics.expired.WithLabelValues(reason).Add(float64(dropped.GetObjects()))
-	s.noteFreed(time.Now(), dropped.GetFreedBytes())
 	return dropped, err
 }
 

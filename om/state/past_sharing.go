@@ -14,14 +14,17 @@ const sharingPage = 2000
 
 // SharingPage is what MeasureSharing has found in a part of a bucket's history.
 type SharingPage struct {
-	Shared   uint64 // bytes of BucketHistory.Bytes that take no space of their own
-	Examined int    // past versions and blocks
-	Next     []byte // where the next page begins; nil: this is the last page
+	Shared    uint64 // bytes of BucketHistory.Bytes that take no space of their own
+	Evictable uint64 // bytes of the blocks that only one past version has, if that version may be evicted
+	Examined  int    // past versions and blocks
+	Next      []byte // where the next page begins; nil: this is the last page
 }
 
 // MeasureSharing finds the bytes of a bucket's past versions that are counted elsewhere: those that an object or an
-// upload of any bucket has too, as after a rename, and those that an earlier past version has.
-func MeasureSharing(tx *table.Txn, bucket uint64, from []byte) (page SharingPage) {
+// upload of any bucket has too, as after a rename, and those that an earlier past version has. Versions that were
+// written up to the raft index old count as older than a day; 0 means that all may be.
+func MeasureSharing(tx *table.Txn, bucket, old uint64, from []byte) (page SharingPage) {
+	h := table.Histories.Get(tx, table.U64(bucket))
 	references := table.References.Iter(tx, nil)
 	defer references.Close()
 	for rm := range removals(tx, bucket, from, present, math.MaxInt) {
@@ -31,9 +34,23 @@ func MeasureSharing(tx *table.Txn, bucket uint64, from []byte) (page SharingPage
 		}
 		v := table.Past.Get(tx, rm.row())
 		page.Shared += sharedBytes(references, rm.reference(), v)
+		isGuarded := old == 0 || (v.GetWrittenIndex() <= old && old < rm.removed.index)
+		if !isGuarded && !rm.pinned(h) {
+			page.Evictable += soleBytes(tx, v)
+		}
 		page.Examined += 1 + len(v.GetBlocks())
 	}
 	return page
+}
+
+// soleBytes returns the bytes of a version's blocks that have no other reference. Another past version may be protected.
+func soleBytes(tx *table.Txn, v *ompb.KeyInfo) (sole uint64) {
+	for _, piece := range uniqueBlocks(v.GetBlocks()) {
+		if row, _ := (&call{tx: tx}).blockRow(idOf(piece)); row.refs == 1 {
+			sole += row.length
+		}
+	}
+	return sole
 }
 
 // sharedBytes returns the part of a past version's size that is counted elsewhere. own is the version's reference.

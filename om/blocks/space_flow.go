@@ -1,0 +1,134 @@
+// How much space is on its way back from deleted blocks, and how fast writers take space. Both are in bytes of blocks,
+// without copies and parity.
+
+package blocks
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+	"github.com/mini-ozone/mini-ozone/om/table"
+)
+
+// returnTime is the longest time from the freeing of a block until om sees its space, while space is short and the
+// datanodes work: ShortGrace, a round of the collector, and two heartbeats.
+const returnTime = 10 * time.Second
+
+// flow follows freed blocks until their space has been reported. The zero value is ready, and is safe for concurrent
+// use.
+type flow struct {
+	mu      sync.Mutex
+	next    string      // the key of the first row of table.Deleted that has not been counted
+	queued  uint64      // of the counted rows that the collector has not reached
+	ordered uint64      // of all deletions of this term
+	recent  []*deletion // within returnTime; an older one waits for a datanode that does not work
+	samples []sample    // within returnTime
+}
+
+// deletion is the blocks of one step of the collector.
+type deletion struct {
+	at                 time.Time
+	bytes, unconfirmed uint64
+}
+
+type sample struct {
+	at       time.Time
+	capacity uint64
+	consumed int64 // grows by each byte that is written
+}
+
+// count adds up to limit new rows of freed blocks.
+func (f *flow) count(tx *table.Txn, limit int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, row := range table.Deleted.Scan(tx, nil, []byte(f.next)) {
+		if limit--; limit < 0 {
+			break
+		}
+		f.queued += row.Length
+		f.next = string(table.PositionKey(row.Index, row.Ordinal+1))
+	}
+}
+
+// order records a step of the collector. The step has passed rows with that many bytes, up to the key next, and deletes
+// some of them. Readers keep the others.
+func (f *flow) order(next []byte, passed uint64, deleted []*pendingDelete) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.queued -= min(f.queued, passed)
+	if string(next) >= f.next { // also forgets counted rows that a mending has removed
+		f.next = string(next)
+		f.queued = 0
+	}
+	d := &deletion{at: time.Now()}
+	for _, block := range deleted {
+		block.partOf = d
+		d.bytes += block.row.Length
+	}
+	d.unconfirmed = d.bytes
+	f.ordered += d.bytes
+	f.recent = slices.DeleteFunc(f.recent, func(old *deletion) bool { return time.Since(old.at) >= returnTime })
+	f.recent = append(f.recent, d)
+}
+
+// confirm records that all datanodes have deleted a block.
+func (f *flow) confirm(block *pendingDelete) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if block.partOf != nil {
+		block.partOf.unconfirmed -= block.row.Length
+	}
+}
+
+// deletions adds up the deletions within returnTime. The caller holds mu.
+func (f *flow) deletions() (bytes, unconfirmed uint64) {
+	for _, d := range f.recent {
+		if time.Since(d.at) < returnTime {
+			bytes += d.bytes
+			unconfirmed += d.unconfirmed
+		}
+	}
+	return bytes, unconfirmed
+}
+
+// Coming returns the bytes of freed blocks that the datanodes still have to delete, apart from those that readers keep.
+func (m *Manager) Coming() uint64 {
+	_ = m.node.View(func(tx *table.Txn) error { // after an error, the next call counts the rest
+		m.gc.flow.count(tx, m.cfg.DeleteLimit)
+		return nil
+	})
+	f := &m.gc.flow
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_, unconfirmed := f.deletions()
+	return f.queued + unconfirmed
+}
+
+// justDeleted returns the bytes of the deletions within returnTime. Small blocks still need a compaction then.
+func (f *flow) justDeleted() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	bytes, _ := f.deletions()
+	return bytes
+}
+
+// Written records the usable space, and returns how much of it has been taken during the time that freed space needs
+// to return. The disks are measured and not the commits, because a long upload takes space early, and a copy takes none.
+func (m *Manager) Written(now diskspace.Usable) uint64 {
+	f := &m.gc.flow
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_, unconfirmed := f.deletions()
+	last := sample{time.Now(), now.Capacity, int64(f.ordered-unconfirmed) - int64(now.Free)}
+	f.samples = slices.DeleteFunc(f.samples, func(s sample) bool {
+		return time.Since(s.at) > returnTime || s.capacity != now.Capacity // the loss of a disk is no upload
+	})
+	f.samples = append(f.samples, last)
+	least := last.consumed
+	for _, s := range f.samples {
+		least = min(least, s.consumed)
+	}
+	return uint64(last.consumed - least)
+}
