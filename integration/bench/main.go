@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/integration/bench/erasure"
 	"github.com/mini-ozone/mini-ozone/integration/bench/fill"
 	"github.com/mini-ozone/mini-ozone/integration/bench/growth"
+	"github.com/mini-ozone/mini-ozone/integration/bench/mixed"
 	"github.com/mini-ozone/mini-ozone/integration/bench/overload"
 )
 
@@ -34,6 +35,7 @@ func benchmarks() []benchmark {
 		{"ageing", ageing.Run, "an hour of churn, in which nothing may grow without a limit"},
 		{"erasure", erasure.Run, "erasure coding beside replicas: space, reads, conversion and rebuilding"},
 		{"fill", fill.Run, "how full one upload makes empty disks, and the bytes written per byte"},
+		{"mixed", mixed.Run, "warp mixed on a small disk, with and without undo; needs warp"},
 		{"backup", backup.Run, "a backup and its restore over a slow link"},
 	}
 }
