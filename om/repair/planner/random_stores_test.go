@@ -71,8 +71,8 @@ func (s *store) randomEvent() {
 	isLastCopy := func(c *container) bool { return slices.Contains(c.nodes, d.id) && s.spare(c) < 1 }
 	mayGo := len(working) > 2 && !slices.ContainsFunc(s.containers, isLastCopy)
 	s.settle()
-	wasComplete := len(s.incomplete()) == 0
-	switch event := s.random.IntN(6); {
+	wasComplete := len(s.incomplete()) == 0 && !slices.ContainsFunc(s.containers, s.dependsOnOneMachine)
+	switch event := s.random.IntN(7); {
 	case event == 0 || len(s.disks) == 1:
 		s.uploadShare(s.random.Float64())
 	case event == 1:
@@ -88,6 +88,16 @@ func (s *store) randomEvent() {
 		s.run("remove", d.id)
 		if s.random.IntN(2) == 0 && !slices.ContainsFunc(s.containers, isLastCopy) {
 			s.run("kill", d.id)
+		}
+	case event == 5 && mayGo:
+		s.run("kill", d.id)
+		s.uploadShare(s.random.Float64())
+		s.run("revive", d.id)
+		s.settle()
+		isLarger := func(other *disk) bool { return other.capacity > d.capacity }
+		isLargestOfMirror := len(s.disks) == 3 && !slices.ContainsFunc(s.disks, isLarger)
+		if wasComplete && isLargestOfMirror && len(s.incomplete()) > 0 {
+			s.fail("a disk of a mirror has returned, and has not got the copies that the others have space for")
 		}
 	default:
 		s.add(d.machine, d.capacity<<s.random.IntN(2))
@@ -147,7 +157,11 @@ func (s *store) checkUnfinishedWork() {
 	if len(unfinished) == 0 {
 		return
 	}
-	if s.fitEasily(unfinished) {
+	// A removal fits or not as a whole, and this test cannot tell whether a conversion to fewer shards fits.
+	awaitsConversion := slices.ContainsFunc(s.containers, func(c *container) bool {
+		return s.isLeaving(c) && len(s.placesFor(c)) < s.missing(c)
+	})
+	if !awaitsConversion && s.fitEasily(unfinished) {
 		s.fail("work that fits has not finished")
 	}
 	if s.random.IntN(2) == 0 {
@@ -172,8 +186,7 @@ func (s *store) checkUnfinishedWork() {
 func (s *store) fitEasily(containers []*container) bool {
 	divisor := uint64(6)
 	for _, c := range containers {
-		isRemoval := slices.ContainsFunc(c.nodes, func(id string) bool { return s.disk(id).state != ompb.InService })
-		if !isRemoval {
+		if !s.isLeaving(c) {
 			divisor = 3
 		}
 	}
@@ -182,7 +195,10 @@ func (s *store) fitEasily(containers []*container) bool {
 		spare[d] = int64(d.free()) - int64(d.capacity/divisor)
 	}
 	for _, c := range containers {
-		places := s.placesFor(c)
+		places := slices.DeleteFunc(s.placesFor(c), func(d *disk) bool { return s.wouldDependOn(c, d.machine) })
+		if len(places) < s.missing(c) {
+			return false
+		}
 		slices.SortStableFunc(places, func(a, b *disk) int { return cmp.Compare(spare[b], spare[a]) })
 		for _, d := range places[:s.missing(c)] {
 			if spare[d] -= int64(c.size(c.scheme)); spare[d] < 0 {
@@ -191,6 +207,24 @@ func (s *store) fitEasily(containers []*container) bool {
 		}
 	}
 	return true
+}
+
+// isLeaving reports whether an operator is removing a disk of the container.
+func (s *store) isLeaving(c *container) bool {
+	return slices.ContainsFunc(c.nodes, func(id string) bool { return s.disk(id).state != ompb.InService })
+}
+
+// wouldDependOn reports whether a container in a cluster would be lost with a machine, if the machine got all that the
+// container lacks. Such a way to complete the container does not count.
+func (s *store) wouldDependOn(c *container, machine string) bool {
+	elsewhere := 0
+	for _, id := range c.nodes {
+		if d := s.disk(id); d.takesData() && d.machine != machine {
+			elsewhere++
+		}
+	}
+	isCluster := slices.ContainsFunc(s.disks, func(d *disk) bool { return d.takesData() && d.machine != machine })
+	return isCluster && elsewhere < max(int(c.scheme.Data), 1)
 }
 
 // checkWarningAndFigure fills the store, and compares what the status has said on the way with what has really fitted.
