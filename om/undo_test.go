@@ -46,6 +46,9 @@ func TestDeletionsMakeRoomInAFullStore(t *testing.T) {
 	until(t, all, "the block is deleted", func() bool {
 		return slices.ContainsFunc(all[0].taken, func(o *dnpb.Order) bool { return o.GetDeleteBlocks() != nil })
 	})
+	for _, n := range all { // otherwise the store would be right to evict the other object too
+		n.beat.Remaining = size
+	}
 	until(t, all, "the status warns", func() bool {
 		status, err := s.Status(testContext(t))
 		return err == nil && slices.ContainsFunc(status.Problems, func(p *ompb.Problem) bool { return p.Title == "The undo window has shrunk" }) &&

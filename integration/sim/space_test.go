@@ -90,3 +90,36 @@ func TestAStoreThatUploadsHaveFilledSaysSo(t *testing.T) {
 		}
 	})
 }
+
+// The status promises the space that uploads then get, and warns only of history that must stay.
+func TestHistoryThatMayBeEvictedIsFreeSpace(t *testing.T) {
+	testenv.Slow(t)
+	withSmallStore(t, func(s *smallStore) {
+		const objects = 42 // nearly all that fit
+		deleteAll := func() {
+			for i := range smallDisk / objectSize {
+				s.ok(s.root, fmt.Sprint("DELETE /data/junk-", i), "")
+			}
+			time.Sleep(time.Minute)
+		}
+		warns := func() bool { return strings.Contains(fmt.Sprint(s.status().Problems), "Space is running out") }
+		s.ok(s.root, "PUT /data", "")
+		for i := range objects {
+			s.ok(s.root, fmt.Sprint("PUT /data/junk-", i), content(0))
+		}
+		deleteAll()
+		if warns() {
+			t.Errorf("with young history, the status has %v", s.status().Problems)
+		}
+		promised := s.status().RoomBytes
+		s.fill(s.root, "data")
+		if stored := s.status().ObjectBytes; promised < stored*9/10 || promised > stored*11/10 {
+			t.Errorf("the status promised %d bytes, and %d fit", promised, stored)
+		}
+		s.pass(25 * time.Hour)
+		deleteAll()
+		if !warns() {
+			t.Errorf("with protected history, the status has %v", s.status().Problems)
+		}
+	})
+}

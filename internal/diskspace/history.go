@@ -22,7 +22,7 @@ func (h History) Short() uint64 { return h.Capacity*15/100 + h.Written }
 func (h History) KeptFree() uint64 { return h.Capacity / 10 }
 
 // Excess returns how many bytes of a history must be evicted. free includes the bytes that are on their way. In a store
-// that objects have nearly filled, the history and the free space get equal parts of the rest, so that undo still works.
+// that objects have nearly filled, the history and the free space get equal parts of the rest, so that undo works.
 func (h History) Excess(history, free uint64) uint64 {
 	wanted := min(h.KeptFree(), (history+free+1)/2) + h.Written
 	return min(history, wanted-min(wanted, free))

@@ -37,7 +37,7 @@ func (g *collector) grace() time.Duration {
 	return g.cfg.DeleteGrace
 }
 
-// IsFreeing reports whether writers have a reason to wait: a considerable amount is about to be freed, or has just been.
+// IsFreeing reports whether writers have a reason to wait: a considerable amount is about to be freed, or just was.
 // Otherwise a client that deletes tiny objects could keep all others from learning that the store is full.
 func (m *Manager) IsFreeing(expected uint64) bool {
 	considerable := m.cfg.MinFree / 64 // a full disk needs up to MinFree before it takes blocks again

@@ -115,7 +115,7 @@ func (f *flow) justDeleted() uint64 {
 }
 
 // Written records the usable space, and returns how much of it has been taken during the time that freed space needs
-// to return. The disks are measured and not the commits, because a long upload takes space early, and a copy takes none.
+// to return. The disks are measured and not the commits, because a long upload takes space early, and a copy none.
 func (m *Manager) Written(now diskspace.Usable) uint64 {
 	f := &m.gc.flow
 	f.mu.Lock()

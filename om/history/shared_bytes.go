@@ -18,7 +18,7 @@ import (
 const restPerRow = time.Millisecond
 
 // measured is what a measurement has found in the history of a bucket, in bytes.
-type measured struct{ shared, evictable uint64 }
+type measured struct{ total, shared, evictable uint64 }
 
 // sharing is a measurement of the shared bytes of all histories.
 type sharing struct {
@@ -64,6 +64,7 @@ func (m *sharing) begin(tx *table.Txn, old uint64) {
 		m.examined++
 		if h.Bytes > 0 {
 			m.pending = append(m.pending, binary.BigEndian.Uint64(row))
+			m.shared[binary.BigEndian.Uint64(row)] = measured{total: h.Bytes}
 		}
 	}
 }
@@ -72,7 +73,7 @@ func (m *sharing) addPage(tx *table.Txn) {
 	bucket := m.pending[0]
 	page := state.MeasureSharing(tx, bucket, m.old, m.from)
 	sum := m.shared[bucket]
-	m.shared[bucket] = measured{sum.shared + page.Shared, sum.evictable + page.Evictable}
+	m.shared[bucket] = measured{sum.total, sum.shared + page.Shared, sum.evictable + page.Evictable}
 	m.examined += page.Examined
 	m.from = page.Next
 	if page.Next == nil {
@@ -95,12 +96,14 @@ func (s *Service) noteEvictable(a agenda) {
 	var sum uint64
 	if last := s.shared.Load(); last != nil && !a.room.Taken && s.clock.Good() {
 		for _, b := range worthEvicting(a.buckets, &demand{}, a.room.Capacity) {
-			sum += min((*last)[b.id].evictable, b.Bytes)
+			m := (*last)[b.id]
+			dropped := m.total - min(m.total, b.Bytes)
+			sum += m.evictable - min(m.evictable, dropped)
 		}
 	}
 	s.evictable.Store(sum)
 }
 
 // Evictable returns how many bytes of blocks eviction would free if writers needed them. It is as old as the last
-// measurement, but has no more than a bucket's history had in the last round.
+// measurement, less what the histories have shrunk since.
 func (s *Service) Evictable() uint64 { return s.evictable.Load() }

@@ -108,4 +108,11 @@ func TestOnlyWhatAnEvictionFreesIsEvictable(t *testing.T) {
 
 	r.space.Taken = true
 	r.wantEvictable("while another program has the space", 0)
+
+	r.space.Taken = false
+	r.change(ompb.New(&ompb.PurgeHistory{Ref: ref("one")}))
+	r.work()
+	if got := r.Evictable(); got != 0 {
+		t.Errorf("after a purge and before the next measurement, %d bytes may be evicted, want 0", got)
+	}
 }

@@ -43,7 +43,7 @@ func MeasureSharing(tx *table.Txn, bucket, old uint64, from []byte) (page Sharin
 	return page
 }
 
-// soleBytes returns the bytes of a version's blocks that have no other reference. Another past version may be protected.
+// soleBytes returns the bytes of a version's blocks that have no other reference, which might be protected.
 func soleBytes(tx *table.Txn, v *ompb.KeyInfo) (sole uint64) {
 	for _, piece := range uniqueBlocks(v.GetBlocks()) {
 		if row, _ := (&call{tx: tx}).blockRow(idOf(piece)); row.refs == 1 {

@@ -1,6 +1,6 @@
 // Package mixed runs `warp mixed`, a load of MinIO's benchmark, against a store on a small disk: first without an undo
-// window, and then with the default one, whose history fills the disk within seconds. It prints both rates, and fails if
-// a request has failed.
+// window, and then with the default one, whose history fills the disk within seconds. It prints both rates, and fails
+// if a request has failed.
 //
 //	bench mixed [-bin bin] [-warp warp] [-duration 5m] [-baseline 5m] [-live 0.27] FOLDER
 //
