@@ -165,7 +165,6 @@ func TestLineOfAPandasOverwriteLeadsToTheOldTable(t *testing.T) {
 
 			out := l.ozone(command, "1\nyes\n", 0)
 			l.wantSaid(out, warning, 2) // in the preview and in the result
-			l.wantSaid(out, "use an --at from before that job", 2)
 			l.wantSaid(out, "Not emptied", 0)
 			out = l.follow(out, "To return db/sales/ to how it was, without the newer objects of any user")
 			l.wantSaid(out, "newer object", 0)
@@ -200,6 +199,13 @@ func TestUndoReportsANewPartitionBesideTheRestoredOne(t *testing.T) {
 			l.wantFiles(table, "p=0/old", "p=1/old")
 		})
 	}
+}
+
+func TestLineOfACompactionSaysThatItBeginsInsideTheJob(t *testing.T) {
+	l := newLake(t)
+	l.write("t/a", "t/b", "t/compacted")
+	l.remove("t/a", "t/b")
+	l.ozone("undo lake -y", "1\n", 0, "Restored 2 keys", "use --exact with an --at from before that job")
 }
 
 func TestRenamedFilesAreNoHistory(t *testing.T) {

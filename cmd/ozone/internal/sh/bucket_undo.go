@@ -68,6 +68,7 @@ type undo struct {
 	asks, yes, dryRun      bool
 	settings, keepSettings bool
 	options                client.UndoOptions
+	isLine                 bool // the options are those of a line of the list of changes
 
 	store  cli.Cluster
 	place  cli.URI

@@ -94,6 +94,7 @@ func (u *undo) choose(ctx context.Context, missing error) error {
 		return u.undoInDeletedBucket(ctx, chosen)
 	}
 	u.options.At, u.options.Until, u.options.By = chosen.At, chosen.Until, chosen.By
+	u.isLine = true
 	fmt.Fprintf(u.s.Out, "Line %d stands for: %s\n", n, u.commandLine(u.options))
 	return u.confirmAndRestore(ctx)
 }

@@ -25,7 +25,6 @@ func (u *undo) printWarnings(warnings undowarning.List) {
 
 // printNewerObjects warns of the folders that mix restored and newer objects, and names a command for each.
 func (u *undo) printNewerObjects(folders []undowarning.Folder) {
-	offersReturn := false
 	for _, folder := range folders {
 		if folder.Text() == "" {
 			continue
@@ -38,10 +37,10 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 		exact := client.UndoOptions{At: u.options.At, Prefix: folder.Name, Exact: true}
 		fmt.Fprintf(u.s.Out, "To return %s to how it was, without the newer objects of any user: %s\n",
 			cli.OneLine(folder.Title()), u.commandWithPreview(exact))
-		offersReturn = true
 	}
-	if offersReturn { // a line of the list begins at the first deletion, and a compaction writes before it deletes
-		fmt.Fprintln(u.s.Out, "If a job wrote its first files before it deleted any, use an --at from before that job.")
+	if u.isLine && len(folders) > 0 { // the files that a job wrote before its first deletion are not newer
+		fmt.Fprintln(u.s.Out, "If a job wrote new files before it deleted the old ones, as a compaction does, "+
+			"use --exact with an --at from before that job.")
 	}
 }
 
