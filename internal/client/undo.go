@@ -200,9 +200,10 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		return UndoPlan{}, err
 	}
 	token.Page = page.GetNext()
+	token.Incomplete = token.Incomplete || page.GetIncomplete()
 	if len(token.Page) > 0 {
 		plan.Next, err = json.Marshal(token)
-	} else if o.canMixStates() {
+	} else if o.canMixStates(token.Incomplete) {
 		plan.Folders, err = c.describeFolders(ctx, op, plan.Began.Index, token.Folders)
 	}
 	return plan, err

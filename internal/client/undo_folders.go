@@ -26,8 +26,9 @@ const (
 
 // undoToken is the content of UndoPlan.Next.
 type undoToken struct {
-	Page    []byte   // om's token
-	Folders []string // that the earlier pages restore, see addFolder
+	Page       []byte   // om's token
+	Incomplete bool     // an earlier page has found the history incomplete
+	Folders    []string // that the earlier pages restore, see addFolder
 }
 
 // parseUndoToken reads UndoOptions.After. The token may come from an S3 user, who may see nothing outside the prefix.
@@ -71,11 +72,11 @@ func (s *UndoStep) restoresFolder() bool {
 // folderOf returns a key up to its last slash, or "".
 func folderOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
 
-// canMixStates reports whether an undo can leave the files of a folder in different states.
-func (o UndoOptions) canMixStates() bool {
-	revertsEverything := o.Exact && o.Until.IsZero() && o.By == ""
-	fillsEmptyBucket := o.DeletedBy != "" && o.DeletedID == 0
-	return !o.SingleKey && !revertsEverything && !fillsEmptyBucket
+// canMixStates reports whether an undo can leave the files of a folder in different states. With an incomplete history,
+// even an exact undo keeps the objects that seem to be newer.
+func (o UndoOptions) canMixStates(isIncomplete bool) bool {
+	revertsEverything := o.Exact && o.Until.IsZero() && o.By == "" && !isIncomplete
+	return !o.SingleKey && !revertsEverything
 }
 
 // describeFolders counts the newer objects in the restored folders, and in the folders around them. op is a request for

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -206,6 +207,28 @@ func TestLineOfACompactionSaysThatItBeginsInsideTheJob(t *testing.T) {
 	l.write("t/a", "t/b", "t/compacted")
 	l.remove("t/a", "t/b")
 	l.ozone("undo lake -y", "1\n", 0, "Restored 2 keys", "use --exact with an --at from before that job")
+}
+
+func TestUndeletedBucketWithTwoGenerationsOfATable(t *testing.T) {
+	l := newLake(t)
+	l.write("t/old")
+	l.remove("t/old")
+	l.write("t/new")
+	l.remove("t/new")
+	l.must(nil, l.s3.Do(l.Context(), http.MethodDelete, "/lake", nil).Expect(http.StatusNoContent))
+	out := l.ozone("sh bucket undelete s3v/lake", "", 0, "1 newer object stays beside the restored ones in t/: t/new")
+	l.follow(out, "To return t/ to how it was, without the newer objects of any user")
+	l.wantFiles("t/", "old")
+}
+
+func TestExactUndoWithAnIncompleteHistoryCountsWhatItKeeps(t *testing.T) {
+	l := newLake(t)
+	l.write("t/old", "customers/7")
+	l.remove("t/old", "customers/7")
+	l.write("t/new")
+	at := regexp.MustCompile(`--at @\d+`).FindString(l.ozone("undo lake --dry-run", "1\n", 0))
+	l.ozone("sh bucket purge-history s3v/lake --prefix customers/", "yes\n", 0)
+	l.ozone("undo lake/t/ --exact -y "+at, "", 255, "1 newer object stays beside the restored ones in t/: t/new")
 }
 
 func TestRenamedFilesAreNoHistory(t *testing.T) {
