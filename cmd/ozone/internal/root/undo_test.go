@@ -108,6 +108,7 @@ func TestUndoAsks(t *testing.T) {
 	out := ozone("undo s3://photos", "1\nyes\n", 0, "Restored 2 keys", "To take this undo back: ozone undo /s3v/photos --at @")
 	ozone("sh key cat s3v/photos/notes", "", 0, "bad")
 	_, back, _ := strings.Cut(strings.ReplaceAll(out, "'", ""), "undo back: ozone ")
+	back, _, _ = strings.Cut(back, "\n")
 	ozone(back, "yes\n", 0, "Would delete 2 keys", "Deleted 2 keys")
 	ozone("undo photos --by backup -y", "1\n", 0, "Restored 1 key")
 	ozone("sh key cat s3v/photos/notes", "", 0, "good")
