@@ -26,10 +26,10 @@ func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
 		s.log.Error().Uint64("container", d.Container.Info.Id).Str("node", d.Node).
 			Msg("could not repair bad blocks: there is no other replica")
 	}
+	s.addToLoad(p.Steps)
 	var errs []error
 	failed := map[uint64]bool{}
 	for _, step := range p.Steps {
-		s.load.Add(step)
 		if failed[step.Container] || ctx.Err() != nil {
 			continue
 		}
@@ -51,6 +51,15 @@ func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
 		bal.proceed(p.Balanced, s.at.Add(s.cfg.BalancerInterval), s.log)
 	}
 	return errors.Join(errs...)
+}
+
+// addToLoad counts the steps as running. The survey is in the cache by now, where Manager.Copies reads its load.
+func (s *survey) addToLoad(steps []*planner.Step) {
+	s.assessing.Lock()
+	defer s.assessing.Unlock()
+	for _, step := range steps {
+		s.load.Add(step)
+	}
 }
 
 // do carries out one step.
