@@ -35,7 +35,9 @@ func (c *call) planUndo(b *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Response, e
 	if err := u.resolve(); err != nil {
 		return nil, err
 	}
-	u.plan.AtIndex, u.plan.UntilIndex, u.plan.Incomplete = u.At, u.Until, u.Incomplete
+	u.plan.AtIndex = u.At
+	u.plan.UntilIndex = u.Until
+	u.plan.Incomplete = u.plan.Incomplete || u.Incomplete
 	if u.lacksNewObjects() && !u.Incomplete {
 		u.warnings.Add(undowarning.Warning{Kind: undowarning.LostNewObjects})
 	}
@@ -94,6 +96,8 @@ func (u *undoPage) resolve() (err error) {
 	// Undoing one user's changes also restores versions that other users wrote after u.At.
 	evicted := r.By != "" && u.At < h.ThinnedOthers
 	u.Incomplete = u.Incomplete || (r.Exact && purged) || evicted
+	// After a purge, any undo may bring back only a part of a table.
+	u.plan.Incomplete = purged
 	u.plan.LostVersions = h.ThinnedFrom <= u.At && u.At < h.ThinnedErased // snapshots keep no noncurrent versions
 	u.plan.LostDeletions = r.Exact && u.At < h.ThinnedUnsent
 	u.Existed = u.At

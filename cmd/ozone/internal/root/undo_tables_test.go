@@ -231,6 +231,16 @@ func TestExactUndoWithAnIncompleteHistoryCountsWhatItKeeps(t *testing.T) {
 	l.ozone("undo lake/t/ --exact -y "+at, "", 255, "1 newer object stays beside the restored ones in t/: t/new")
 }
 
+func TestUndoOfAPartlyPurgedTableFails(t *testing.T) {
+	l := newLake(t)
+	l.write("t/p=0/a", "t/p=1/a")
+	l.remove("t/p=0/a", "t/p=1/a")
+	at := regexp.MustCompile(`--at @\d+`).FindString(l.ozone("undo lake --dry-run", "1\n", 0))
+	l.ozone("sh bucket purge-history s3v/lake --prefix t/p=0/", "yes\n", 0)
+	l.ozone("undo lake -y "+at, "", 255, "incomplete")
+	l.wantFiles("t/", "p=1/a")
+}
+
 func TestRenamedFilesAreNoHistory(t *testing.T) {
 	l := newLake(t)
 	l.sparkAppend(1, "day=mon/a")
