@@ -42,16 +42,20 @@ func (s *Server) freeSpace() (r history.Room) {
 	return r
 }
 
-// expectedSpace returns the bytes that writers on full disks are about to get.
-func (s *Server) expectedSpace(t *leaderState) uint64 {
+// expectedSpace returns the bytes that a writer on full disks may be about to get. arrival is the raft index at which
+// the writer began to wait. With 0, only what has been measured counts.
+func (s *Server) expectedSpace(t *leaderState, arrival uint64) uint64 {
 	if t.lastCheck.Load().GetDeletionsStopped() {
 		return 0
 	}
+	isExamined := s.history.HasExamined(arrival) // first, so that the figures include what that round has evicted
 	switch r := s.freeSpace(); {
 	case !r.IsShort(): // freed blocks stay for minutes
 		return 0
 	case r.Free > 0: // the history has no reason to yield to this writer
 		return r.Coming
+	case !isExamined: // everything may just have been deleted
+		return r.Capacity
 	default:
 		return r.Coming + s.history.Evictable()
 	}

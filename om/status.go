@@ -69,7 +69,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		UndoShortage: s.history.Shortage(),
 		UndoHeld:     s.history.Held(),
 		MassChanges:  s.history.MassChanges(),
-		Freeing:      t.blocks.IsFreeing(s.expectedSpace(t)),
+		Freeing:      t.blocks.IsFreeing(s.expectedSpace(t, 0)),
 		Balancing:    report.GetBalancer().GetRunning(),
 		LateTasks:    s.tasks.Late(),
 		DisksNamed:   s.cfg.Raft.Journal != nil,

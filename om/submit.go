@@ -166,7 +166,9 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 	}
 	switch op := req.Op.(type) {
 	case *ompb.Request_AllocateBlocks:
-		leases, err := t.blocks.AllocateOrWait(ctx, op.AllocateBlocks, func() uint64 { return s.expectedSpace(t) })
+		arrival := s.node.Applied()
+		expected := func() uint64 { return s.expectedSpace(t, arrival) }
+		leases, err := t.blocks.AllocateOrWait(ctx, op.AllocateBlocks, expected)
 		if err != nil {
 			return nil, s.adviseIfFull(t, err)
 		}

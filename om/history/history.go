@@ -50,8 +50,8 @@ type Clock interface {
 	Good() bool // while it is false, nothing is deleted because of its date
 }
 
-// Service does the background work. Configure, Shortage, Held, Evictable, OwnBytes and PastBytes are safe for
-// concurrent use.
+// Service does the background work. Configure, Shortage, Held, HasExamined, Evictable, OwnBytes and PastBytes are
+// safe for concurrent use.
 type Service struct {
 	cfg     Config
 	log     zerolog.Logger
@@ -66,6 +66,7 @@ type Service struct {
 	shortage atomic.Pointer[shortage]
 	held     atomic.Pointer[[]string] // see Held
 	past     atomic.Pointer[uint64]   // see PastBytes
+	examined atomic.Uint64            // see HasExamined
 
 	sharing   sharing
 	shared    atomic.Pointer[map[uint64]measured] // the result of the last complete measurement, see OwnBytes
@@ -172,6 +173,9 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		more, errs = more || (again && err == nil), append(errs, err)
 	}
 	note(s.shrink(ctx, a))
+	if !more {
+		s.examined.Store(a.applied)
+	}
 	note(s.watch(ctx, a))
 	for _, b := range a.buckets {
 		if b.next != 0 && b.next <= b.due && !a.restored {

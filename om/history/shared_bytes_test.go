@@ -116,3 +116,20 @@ func TestOnlyWhatAnEvictionFreesIsEvictable(t *testing.T) {
 		t.Errorf("after a purge and before the next measurement, %d bytes may be evicted, want 0", got)
 	}
 }
+
+func TestDeletionsAreExaminedOnlyOnceTheyAreEvicted(t *testing.T) {
+	r := newRig(t)
+	r.space.Capacity = 5000
+	r.churn("one", 4)
+	arrival := r.node.Applied()
+	if r.HasExamined(arrival) {
+		t.Fatal("the deletions count as examined before any round")
+	}
+	r.work()
+	if !r.HasExamined(arrival) {
+		t.Error("a writer would wait for ever")
+	}
+	if r.room().Coming == 0 {
+		t.Error("nothing was evicted without a measurement")
+	}
+}

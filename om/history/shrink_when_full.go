@@ -55,6 +55,10 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	return s.keepBudgets(ctx, a, bytes)
 }
 
+// HasExamined reports whether a round has seen the history up to a raft index, and had nothing more to evict. Until
+// then, a full store must not refuse a writer: Evictable does not know the latest deletions.
+func (s *Service) HasExamined(index uint64) bool { return s.examined.Load() >= index }
+
 // worthEvicting returns the buckets with the largest history first, and without the negligible ones. capacity is in the
 // unit of the demand.
 func worthEvicting(buckets []bucket, d *demand, capacity uint64) []bucket {
