@@ -15,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/om/history"
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -159,6 +160,7 @@ func (s *Server) watchSpace() {
 		s.noteGrowth()
 		s.lookAtSpace()
 		s.noteForeignUse() // also in a follower, because a full disk moves the leadership
+		s.withForeignUseFiles((*history.ForeignUse).Save)
 		if err := s.spool.Tidy(); err != nil {
 			s.log.Warn().Err(err).Msg("remove backups that are no longer read")
 		}

@@ -1,6 +1,7 @@
 package om
 
 import (
+	"errors"
 	"path/filepath"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 // newHistory returns the service for undo windows, snapshots and forks. The state must be open.
 func (s *Server) newHistory() *history.Service {
+	s.withForeignUseFiles((*history.ForeignUse).Load)
 	return history.New(s.cfg.History, s.log, s.node, &s.member.Clocks, s.roomForHistory, s.metrics.registry)
 }
 
@@ -105,6 +107,16 @@ func (s *Server) noteForeignUse() {
 	s.foreignUse.data.Note(time.Now(), capacity, free, own)
 	capacity, free, _ = s.space.figures()
 	s.foreignUse.metadata.Note(time.Now(), capacity, free, s.ownBytes)
+}
+
+// withForeignUseFiles calls ForeignUse.Load or ForeignUse.Save for the datanodes and for om's disk.
+func (s *Server) withForeignUseFiles(do func(*history.ForeignUse, string) error) {
+	err := errors.Join(
+		do(&s.foreignUse.data, filepath.Join(s.cfg.Dir, "foreign-use-data")),
+		do(&s.foreignUse.metadata, filepath.Join(s.cfg.Dir, "foreign-use-metadata")))
+	if err != nil {
+		s.log.Warn().Err(err).Msg("the space that other programs use is not remembered across a restart")
+	}
 }
 
 // ownBytes returns the size of om's files. om's directory may be a whole disk, with files of other programs too.

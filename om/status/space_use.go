@@ -120,6 +120,10 @@ func (s Space) adviceForVersions() string {
 
 // makeRoom returns the advice for a lack of space.
 func (f *Facts) makeRoom() (advice string) {
+	if f.SpaceTaken && f.Past > 0 {
+		advice = "Another program has just taken space on the disks: remove its files. " +
+			"History is evicted only if that shortage lasts for 15 minutes. "
+	}
 	for _, r := range f.Space.remedies(f.Check.GetLast().GetDeletionsStopped(), true) {
 		advice += fmt.Sprintf("%s take %s%s ", r.part, humanize.IBytes(r.bytes), r.action)
 	}

@@ -69,6 +69,7 @@ type Facts struct {
 	Balancing    bool     // the balancer is moving data to emptier datanodes
 	LateTasks    []string // background work that has fallen behind, each with its age
 	UndoShortage string   // where space is so short that the undo window shrinks; "": it does not
+	SpaceTaken   bool     // another program has just taken space, so no history is evicted yet
 	UndoHeld     []string // buckets whose history is kept although space is short
 }
 
