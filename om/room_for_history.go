@@ -39,9 +39,19 @@ func (s *Server) freeSpace() (r history.Room) {
 	usable := t.blocks.Usable(nodes, nil)
 	r.Capacity = usable.Capacity
 	r.Free = usable.Free
+	r.Foreign = uint64(foreignShare(nodes) * float64(usable.Capacity))
 	r.Margin = usable.Margin
 	r.Written = t.blocks.Written(usable.Usable)
 	return r
+}
+
+// foreignShare returns the part of the nodes' disks that is neither free nor used by them, between 0 and 1.
+func foreignShare(nodes []fleet.Status) float64 {
+	capacity, own := fleet.Space(nodes)
+	for _, n := range nodes {
+		own += n.Used
+	}
+	return float64(capacity-min(capacity, own)) / float64(max(capacity, 1))
 }
 
 // expectedSpace returns the bytes that a writer on full disks may be about to get. arrival is the raft index at which

@@ -95,7 +95,7 @@ func (s *Service) OwnBytes(bucket, total uint64) uint64 {
 func (s *Service) noteEvictable(a agenda) {
 	var sum uint64
 	if last := s.shared.Load(); last != nil && !a.room.Taken && s.clock.Good() {
-		for _, b := range worthEvicting(a.buckets, &demand{}, a.room.Capacity) {
+		for _, b := range worthEvicting(a.buckets, &demand{}, a.room.ownCapacity()) {
 			m := (*last)[b.id]
 			dropped := m.total - min(m.total, b.Bytes)
 			sum += m.evictable - min(m.evictable, dropped)

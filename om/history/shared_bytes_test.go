@@ -133,3 +133,14 @@ func TestDeletionsAreExaminedOnlyOnceTheyAreEvicted(t *testing.T) {
 		t.Error("nothing was evicted without a measurement")
 	}
 }
+
+func TestSmallStoreOnALargeSharedDiskEvicts(t *testing.T) {
+	r := newRig(t)
+	r.space.Capacity = 1_000_000
+	r.space.Foreign = 999_000
+	r.churn("one", 4)
+	r.work()
+	if r.room().Coming == 0 {
+		t.Error("the full store has spared two fifths of its space as negligible")
+	}
+}

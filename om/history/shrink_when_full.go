@@ -22,6 +22,8 @@ type Room struct {
 	diskspace.History
 	Free   uint64
 	Coming uint64 // has been freed, and is not in Free yet
+	// Foreign is the part of Capacity that the files of other programs and the reserves take.
+	Foreign uint64
 
 	Metadata     uint64 // on om's disk, beyond its reserve
 	MetadataFull bool   // om refuses requests that make its state grow
@@ -32,6 +34,10 @@ type Room struct {
 
 // IsShort reports whether space is so low that freed blocks should be deleted promptly.
 func (r Room) IsShort() bool { return r.Free < r.Short() }
+
+// ownCapacity returns the space that the store can have. A history is negligible only in relation to this figure,
+// because a hundredth of a shared disk can be all of it.
+func (r Room) ownCapacity() uint64 { return r.Capacity - r.Foreign }
 
 // endsSoon reports whether the free space lasts only for seconds.
 func (r Room) endsSoon() bool { return r.Capacity > 0 && r.Free <= r.Written }
@@ -46,7 +52,7 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	room := a.room
 	s.noteEvictable(a)
 	if excess := room.Excess(bytes, room.Free+room.Coming); excess > 0 && room.Capacity > 0 && !room.Taken {
-		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: excess}, room.Capacity)
+		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: excess}, room.ownCapacity())
 	}
 	if fit := room.Metadata / rowBytes; objects > fit && !room.MetadataTaken {
 		return s.makeRoom(ctx, a, &demand{where: "the metadata disk", rows: true, left: objects - fit}, fit)
