@@ -116,8 +116,10 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 		if a.checks(s, c, v, last) {
 			a.checked[info.Id] = true
 		}
-		isChanging := v.Suspect || c.Goal.Converting || c.Arriving+len(c.Rebuilding) > 0 // matters for the forecast
-		if len(v.Actions) > 0 || a.checked[info.Id] || isChanging {
+		isChanging := v.Suspect || c.Goal.Converting || c.Arriving+len(c.Rebuilding) > 0
+		mattersForForecast := isChanging || v.Waits == evaluation.ForDatanodes
+		hasWork := len(v.Actions) > 0 || a.checked[info.Id]
+		if hasWork || mattersForForecast {
 			a.work = append(a.work, planner.Finding{Container: c, Verdict: v})
 		}
 		if withOffers {

@@ -123,7 +123,7 @@ func TestAConversionThatWaitsForOneFullMachineIsReported(t *testing.T) {
 	}
 	c.setScheme(rs22)
 	c.pass(10 * time.Minute)
-	if r := c.report().Encoding; r.WaitingFor["datanodes"] == 0 {
+	if r := c.report().Encoding; r.WaitingFor["datanodes"] == 0 || len(r.Shortfalls) != 2 {
 		t.Errorf("the report does not say that space is missing: %v", r)
 	}
 }

@@ -23,8 +23,9 @@ type Forecast struct {
 	// Tight has the datanodes that may go beyond the level Full for that.
 	Tight map[string]bool
 
-	Waiting    map[uint64]bool // the containers that will wait for space
-	Shortfalls []Shortfall     // what they wait for, ordered by datanode
+	Waiting map[uint64]bool // the containers whose repair or removal will wait for space
+	// Shortfalls is what they wait for, ordered by datanode. If they lack nothing, it is what conversions wait for.
+	Shortfalls []Shortfall
 }
 
 // Shortfall is how many bytes a datanode lacks.
@@ -46,7 +47,8 @@ type trialWrite struct {
 	work      func(Forecast) diskspace.Work
 
 	level      diskspace.Level // see levelFor
-	beyondFull int64           // by how many bytes the write has passed that level
+	beyondFull int64           // by how many bytes the write has passed the level Full
+	beyondStop int64           // the same for the level at which its work stops in the trial
 }
 
 // noteWrite records a write of the trial, before its step is added.
@@ -58,6 +60,7 @@ func (p *plan) noteWrite(s *Step, why need, work func(Forecast) diskspace.Work) 
 	p.writes = append(p.writes, trialWrite{
 		container: s.Container, node: s.Node, bytes: s.Bytes, why: why, work: work,
 		level: p.levelFor(n, s.Bytes), beyondFull: int64(s.Bytes) - p.available(n, diskspace.Full),
+		beyondStop: int64(s.Bytes) - p.available(n, work(p.Forecast).StopsAt()),
 	})
 }
 
@@ -76,7 +79,34 @@ func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 	}
 	f := p.judge()
 	p.addShortfalls(&f)
+	if len(f.Shortfalls) == 0 { // otherwise conversions, which can wait, would hide how little a repair needs
+		f.Shortfalls = p.tryWaitingConversions(findings)
+	}
 	return f
+}
+
+// tryWaitingConversions continues the trial with the conversions that cannot begin, and returns what they lack.
+func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
+	p.writes = nil
+	for _, f := range findings {
+		lacksOnlySpace := f.Verdict.Waits == evaluation.ForDatanodes && p.layout(f.Verdict.Wanted).possible
+		if !lacksOnlySpace {
+			continue
+		}
+		c := &f.Container
+		c.Goal.Fits = true
+		p.convert(c, evaluation.Evaluate(*c).Actions)
+		if p.load.Converts(c.Info.Id) {
+			for _, member := range c.Members() {
+				p.freed[member.Node.ID] += bytesOnDisk(member)
+			}
+		}
+	}
+	missing := map[string]int64{}
+	for _, w := range p.writes {
+		missing[w.node] = max(missing[w.node], w.beyondStop)
+	}
+	return p.shortfalls(missing)
 }
 
 // judge returns what follows from a finished trial.
@@ -141,7 +171,7 @@ func (p *plan) try(f *Finding) {
 		}
 	}
 	if p.load.needOf(c) != improvement {
-		p.convert(c, f.Verdict.Actions)
+		p.convert(c, actionsWhenOld(f))
 	}
 	steps := p.load.additions(c.Info.Id)
 	isConverted := p.load.Converts(c.Info.Id)
@@ -158,6 +188,16 @@ func (p *plan) try(f *Finding) {
 			p.freed[old.Node.ID] += bytesOnDisk(old.Replica)
 		}
 	}
+}
+
+// actionsWhenOld returns the actions that a container has once it is old enough for a conversion.
+func actionsWhenOld(f *Finding) []evaluation.Action {
+	if !f.Container.Goal.Young {
+		return f.Verdict.Actions
+	}
+	old := f.Container
+	old.Goal.Young = false
+	return evaluation.Evaluate(old).Actions
 }
 
 // usable returns how many bytes of objects fit if uploads may use so many bytes of each datanode.
@@ -199,11 +239,17 @@ func (p *plan) addShortfalls(f *Forecast) {
 			missing[w.node] = max(missing[w.node], short+int64(w.bytes))
 		}
 	}
-	for _, n := range p.targets {
+	f.Shortfalls = p.shortfalls(missing)
+}
+
+// shortfalls lists the datanodes that lack bytes, ordered by id.
+func (c *Cluster) shortfalls(missing map[string]int64) (list []Shortfall) {
+	for _, n := range c.targets {
 		if bytes := missing[n.ID]; bytes > 0 {
-			f.Shortfalls = append(f.Shortfalls, Shortfall{n.ID, uint64(bytes)})
+			list = append(list, Shortfall{n.ID, uint64(bytes)})
 		}
 	}
+	return list
 }
 
 // LacksSpare reports whether more shards need another datanode than there are datanodes with any space for them.

@@ -24,6 +24,7 @@ type store struct {
 	disks      []*disk
 	containers []*container
 	balances   bool // the balancer runs
+	isYoung    bool // all containers were closed too recently to be converted
 
 	forecast planner.Forecast // of the last round
 	refused  []*planner.Step  // their datanodes get no such order in the next round
@@ -297,6 +298,7 @@ func (s *store) plan(deletes bool) []*planner.Step {
 			continue
 		}
 		described, dependsOnSpace := describe(cluster, c)
+		described.Goal.Young = s.isYoung
 		f := planner.Finding{Container: *described, Verdict: evaluation.Evaluate(*described)}
 		for _, a := range f.Verdict.Actions {
 			if deletes && (a.Kind == evaluation.Delete || a.Kind == evaluation.Discard) {
@@ -306,7 +308,7 @@ func (s *store) plan(deletes bool) []*planner.Step {
 		if offers {
 			request.Balance.Offers.Add(described, f.Verdict)
 		}
-		if len(f.Verdict.Actions) > 0 {
+		if len(f.Verdict.Actions) > 0 || f.Verdict.Waits == evaluation.ForDatanodes {
 			request.Findings = append(request.Findings, f)
 		} else if f.Verdict.Health == evaluation.Healthy && f.Verdict.Waits == "" && !dependsOnSpace {
 			c.settled = described

@@ -23,6 +23,7 @@ import (
 //	remove DISK          an operator removes the disk
 //	grow DISK SIZE       gives a disk that much more space
 //	balance              starts the balancer
+//	young                the containers are too young for a conversion, until "old"
 //	plan                 prints the steps of the next round
 //	round                does one round, before the end of any grace period
 //	settle               does rounds until nothing is left to do, and prints the health
@@ -57,6 +58,8 @@ func (s *store) run(command, arguments string) string {
 		s.disk(args[0]).capacity += s.number(args[1]) << 20
 	case "balance":
 		s.balances = true
+	case "young", "old":
+		s.isYoung = command == "young"
 	case "round":
 		s.round(false)
 	default:
