@@ -23,6 +23,9 @@ import (
 // changeTimeout bounds a change of the disks, which may have to wake all of them.
 const changeTimeout = 2 * time.Minute
 
+// firstReportTimeout bounds the wait for the datanode of a new disk.
+const firstReportTimeout = 10 * time.Second
+
 func newDiskCommand(s *cli.Session) *cobra.Command {
 	return cli.NewGroup("disk", "Manage the disks of a store on one machine",
 		`Manage the disks of a store that was started with several folders, while it runs.
@@ -150,8 +153,15 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 			if err := c.ChangeDisks(ctx, add, remove, force); err != nil {
 				return err
 			}
+			if add != "" {
+				awaitDatanode(ctx, c, add)
+			}
+			before := status.RoomWhenEmptyBytes
 			if status, err = c.Status(ctx); err != nil {
 				return err
+			}
+			if remove == "" && status.CheckFigures() == nil {
+				fmt.Fprint(s.Out, smallDiskWarning(add, before, status.RoomWhenEmptyBytes))
 			}
 			fmt.Fprint(s.Out, unfinishedWork(status, remove != ""))
 			return printDisks(s.Out, status)
@@ -161,6 +171,39 @@ func newDiskChangeCommand(s *cli.Session, use, short, long string,
 		cmd.Flags().BoolVar(&force, "force", false, "use the folder even if it has other files, or no disk of its own")
 	}
 	return cmd
+}
+
+// awaitDatanode waits until om knows the size of the disk in a folder, so that the usable space includes the disk. A
+// failure is not reported, because the disk has been added all the same.
+func awaitDatanode(ctx context.Context, c cli.Cluster, folder string) {
+	ctx, cancel := context.WithTimeout(ctx, firstReportTimeout)
+	defer cancel()
+	isInFolder := func(d client.DiskInfo) bool { return filepath.Dir(d.Path) == folder && d.Capacity > 0 }
+	hasReported := func(n client.NodeInfo) bool {
+		return n.Health == "HEALTHY" && slices.ContainsFunc(n.Disks, isInFolder)
+	}
+	for {
+		nodes, err := c.ListNodes(ctx)
+		if err != nil || slices.ContainsFunc(nodes, hasReported) {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(50 * time.Millisecond): // om has no notification for this
+		}
+	}
+}
+
+// smallDiskWarning returns a warning if a new disk has lowered the usable space of the empty store, as a small third
+// disk of a mirror does. A difference within the error of that estimate gets none.
+func smallDiskWarning(folder string, before, after uint64) string {
+	if after >= before-before/10 {
+		return ""
+	}
+	return fmt.Sprintf("Warning: this disk lowers the usable space from %s to %s in all, because each object now\n"+
+		"needs space on more disks. Add a larger disk too, or go back with: ozone admin disk remove %s\n\n",
+		humanize.IBytes(before), humanize.IBytes(after), folder)
 }
 
 // unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.

@@ -16,3 +16,11 @@ func TestReplacedDiskIsNotCalledComplete(t *testing.T) {
 		t.Errorf("after an addition: %q", text)
 	}
 }
+
+func TestADiskOfNearlyTheSameSizeGetsNoWarning(t *testing.T) {
+	for _, after := range []uint64{990, 1000, 2000} {
+		if text := smallDiskWarning("/disk3", 1000, after); text != "" {
+			t.Errorf("from 1000 to %d bytes: %q", after, text)
+		}
+	}
+}
