@@ -426,21 +426,25 @@ func AllFailed(disks []*dnpb.Disk) bool {
 
 // takesUploads reports whether the node has not reached the level Full. margin is diskspace.Settings.UploadMargin.
 func (n *node) takesUploads(margin uint64) bool {
-	space := diskspace.Datanode{Capacity: n.last.Capacity, Remaining: n.last.Remaining, UploadMargin: margin}
+	return isBeforeFull(n.last.Capacity, n.last.Remaining, margin)
+}
+
+func isBeforeFull(capacity, remaining, margin uint64) bool {
+	space := diskspace.Datanode{Capacity: capacity, Remaining: remaining, UploadMargin: margin}
 	return space.Available(diskspace.Upload) >= 0
 }
 
-// UsableDisks returns how many disks with room bytes left the usable nodes have. Each node has at least one.
-func (v *View) UsableDisks(room uint64) (disks int) {
+// UsableDisks returns how many disks of the usable nodes have not reached the level Full. Each node has at least one.
+func (v *View) UsableDisks(margin uint64) (disks int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for id, n := range v.nodes {
-		if !v.usable(id, room) {
+		if !v.usable(id, margin) {
 			continue
 		}
 		devices := map[uint64]bool{}
 		for _, d := range n.last.Disks {
-			if !d.Failed && d.Remaining >= room {
+			if !d.Failed && isBeforeFull(d.Capacity, d.Remaining, margin) {
 				devices[d.Device] = true
 			}
 		}
