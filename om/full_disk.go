@@ -15,7 +15,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/om/history"
 	"github.com/mini-ozone/mini-ozone/om/membership"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -115,14 +114,15 @@ func (d *space) figures() (capacity, free uint64, low bool) {
 }
 
 // spare returns the free space beyond the reserve, which is unlimited until it is known, and whether the disk is
-// low on space.
-func (d *space) spare() (bytes uint64, low bool) {
+// low on space. The bytes in taken count as free.
+func (d *space) spare(taken uint64) (bytes uint64, low bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.capacity == 0 {
 		return math.MaxUint64, false
 	}
-	return d.free - min(d.free, d.reserve()), d.low
+	free := d.free + taken
+	return free - min(free, d.reserve()), d.low
 }
 
 // diskSpace returns the size and the free space of the disk with om's directory, in bytes. Without inodes, no
@@ -159,8 +159,7 @@ func (s *Server) watchSpace() {
 	for range ticks.Every(s.ctx, spaceTick) {
 		s.noteGrowth()
 		s.lookAtSpace()
-		s.noteForeignUse() // also in a follower, because a full disk moves the leadership
-		s.withForeignUseFiles((*history.ForeignUse).Save)
+		s.watchForeignUse() // also in a follower, because a full disk moves the leadership
 		if err := s.spool.Tidy(); err != nil {
 			s.log.Warn().Err(err).Msg("remove backups that are no longer read")
 		}
@@ -264,7 +263,7 @@ func (s *Server) roomForFork(fork *ompb.ForkBucket) error {
 		return nil
 	}
 	rows, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.RowsOfForks(tx, fork.Source) })
-	if spare, _ := s.space.spare(); err == nil && rows > spare/forkRowBytes {
+	if spare, _ := s.space.spare(0); err == nil && rows > spare/forkRowBytes {
 		return ozerr.New(ozerr.DiskFull, "the metadata disk has no room for the keys of another fork of this bucket")
 	}
 	return err

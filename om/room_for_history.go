@@ -1,11 +1,6 @@
 package om
 
 import (
-	"errors"
-	"path/filepath"
-	"time"
-
-	"github.com/mini-ozone/mini-ozone/internal/system/dirsize"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/history"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -13,13 +8,15 @@ import (
 
 // newHistory returns the service for undo windows, snapshots and forks. The state must be open.
 func (s *Server) newHistory() *history.Service {
-	s.withForeignUseFiles((*history.ForeignUse).Load)
-	return history.New(s.cfg.History, s.log, s.node, &s.member.Clocks, s.roomForHistory, s.metrics.registry)
+	if err := s.foreignUse.Load(s.foreignUseFile()); err != nil {
+		s.log.Warn().Err(err).Msg("all files of other programs count as new, so eviction may wait for 15 minutes")
+	}
+	return history.New(s.cfg.History, s.log, s.node, &s.member.Clocks, s.freeSpace, s.metrics.registry)
 }
 
 // freeSpace returns the room on om's disk, and on the datanodes that can get new blocks.
 func (s *Server) freeSpace() (r history.Room) {
-	r.Metadata, r.MetadataFull = s.space.spare()
+	r.Metadata, r.MetadataFull = s.space.spare(s.takenOfMetadataDisk())
 	t := s.currentTerm()
 	if t == nil {
 		return r
@@ -39,9 +36,11 @@ func (s *Server) freeSpace() (r history.Room) {
 	usable := t.blocks.Usable(nodes, nil)
 	r.Capacity = usable.Capacity
 	r.Free = usable.Free
-	r.Foreign = uint64(foreignShare(nodes) * float64(usable.Capacity))
 	r.Margin = usable.Margin
-	r.Written = t.blocks.Written(usable.Usable)
+	undisturbed := s.withoutForeignUse(nodes)
+	r.Foreign = uint64(foreignShare(nodes) * float64(usable.Capacity))
+	r.Taken = max(t.blocks.Usable(undisturbed, nil).Free, r.Free) - r.Free
+	r.Written = max(t.blocks.Written(usable.Usable), r.Taken) - r.Taken // the disks do not say who has written
 	return r
 }
 
@@ -55,7 +54,7 @@ func foreignShare(nodes []fleet.Status) float64 {
 }
 
 // expectedSpace returns the bytes that a writer on full disks may be about to get. arrival is the raft index at which
-// the writer began to wait. With 0, only what has been measured counts.
+// the writer began to wait. With 0, only what has been freed counts.
 func (s *Server) expectedSpace(t *leaderState, arrival uint64) uint64 {
 	if t.lastCheck.Load().GetDeletionsStopped() {
 		return 0
@@ -64,12 +63,10 @@ func (s *Server) expectedSpace(t *leaderState, arrival uint64) uint64 {
 	switch r := s.freeSpace(); {
 	case !r.IsShort(): // freed blocks stay for minutes
 		return 0
-	case r.Free > 0: // the history has no reason to yield to this writer
-		return r.Coming
-	case !isExamined: // everything may just have been deleted
+	case r.Free == 0 && !isExamined: // everything may just have been deleted
 		return r.Capacity
 	default:
-		return r.Coming + s.history.Evictable()
+		return r.Coming
 	}
 }
 
@@ -91,48 +88,4 @@ func (s *Server) withReclaimable(t *leaderState, nodes []fleet.Status) []fleet.S
 		nodes[i].Remaining += uint64(ofBlocks * live * float64(n.Used))
 	}
 	return nodes
-}
-
-// roomForHistory is freeSpace with the causes of a shortage. They are judged last, so that they cover the figures.
-func (s *Server) roomForHistory() history.Room {
-	r := s.freeSpace()
-	s.noteForeignUse()
-	r.Taken, r.MetadataTaken = s.foreignUse.data.Recent(), s.foreignUse.metadata.Recent()
-	return r
-}
-
-// noteForeignUse records the free space. om may share a disk with datanodes, so its files count there too.
-func (s *Server) noteForeignUse() {
-	nodes := s.view.Nodes()
-	own := func() uint64 {
-		bytes := s.ownBytes()
-		for _, n := range nodes {
-			for _, disk := range n.Disks {
-				bytes += disk.Used
-			}
-		}
-		return bytes
-	}
-	capacity, free := fleet.Space(nodes)
-	s.foreignUse.data.Note(time.Now(), capacity, free, own)
-	capacity, free, _ = s.space.figures()
-	s.foreignUse.metadata.Note(time.Now(), capacity, free, s.ownBytes)
-}
-
-// withForeignUseFiles calls ForeignUse.Load or ForeignUse.Save for the datanodes and for om's disk.
-func (s *Server) withForeignUseFiles(do func(*history.ForeignUse, string) error) {
-	err := errors.Join(
-		do(&s.foreignUse.data, filepath.Join(s.cfg.Dir, "foreign-use-data")),
-		do(&s.foreignUse.metadata, filepath.Join(s.cfg.Dir, "foreign-use-metadata")))
-	if err != nil {
-		s.log.Warn().Err(err).Msg("the space that other programs use is not remembered across a restart")
-	}
-}
-
-// ownBytes returns the size of om's files. om's directory may be a whole disk, with files of other programs too.
-func (s *Server) ownBytes() (bytes uint64) {
-	for _, folder := range []string{"log", "table", "snapshot", "backup"} {
-		bytes += dirsize.Of(filepath.Join(s.cfg.Dir, folder))
-	}
-	return bytes
 }

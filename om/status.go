@@ -68,7 +68,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Jobs:         s.jobStatus(),
 		UndoShortage: s.history.Shortage(),
 		UndoHeld:     s.history.Held(),
-		SpaceTaken:   s.foreignUse.data.Recent(),
+		SpaceTaken:   s.freeSpace().WaitsForOthers(),
 		MassChanges:  s.history.MassChanges(),
 		Freeing:      t.blocks.IsFreeing(s.expectedSpace(t, 0)),
 		Balancing:    report.GetBalancer().GetRunning(),

@@ -5,11 +5,16 @@ package diskspace
 // History says how the history of a store yields to uploads. Its figures are those of Usable.
 type History struct {
 	Capacity uint64
+	Foreign  uint64 // the part of Capacity that the files of other programs and the reserves take
 	Margin   uint64 // what disks at the level Reserve must get back before they take uploads again
 	// Written is what the store has taken in the last seconds. Evicted bytes need seconds to become free, so this much
 	// more must be free or on its way, or the writers would have to wait.
 	Written uint64
 }
+
+// Own returns the space that the store can have. The small shares are of this figure, because a hundredth of a shared
+// disk can be all of it.
+func (h History) Own() uint64 { return h.Capacity - h.Foreign }
 
 // Budget returns how much history without special protection a store keeps, however much space is free.
 func (h History) Budget() uint64 { return h.Capacity / 4 }
@@ -31,7 +36,7 @@ func (h History) Excess(history, free uint64) uint64 {
 // KeptFreeOfOriginals returns the free space below which the last resort is evicted: objects that are younger than a
 // day, and that ransomware may be overwriting. That is only as much as lets uploads continue.
 func (h History) KeptFreeOfOriginals() uint64 {
-	wanted := h.Capacity / 25
+	wanted := h.Own() / 25
 	if wanted < h.Margin { // the disks are so small that this share alone may let no upload through
 		wanted += h.Margin
 	}
@@ -45,20 +50,3 @@ func (h History) TurnoverOfCache() uint64 { return h.Capacity }
 // Negligible returns how much history is never evicted from the buckets that have the least, because it would free
 // almost nothing. A bucket may also keep this much beyond a smaller quota. capacity is in bytes or in rows.
 func Negligible(capacity uint64) uint64 { return capacity / 100 }
-
-// ForeignUse has the thresholds with which om tells the growth of the store from that of other programs on its disks.
-type ForeignUse struct{ Capacity uint64 }
-
-// Noise returns the largest change of the free space that is ignored.
-func (f ForeignUse) Noise() uint64 { return f.Capacity / 200 }
-
-// AddedDisk returns the growth of the capacity beyond which a further disk must have reported.
-func (f ForeignUse) AddedDisk() uint64 { return f.Capacity / 100 }
-
-// Certain returns the unexplained loss of free space beyond which a lag between two figures cannot be the cause.
-func (f ForeignUse) Certain() uint64 { return f.Capacity / 20 }
-
-// Filled reports whether disks are nearly full, and lack more space than the store's own bytes and reserves explain.
-func (f ForeignUse) Filled(own, free uint64) bool {
-	return free <= f.Capacity/10 && own+free < f.Capacity/100*85
-}

@@ -5,7 +5,6 @@ import "testing"
 func TestSharesOfTheHistoryAreInOrder(t *testing.T) {
 	for _, d := range fullDisks() {
 		h := History{Capacity: d.Capacity, Margin: d.FreeAt(Full) - d.FreeAt(Reserve)}
-		foreign := ForeignUse{d.Capacity}
 		for _, c := range []struct {
 			why             string
 			larger, smaller uint64
@@ -14,8 +13,6 @@ func TestSharesOfTheHistoryAreInOrder(t *testing.T) {
 			{"freed blocks go before any history", h.Short(), max(h.KeptFree(), h.KeptFreeOfOriginals())},
 			{"the last resort lets uploads through", h.KeptFreeOfOriginals() + 1, h.Margin},
 			{"the spared histories do not block uploads", h.KeptFreeOfOriginals(), Negligible(d.Capacity)},
-			{"another program is noticed before it has taken what is kept free", h.KeptFree(), foreign.Certain()},
-			{"noise is no other program", foreign.Certain(), foreign.Noise()},
 		} {
 			if c.larger <= c.smaller {
 				t.Errorf("on a disk of %d bytes, want that %s: got %d and %d", d.Capacity, c.why, c.larger, c.smaller)

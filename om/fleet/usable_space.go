@@ -96,7 +96,7 @@ func (e *Estimator) Usable(p Policy, cluster []Candidate, nodes []Status, margin
 		if n.Capacity == 0 || AllFailed(n.Disks) {
 			continue
 		}
-		sharers := sharersOf(n, nodes)
+		sharers := uint64(1 + len(Neighbours(n, nodes)))
 		part := func(bytes int64) Candidate {
 			remaining := uint64(max(bytes, 0)) / sharers
 			return Candidate{ID: n.ID, Domain: DomainOf(n.Node), Remaining: remaining, Capacity: n.Capacity / sharers}
@@ -141,15 +141,14 @@ func hasNearlySameSpace(a, b Candidate) bool {
 	return isSameNode && difference <= a.Remaining/512
 }
 
-// sharersOf returns how many of the nodes have a file system in common with n, including n itself.
-func sharersOf(n Status, nodes []Status) uint64 {
-	sharers := uint64(1)
+// Neighbours returns the other nodes that have a file system in common with n.
+func Neighbours(n Status, nodes []Status) (others []Status) {
 	for _, other := range nodes {
 		if other.ID != n.ID && shareFileSystem(n, other) {
-			sharers++
+			others = append(others, other)
 		}
 	}
-	return sharers
+	return others
 }
 
 func shareFileSystem(a, b Status) bool {

@@ -1,12 +1,14 @@
-// Another program can fill a disk for a moment, with a temporary file for example. Evicting history would only feed
-// that program, and could not be reversed. So writes fail instead, unless the shortage lasts.
+// Another program can fill a disk for a minute, with a temporary file for example. Evicting history would only feed
+// that program, and could not be reversed. So eviction counts the space that others have taken lately as free, and
+// drops only what it would have dropped without them.
 
 package history
 
 import (
+	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -16,127 +18,119 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
-// foreignPatience is how long a shortage that the store has not caused evicts nothing.
+// foreignPatience is how long the space that another program has taken counts as free.
 const foreignPatience = 15 * time.Minute
 
-// ForeignUse finds out whether the free space of some disks has recently gone to something other than the store. The
-// zero value is ready, and all methods are safe for concurrent use.
+// DiskUse is the state of a disk, in bytes.
+type DiskUse struct {
+	Free uint64
+	Own  uint64 // the files of the store
+	// Presumed is how much the store may have had before, if nothing is known about the disk. See share.
+	Presumed uint64
+}
+
+// share returns how much of the disk the store can have. Its own writes and deletions do not change that figure.
+func (u DiskUse) share() uint64 { return u.Free + u.Own }
+
+// ForeignUse finds out how much of each disk other programs have taken lately. The zero value is ready, and all methods
+// are safe for concurrent use, except that Save must not run concurrently with itself.
 type ForeignUse struct {
-	mu     sync.Mutex
-	disks  diskspace.ForeignUse
-	levels []level // within foreignPatience, the present one last
-	// beforeStart is how many bytes other files took for good when the store last ran; nil: unknown.
-	beforeStart *uint64
-	saved       *uint64 // what the file says
+	mu    sync.Mutex
+	disks map[string]*watchedDisk
+	saved map[string]uint64 // as in the file: the share of each disk, with what was taken lately
 }
 
-// level is a state of the disks, in bytes.
-type level struct {
-	free, own uint64
-	until     time.Time // when the state was last seen
+// watchedDisk follows the share of one disk.
+type watchedDisk struct {
+	last DiskUse
+	// written is how much the store has grown in all. Each written byte excuses the loss of another byte, because
+	// metadata and the file system's own records grow with the data, and would look like another program.
+	written uint64
+	peaks   []peak // within foreignPatience, the highest first
 }
 
-// Note records the bytes that are free now. own returns the bytes of the store. It may use the disk, so it is called
-// only after a considerable change.
-func (f *ForeignUse) Note(now time.Time, capacity, free uint64, own func() uint64) {
-	if f.extend(now, capacity, free) {
-		return
-	}
-	next := level{free, own(), now}
+// peak is a value of share + written that no later one has reached.
+type peak struct {
+	bytes uint64
+	at    time.Time
+}
+
+// Note records the state of a disk, and returns how many bytes others have taken there within foreignPatience.
+func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (taken uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.levels) == 0 && f.wasFilledWhileStopped(next) {
-		f.levels = append(f.levels, level{capacity - next.own - *f.beforeStart, next.own, now})
+	if f.disks == nil {
+		f.disks = map[string]*watchedDisk{}
 	}
-	f.levels = append(f.levels, next)
+	if f.disks[disk] == nil { // it may have been filled just before this om started
+		before, isKnown := f.saved[disk]
+		if !isKnown {
+			before = use.Presumed
+		}
+		f.disks[disk] = &watchedDisk{last: use, peaks: []peak{{before, now}}}
+	}
+	f.disks[disk].note(now, use)
+	return f.disks[disk].taken()
 }
 
-// foreign returns the bytes that are neither free nor the store's. They include the reserves.
-func (f *ForeignUse) foreign(l level) uint64 {
-	return f.disks.Capacity - min(f.disks.Capacity, l.free+l.own)
+func (d *watchedDisk) note(now time.Time, use DiskUse) {
+	if use.Own > d.last.Own && use.Free < d.last.Free { // files that a datanode merely reports late take no space
+		d.written += min(use.Own-d.last.Own, d.last.Free-use.Free)
+	}
+	d.last = use
+	present := peak{use.share() + d.written, now}
+	d.peaks = slices.DeleteFunc(d.peaks, func(p peak) bool {
+		return p.bytes <= present.bytes || now.Sub(p.at) > foreignPatience
+	})
+	if len(d.peaks) == 0 || now.Sub(d.peaks[len(d.peaks)-1].at) >= time.Minute { // more peaks would only take memory
+		d.peaks = append(d.peaks, present)
+	}
 }
 
-// wasFilledWhileStopped reports whether the disks are full of files that were not there when the store last ran.
-func (f *ForeignUse) wasFilledWhileStopped(first level) bool {
-	hasNewFiles := f.beforeStart != nil && f.foreign(first) > *f.beforeStart+f.disks.Noise()
-	return hasNewFiles && f.disks.Filled(first.own, first.free)
-}
+func (d *watchedDisk) taken() uint64 { return d.peaks[0].bytes - d.last.share() - d.written }
 
-// Load reads the file that Save has written. Without that file, as in a new store, no other file counts as new. If the
-// file is damaged, all of them do.
+// Load reads the file that Save has written, if it exists.
 func (f *ForeignUse) Load(path string) error {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	} else if err != nil {
+		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.beforeStart = new(uint64)
-	if err == nil {
-		_, err = fmt.Sscan(string(text), f.beforeStart)
-	}
-	return err
+	return json.Unmarshal(text, &f.saved)
 }
 
-// Save records how many bytes other files take for good, so that the next start does not wait for them to go away. It
-// writes only after a considerable change, and must not run concurrently with itself.
+// Save records the shares for the next start, which then waits only for new files of others. It writes only after a
+// considerable change, and does not try again after a failure.
 func (f *ForeignUse) Save(path string) error {
-	lasting, hasChanged := f.lasting()
-	if !hasChanged {
+	shares := f.changedShares()
+	if shares == nil {
 		return nil
 	}
-	f.saved = &lasting // also after a failure: the figure is not worth retries on a full disk
-	return atomicfile.ReplaceFile(path, fmt.Appendln(nil, lasting), atomicfile.Sync)
+	text, err := json.Marshal(shares)
+	if err != nil {
+		return err
+	}
+	return atomicfile.ReplaceFile(path, text, atomicfile.Sync)
 }
 
-// lasting returns the fewest foreign bytes within foreignPatience, and whether the file says something else.
-func (f *ForeignUse) lasting() (bytes uint64, hasChanged bool) {
+// changedShares returns the new content of the file, or nil if the old content is close enough.
+func (f *ForeignUse) changedShares() map[string]uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.disks.Capacity == 0 || len(f.levels) == 0 { // no disk has reported yet
-		return 0, false
-	}
-	bytes = f.disks.Capacity
-	for _, l := range f.levels {
-		bytes = min(bytes, f.foreign(l))
-	}
-	return bytes, f.saved == nil || max(bytes, *f.saved)-min(bytes, *f.saved) > f.disks.Noise()/2
-}
-
-// extend forgets old levels, and reports whether the last level still holds approximately.
-func (f *ForeignUse) extend(now time.Time, capacity, free uint64) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if capacity > f.disks.Capacity+f.disks.AddedDisk() { // further disks have reported, and their data are no growth
-		f.levels = nil
-	}
-	f.disks.Capacity = capacity
-	f.levels = slices.DeleteFunc(f.levels, func(l level) bool { return now.Sub(l.until) > foreignPatience })
-	if len(f.levels) == 0 {
-		return false
-	}
-	last := &f.levels[len(f.levels)-1]
-	last.until = now
-	return max(free, last.free)-min(free, last.free) <= f.disks.Noise()
-}
-
-// Recent reports whether the store's own growth explains less than half of a recent loss of free space. The figures
-// lag behind each other, so a small loss counts only if that holds for the whole period.
-func (f *ForeignUse) Recent() (unexplained bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.levels) == 0 {
-		return false
-	}
-	now := f.levels[len(f.levels)-1]
-	mostFree, leastOwn := now.free, now.own
-	for _, l := range slices.Backward(f.levels) {
-		mostFree, leastOwn = max(mostFree, l.free), min(leastOwn, l.own)
-		lost := mostFree - now.free
-		unexplained = lost > 2*(now.own-leastOwn)
-		if unexplained && lost > f.disks.Certain() {
-			return true
+	shares := map[string]uint64{}
+	maps.Copy(shares, f.saved) // some disks may not have reported yet
+	for name, d := range f.disks {
+		share := d.last.share() + d.taken()
+		if max(share, shares[name])-min(share, shares[name]) > diskspace.Negligible(share) {
+			shares[name] = share
 		}
 	}
-	return unexplained
+	if maps.Equal(shares, f.saved) {
+		return nil
+	}
+	f.saved = shares
+	return shares
 }

@@ -9,31 +9,33 @@ import (
 func TestOnlyAShortageFromOutsideIsWaitedFor(t *testing.T) {
 	for name, c := range map[string]struct {
 		freeAndOwn [][2]uint64
-		foreign    bool
+		taken      uint64
 	}{
-		"uploads":                       {[][2]uint64{{900, 0}, {20, 870}, {0, 870}}, false},
-		"another program":               {[][2]uint64{{800, 100}, {30, 100}}, true},
-		"another program after uploads": {[][2]uint64{{900, 0}, {200, 700}, {0, 700}}, true},
-		"another program takes a rest":  {[][2]uint64{{30, 870}, {0, 870}}, true},
-		"a start on a full disk":        {[][2]uint64{{0, 100}}, true},
-		"a start on a nearly full disk": {[][2]uint64{{30, 780}}, true},
-		"a start of a full store":       {[][2]uint64{{0, 900}}, false},
+		"uploads":                       {[][2]uint64{{900, 0}, {0, 900}}, 0},
+		"uploads with their metadata":   {[][2]uint64{{900, 0}, {450, 430}, {0, 860}}, 0},
+		"uploads are reported late":     {[][2]uint64{{900, 0}, {0, 300}, {0, 900}}, 0},
+		"another program":               {[][2]uint64{{800, 100}, {30, 100}}, 770},
+		"another program after uploads": {[][2]uint64{{900, 0}, {200, 700}, {0, 700}}, 200},
+		"it takes a rest after uploads": {[][2]uint64{{900, 0}, {30, 870}, {0, 870}}, 30},
+		"it takes what the store frees": {[][2]uint64{{30, 870}, {0, 870}, {0, 800}}, 100},
+		"it has gone again":             {[][2]uint64{{800, 100}, {30, 100}, {800, 100}}, 0},
 	} {
-		use := ForeignUse{beforeStart: new(uint64)}
+		var use ForeignUse
+		var taken uint64
 		now := time.Now()
-		note := func(l [2]uint64) { use.Note(now, 1000, l[0], func() uint64 { return l[1] }) }
+		note := func(l [2]uint64) { taken = use.Note(now, "disk", DiskUse{Free: l[0], Own: l[1]}) }
 		for _, l := range c.freeAndOwn {
 			note(l)
 		}
-		if use.Recent() != c.foreign {
-			t.Errorf("%s: foreign is %v", name, !c.foreign)
-		}
-		for range 16 {
+		for minute := range 16 {
+			if taken != c.taken {
+				t.Errorf("%s: after %d minutes, %d bytes are taken, want %d", name, minute, taken, c.taken)
+			}
 			now = now.Add(time.Minute)
 			note(c.freeAndOwn[len(c.freeAndOwn)-1])
 		}
-		if use.Recent() {
-			t.Errorf("%s: a lasting shortage evicts nothing", name)
+		if taken != 0 {
+			t.Errorf("%s: in a lasting shortage, %d bytes are taken, want 0", name, taken)
 		}
 	}
 }
@@ -41,26 +43,39 @@ func TestOnlyAShortageFromOutsideIsWaitedFor(t *testing.T) {
 func TestAStartWaitsOnlyForNewFilesOfOthers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "foreign-use")
 	for _, start := range []struct {
-		name      string
-		free, own uint64
-		waits     bool
+		name, disk string
+		use        DiskUse
+		taken      uint64
 	}{
-		{"a new store on a nearly full disk", 90, 0, false},
-		{"the store has grown", 40, 50, false},
-		{"another program has taken the rest", 0, 50, true},
-		{"a restart during that shortage", 0, 50, true},
-		{"the store itself has taken the rest", 0, 90, false},
+		{"a new store on a nearly full disk", "a", DiskUse{90, 0, 0}, 0},
+		{"the store has grown", "a", DiskUse{40, 50, 1000}, 0},
+		{"another program has taken the rest", "a", DiskUse{0, 50, 1000}, 40},
+		{"a disk of which nothing is known", "b", DiskUse{0, 50, 1000}, 950},
+		{"a restart during the shortage", "a", DiskUse{0, 50, 1000}, 40},
+		{"the store itself has taken the rest", "a", DiskUse{0, 90, 1000}, 0},
 	} {
 		var use ForeignUse
 		if err := use.Load(path); err != nil {
 			t.Fatal(err)
 		}
-		use.Note(time.Now(), 1000, start.free, func() uint64 { return start.own })
-		if got := use.Recent(); got != start.waits {
-			t.Errorf("%s: waits is %v, want %v", start.name, got, start.waits)
+		if got := use.Note(time.Now(), start.disk, start.use); got != start.taken {
+			t.Errorf("%s: %d bytes are taken, want %d", start.name, got, start.taken)
 		}
 		if err := use.Save(path); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestSpaceThatOthersHaveTakenCountsAsFree(t *testing.T) {
+	r := newRig(t)
+	r.space.Capacity = 10_000
+	r.space.Taken = 5000
+	r.churn("one", 8)
+	r.wantPast("while another program has half of the disk", 8, 0)
+	r.space.Taken = 10
+	r.work()
+	if r.room().Coming == 0 {
+		t.Error("a tiny file of another program keeps a full store from evicting")
 	}
 }

@@ -212,9 +212,9 @@ func TestEvictionIsAheadOfTheWriters(t *testing.T) {
 	r.space.Written = 1000
 	r.wantPast("while the free space is enough", 20, 0)
 	r.space.Written = 1500
-	r.space.Taken = true
+	r.space.Taken = r.space.Capacity / 2
 	r.wantPast("if another program writes", 20, 0)
-	r.space.Taken = false
+	r.space.Taken = 0
 	r.wantPast("with faster writers", 15, 0)
 	r.wantPast("while the evicted bytes are on their way", 15, 0)
 	r.space.Written = 5000

@@ -94,8 +94,9 @@ func (s *Service) OwnBytes(bucket, total uint64) uint64 {
 // noteEvictable computes the result of Evictable.
 func (s *Service) noteEvictable(a agenda) {
 	var sum uint64
-	if last := s.shared.Load(); last != nil && !a.room.Taken && s.clock.Good() {
-		for _, b := range worthEvicting(a.buckets, &demand{}, a.room.ownCapacity()) {
+	mayEvict := !a.room.WaitsForOthers() && s.clock.Good()
+	if last := s.shared.Load(); last != nil && mayEvict {
+		for _, b := range worthEvicting(a.buckets, &demand{}, a.room.Own()) {
 			m := (*last)[b.id]
 			dropped := m.total - min(m.total, b.Bytes)
 			sum += m.evictable - min(m.evictable, dropped)

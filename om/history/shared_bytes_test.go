@@ -106,10 +106,10 @@ func TestOnlyWhatAnEvictionFreesIsEvictable(t *testing.T) {
 	r.churn("one", 2)
 	r.wantEvictable("with two young objects", 200)
 
-	r.space.Taken = true
+	r.space.Taken = 2000
 	r.wantEvictable("while another program has the space", 0)
 
-	r.space.Taken = false
+	r.space.Taken = 0
 	r.change(ompb.New(&ompb.PurgeHistory{Ref: ref("one")}))
 	r.work()
 	if got := r.Evictable(); got != 0 {

@@ -22,22 +22,20 @@ type Room struct {
 	diskspace.History
 	Free   uint64
 	Coming uint64 // has been freed, and is not in Free yet
-	// Foreign is the part of Capacity that the files of other programs and the reserves take.
-	Foreign uint64
+	Taken  uint64 // would be free if other programs had not taken it lately, see ForeignUse
 
-	Metadata     uint64 // on om's disk, beyond its reserve
+	Metadata     uint64 // on om's disk, beyond its reserve, with what other programs have taken lately
 	MetadataFull bool   // om refuses requests that make its state grow
-
-	// Whether the space of the datanodes, or of om's disk, has just gone to something else. See ForeignUse.
-	Taken, MetadataTaken bool
 }
 
 // IsShort reports whether space is so low that freed blocks should be deleted promptly.
 func (r Room) IsShort() bool { return r.Free < r.Short() }
 
-// ownCapacity returns the space that the store can have. A history is negligible only in relation to this figure,
-// because a hundredth of a shared disk can be all of it.
-func (r Room) ownCapacity() uint64 { return r.Capacity - r.Foreign }
+// expected returns the space that eviction counts as free.
+func (r Room) expected() uint64 { return r.Free + r.Coming + r.Taken }
+
+// WaitsForOthers reports whether other programs have taken so much that eviction may not keep uploads going.
+func (r Room) WaitsForOthers() bool { return r.Taken > 0 && r.Taken >= r.KeptFreeOfOriginals() }
 
 // endsSoon reports whether the free space lasts only for seconds.
 func (r Room) endsSoon() bool { return r.Capacity > 0 && r.Free <= r.Written }
@@ -51,10 +49,10 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 	}
 	room := a.room
 	s.noteEvictable(a)
-	if excess := room.Excess(bytes, room.Free+room.Coming); excess > 0 && room.Capacity > 0 && !room.Taken {
-		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: excess}, room.ownCapacity())
+	if excess := room.Excess(bytes, room.expected()); excess > 0 && room.Capacity > 0 {
+		return s.makeRoom(ctx, a, &demand{where: "the datanodes", left: excess}, room.Own())
 	}
-	if fit := room.Metadata / rowBytes; objects > fit && !room.MetadataTaken {
+	if fit := room.Metadata / rowBytes; objects > fit {
 		return s.makeRoom(ctx, a, &demand{where: "the metadata disk", rows: true, left: objects - fit}, fit)
 	}
 	s.held.Store(nil)
@@ -62,7 +60,7 @@ func (s *Service) shrink(ctx context.Context, a agenda) (more bool, err error) {
 }
 
 // HasExamined reports whether a round has seen the history up to a raft index, and had nothing more to evict. Until
-// then, a full store must not refuse a writer: Evictable does not know the latest deletions.
+// then, a full store must not refuse a writer.
 func (s *Service) HasExamined(index uint64) bool { return s.examined.Load() >= index }
 
 // worthEvicting returns the buckets with the largest history first, and without the negligible ones. capacity is in the
@@ -100,10 +98,10 @@ func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, capacity ui
 	if more || err != nil {
 		return more, err
 	}
-	if !d.rows && a.room.Free+a.room.Coming+d.freed == 0 { // whatever the last measurement says, writers wait in vain
+	if !d.rows && a.room.Free+a.room.Coming+d.freed == 0 { // whatever the last measurement says
 		s.evictable.Store(0)
 	}
-	if !d.rows && a.room.Free+a.room.Coming >= a.room.KeptFree() { // the demand was only a precaution
+	if !d.rows && a.room.expected() >= a.room.KeptFree() { // the demand was only a precaution
 		buckets = nil
 	}
 	s.noteHeld(buckets)
@@ -116,7 +114,7 @@ func (s *Service) makeRoom(ctx context.Context, a agenda, d *demand, capacity ui
 // gives up its originals to spare the writers a wait.
 func (s *Service) dropYoung(ctx context.Context, a agenda, buckets []bucket, d *demand) (stop bool, err error) {
 	wanted := a.room.KeptFreeOfOriginals()
-	switch lacking := wanted - min(wanted, a.room.Free+a.room.Coming+d.freed); {
+	switch lacking := wanted - min(wanted, a.room.expected()+d.freed); {
 	case d.rows:
 	case lacking == 0 && a.room.Free == 0:
 		buckets = slices.DeleteFunc(slices.Clone(buckets), func(b bucket) bool {
