@@ -73,6 +73,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Freeing:      t.blocks.IsFreeing(s.expectedSpace(t, 0)),
 		Balancing:    report.GetBalancer().GetRunning(),
 		LateTasks:    s.tasks.Late(),
+		OfMachines:   s.cfg.Blocks.AcrossMachines,
 		DisksNamed:   s.cfg.Raft.Journal != nil,
 	}
 	_, _, f.OMFull = s.space.figures()
@@ -192,6 +193,7 @@ func (s *Server) describeOMs(oms []membership.Standing, f *status.Facts) {
 	for _, m := range oms {
 		om := status.OM{ID: m.ID, Member: m.Joined, Configured: m.Configured, Reachable: m.Answers, Disk: m.Disk,
 			Replaced: m.Replaced, Differs: m.Differs}
+		om.Host, _, _ = net.SplitHostPort(m.RaftAddress) // "" if the om has not joined
 		om.Foreign = s.member.ForeignCluster(m.ID)
 		if m.Answers { // otherwise the last report of its clock is old
 			om.Clock = s.member.ClockTrouble(m.ID)

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/version"
 	"github.com/mini-ozone/mini-ozone/internal/webui"
@@ -137,12 +138,8 @@ func (p *page) Usable() uint64 { return p.Used + p.Free }
 func (s *Server) statusForPage(ctx context.Context) *ompb.ClusterStatus {
 	status, err := s.clusterStatus(ctx)
 	if err != nil {
-		return &ompb.ClusterStatus{Safety: safety.Unknown(), Problems: []*ompb.Problem{{
-			Kind:     "status-unknown",
-			Severity: ompb.Problem_ERROR, Title: "The cluster has no leader",
-			Meaning: "Nothing can be read or written: " + cmp.Or(s.member.Outage(), err).Error() + ".",
-			Action:  "Start the other metadata servers. More than half of them must run.",
-		}}}
+		unknown := problems.StatusUnknown.Of(cmp.Or(s.member.Outage(), err).Error())
+		return &ompb.ClusterStatus{Safety: safety.Unknown(), Problems: []*ompb.Problem{unknown}}
 	}
 	return status
 }

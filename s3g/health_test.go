@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
@@ -89,6 +90,6 @@ func TestPresignedIsNoHealthCheck(t *testing.T) {
 	}
 }
 
-func (*switchedStore) ReportProblems(context.Context, string, []client.Problem) error { return nil }
+func (*switchedStore) ReportProblems(context.Context, string, []problems.Found) error { return nil }
 
 func (*switchedStore) Load() client.Load { return client.Load{} }

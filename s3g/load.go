@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 )
 
 const (
@@ -92,21 +92,15 @@ func (r *refusals) update(now time.Time, total int) int {
 }
 
 // loadProblems reports refused requests, and a memory budget that is too small.
-func (s *Server) loadProblems(now time.Time) (all []client.Problem) {
+func (s *Server) loadProblems(now time.Time) (all []problems.Found) {
 	if n := s.refusals.update(now, int(s.gateway.metrics.refused.Load())); n > 0 {
-		all = append(all, client.Problem{
-			Kind:    "requests-refused",
-			Title:   "Requests were refused",
-			Meaning: "They had waited too long, or there were too many connections. Most clients try again.",
-			Action: "Let clients send fewer requests at once, or add memory. " +
-				"This warning ends 15 minutes after the last refusal.",
+		all = append(all, problems.Found{
+			Kind:  problems.RequestsRefused,
 			Items: []string{fmt.Sprintf("%s on %s", english.Plural(n, "request", ""), s.name())},
 		})
 	}
 	if shortage := s.cfg.Process.Shortage(); shortage != "" {
-		p := daemon.MemoryProblem(shortage)
-		all = append(all,
-			client.Problem{Kind: p.Kind, Title: p.Title, Meaning: p.Meaning, Action: p.Action, Items: p.Items})
+		all = append(all, problems.Found{Kind: problems.MemoryTooSmall, Items: []string{shortage}})
 	}
 	return all
 }

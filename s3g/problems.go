@@ -13,7 +13,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
@@ -25,14 +25,14 @@ const reportEvery = 5 * time.Minute
 // cluster. It ignores errors: the next report may succeed.
 func (s *Server) reportProblems(ctx context.Context) {
 	s.found, s.expiring = s.problems(time.Now()), s.expiringKeys(ctx, time.Now())
-	problems := slices.Concat(s.found, s.expiring)
-	if len(problems) == 0 && !s.reported {
+	found := slices.Concat(s.found, s.expiring)
+	if len(found) == 0 && !s.reported {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if s.store.ReportProblems(ctx, "s3g "+s.name()+" "+s.ip(), problems) == nil {
-		s.reported = len(problems) > 0
+	if s.store.ReportProblems(ctx, "s3g "+s.name()+" "+s.ip(), found) == nil {
+		s.reported = len(found) > 0
 	}
 }
 
@@ -60,22 +60,15 @@ func (s *Server) ip() string {
 }
 
 // problems returns the problems of this gateway that om cannot detect.
-func (s *Server) problems(now time.Time) (all []client.Problem) {
+func (s *Server) problems(now time.Time) (all []problems.Found) {
 	if file, end := s.front.CertificateExpires(); file != "" && end.Sub(now) < frontend.ExpiryWarning {
-		p := client.Problem{
-			Kind:    "certificates-expiring",
-			Title:   "TLS certificates expire soon",
-			Meaning: "After that, clients refuse to connect to these servers.",
-			Action:  "Replace the files. Servers load new certificates without a restart.",
-			Items: []string{fmt.Sprintf("%s on %s expires %s",
-				file, s.name(), humanize.RelTime(end, now, "ago", "from now"))},
+		kind := problems.CertificatesExpired
+		when := "has expired"
+		if end.After(now) {
+			kind = problems.CertificatesExpiring
+			when = "expires " + humanize.RelTime(end, now, "ago", "from now")
 		}
-		if !end.After(now) {
-			p.Error = true
-			p.Title, p.Meaning = "TLS certificates have expired", "Clients refuse to connect to these servers."
-			p.Items = []string{file + " on " + s.name() + " has expired"}
-		}
-		all = append(all, p)
+		all = append(all, problems.Found{Kind: kind, Items: []string{file + " on " + s.name() + " " + when}})
 	}
 	all = slices.Concat(all, s.encryptionProblems(), s.vaultProblems(now), s.loadProblems(now), s.signOnProblems())
 	for _, address := range [...]string{s.HTTPAddr(), s.HTTPSAddr()} {
@@ -83,33 +76,18 @@ func (s *Server) problems(now time.Time) (all []client.Problem) {
 		if ip := net.ParseIP(host); s.cfg.Secure || s.cfg.ChosenMode || err != nil || (ip != nil && ip.IsLoopback()) {
 			continue
 		}
-		all = append(all, client.Problem{
-			Kind:  "open-mode",
-			Title: "Anyone can use this store",
-			Meaning: "It is in open mode, and other machines may be able to reach it. " +
-				"Any access key can read and delete everything.",
-			Action: "Set ozone.security.enabled to true on all servers, and restart them. " +
-				"Or, if only people you trust can reach the ports, set it to false, which ends this warning.",
-			Items: []string{"S3 at " + address},
-		})
+		all = append(all, problems.Found{Kind: problems.OpenMode, Items: []string{"S3 at " + address}})
 	}
 	return all
 }
 
 // encryptionProblems reports encryption keys that are missing, or would be after a restart.
-func (s *Server) encryptionProblems() (all []client.Problem) {
+func (s *Server) encryptionProblems() (all []problems.Found) {
 	if missing := s.gateway.encryption.MissingKeys(); len(missing) > 0 {
-		p := client.Problem{
-			Kind:    "encryption-keys-missing",
-			Error:   true,
-			Title:   "Keys of encrypted objects are missing",
-			Meaning: "Objects that are encrypted with these keys cannot be read or written.",
-			Action: "Find a copy of the old key file, and add its lines below those of the present one (sse.key in " +
-				"the data folder, or ozone.s3g.sse.key.file). Then restart the gateways.",
-		}
+		p := problems.Found{Kind: problems.EncryptionKeysMissing}
 		if s.cfg.KMS != nil {
-			p.Action = "Check that Vault is unsealed, has these keys, and accepts the gateway's token. " +
-				"For keys that are not kept in Vault, do the following. " + p.Action
+			p.First = "Check that Vault is unsealed, has these keys, and accepts the gateway's token. " +
+				"For keys that are not kept in Vault, do the following."
 		}
 		for _, id := range missing {
 			item := fmt.Sprintf("key %s on %s", id, s.name())
@@ -121,12 +99,8 @@ func (s *Server) encryptionProblems() (all []client.Problem) {
 		all = append(all, p)
 	}
 	if s.gateway.encryption.FileLacksKeys() {
-		all = append(all, client.Problem{
-			Kind:    "encryption-key-file-changed",
-			Title:   "A key file is unreadable, or lacks an encryption key that is in use",
-			Meaning: "After a restart, objects that were encrypted with that key could not be read.",
-			Action: "Put your copy of the file back. If you have retired the key on purpose, restart the gateway. " +
-				"If you have no copy, download the encrypted objects before the gateway stops.",
+		all = append(all, problems.Found{
+			Kind:  problems.EncryptionKeyFileChanged,
 			Items: []string{s.cfg.ClusterKeysFile + " on " + s.name()},
 		})
 	}
@@ -134,28 +108,22 @@ func (s *Server) encryptionProblems() (all []client.Problem) {
 }
 
 // vaultProblems reports that the token or the certificate of Vault expires soon.
-func (s *Server) vaultProblems(now time.Time) []client.Problem {
+func (s *Server) vaultProblems(now time.Time) []problems.Found {
 	if s.cfg.KMS == nil {
 		return nil
 	}
-	p := client.Problem{
-		Kind:    "vault-access-expiring",
-		Title:   "Access to Vault is about to end",
-		Meaning: "Without Vault, objects with aws:kms cannot be read or written.",
-		Action: "Write a new token into the file: a periodic one with Vault's default policy is renewed for ever. " +
-			"Replace a certificate in Vault. The gateways need no restart.",
-	}
+	p := problems.Found{Kind: problems.VaultAccessExpiring}
 	for _, warning := range s.cfg.KMS.Expiring(now) {
 		p.Items = append(p.Items, "on "+s.name()+", "+warning)
 	}
 	if len(p.Items) == 0 {
 		return nil
 	}
-	return []client.Problem{p}
+	return []problems.Found{p}
 }
 
 // expiringKeys returns the problem of access keys that expire soon, or have expired lately.
-func (s *Server) expiringKeys(ctx context.Context, now time.Time) []client.Problem {
+func (s *Server) expiringKeys(ctx context.Context, now time.Time) []problems.Found {
 	if !s.cfg.Secure {
 		return nil
 	}
@@ -165,16 +133,11 @@ func (s *Server) expiringKeys(ctx context.Context, now time.Time) []client.Probl
 	if err != nil { // om does not respond, and would not take the report
 		return s.expiring
 	}
-	p := client.Problem{
-		Kind:    "access-keys-expiring",
-		Title:   "Access keys expire soon",
-		Meaning: "Programs that use an expired key are refused.",
-		Action:  "Give these programs new keys, and delete the old keys. Or change when the keys expire.",
-	}
+	p := problems.Found{Kind: problems.AccessKeysExpiring}
 	for _, k := range state.ExpiringAccessKeys(now) {
 		verb := "expires"
 		if !k.Expires.After(now) {
-			p.Title, verb = "Access keys have expired", "expired"
+			verb = "expired"
 		}
 		p.Items = append(p.Items,
 			fmt.Sprintf("%s of %s %s on %s", k.ID, k.User, verb, k.Expires.UTC().Format("2006-01-02 15:04 UTC")))
@@ -182,5 +145,5 @@ func (s *Server) expiringKeys(ctx context.Context, now time.Time) []client.Probl
 	if len(p.Items) == 0 {
 		return nil
 	}
-	return []client.Problem{p}
+	return []problems.Found{p}
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -48,12 +49,16 @@ func TestGatewayProblems(t *testing.T) {
 	}
 	defer func() { _ = s.Close() }()
 	problems := waitForProblems(t, cluster, 2)
-	for i, want := range []string{"TLS certificates expire soon: " + cfg.CertFile, "Anyone can use this store: S3 at "} {
+	for i, want := range []string{"Anyone can use this store: S3 at ", "TLS certificates expire soon: " + cfg.CertFile} {
 		if got := problems[i].Title + ": " + strings.Join(problems[i].Items, ", "); !strings.HasPrefix(got, want) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
 	statusOf(t, cluster).Follow(t, advice.Quotes{"certificates-expiring": "Replace the files"}, func() {
+		writeCertificate(t, cfg, 365*24*time.Hour)
+	})
+	writeCertificate(t, cfg, 5*time.Second)
+	statusOf(t, cluster).Follow(t, advice.Quotes{"certificates-expired": "Replace the files"}, func() {
 		writeCertificate(t, cfg, 365*24*time.Hour)
 	})
 	statusOf(t, cluster).Follow(t, advice.Quotes{"open-mode": "set it to false"}, func() {
@@ -96,18 +101,18 @@ func adviceOf(problems []client.Problem) (all []*ompb.Problem) {
 // reportedStore passes on the problems that a gateway reports.
 type reportedStore struct {
 	switchedStore
-	reports chan []client.Problem
+	reports chan []problems.Found
 }
 
-func (s *reportedStore) ReportProblems(_ context.Context, _ string, problems []client.Problem) error {
-	s.reports <- problems
+func (s *reportedStore) ReportProblems(_ context.Context, _ string, found []problems.Found) error {
+	s.reports <- found
 	return nil
 }
 
 func TestStartWithdrawsTheProblemsOfThePreviousProcess(t *testing.T) {
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.AdminAddress = "127.0.0.1:0", ""
-	store := &reportedStore{reports: make(chan []client.Problem, 10)}
+	store := &reportedStore{reports: make(chan []problems.Found, 10)}
 	s, err := s3g.Open(cfg, store, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +142,7 @@ func TestAdviceForRefusedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := s3g.DefaultConfig()
 		cfg.HTTPAddress, cfg.AdminAddress, cfg.Memory = "", "", 16<<20
-		store := &slowStore{reportedStore{reports: make(chan []client.Problem, 1000)}}
+		store := &slowStore{reportedStore{reports: make(chan []problems.Found, 1000)}}
 		s, err := s3g.Open(cfg, store, zerolog.Nop())
 		if err != nil {
 			t.Fatal(err)
@@ -150,12 +155,16 @@ func TestAdviceForRefusedRequests(t *testing.T) {
 			}
 			clients.Wait()
 		}
-		var last []client.Problem
+		var last []problems.Found
 		status := advice.Status{Problems: func() ([]*ompb.Problem, error) {
 			for len(store.reports) > 0 {
 				last = <-store.reports
 			}
-			return adviceOf(last), nil
+			var all []*ompb.Problem
+			for _, found := range last {
+				all = append(all, found.Problem())
+			}
+			return all, nil
 		}}
 		listAtOnce(100)
 		status.Follow(t, advice.Quotes{"requests-refused": "fewer requests at once"}, func() {
@@ -240,7 +249,7 @@ func TestExpiringKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
-	if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Access keys have expired" || len(p.Items) != 2 ||
+	if p := waitForProblems(t, cluster, 1)[0]; p.Title != "Access keys expire soon, or have expired" || len(p.Items) != 2 ||
 		!strings.HasPrefix(p.Items[0], "EXPIRED of alice expired on 2") ||
 		!strings.HasPrefix(p.Items[1], "SOON of alice expires on 2") {
 		t.Errorf("%+v", p)

@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/internal/version"
@@ -41,8 +41,8 @@ type Server struct {
 	audit    *audit.Sink  // nil: records go to the log
 	admin    *daemon.HTTP // nil without an address
 	cancel   context.CancelFunc
-	found    []client.Problem // by the last call of reportProblems; only watch uses it
-	expiring []client.Problem // likewise, those of access keys
+	found    []problems.Found // by the last call of reportProblems; only watch uses it
+	expiring []problems.Found // likewise, those of access keys
 	reported bool             // om lists problems of this gateway; only watch uses it
 	watcher  sync.WaitGroup
 

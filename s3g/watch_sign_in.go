@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 )
 
 // watchSignIn records the secrets with which the gateway has started, and watches the provider of single sign-on. It
@@ -51,17 +51,13 @@ func (s *Server) compareRootPasswords(ctx context.Context) bool {
 	return err == nil && service.RecordRootAgreement(ctx, agree) == nil && agree
 }
 
-func (s *Server) signOnProblems() []client.Problem {
+func (s *Server) signOnProblems() []problems.Found {
 	reason := s.gateway.access.IAM.SignOnTrouble()
 	if reason == "" {
 		return nil
 	}
-	return []client.Problem{{
-		Kind:    "sign-on-failing",
-		Title:   "The identity provider cannot be read, or refuses this store",
-		Meaning: "People and programs cannot use single sign-on. Existing sessions and access keys still work.",
-		Action: "Repair the provider. Or correct the config URL, the client id and the client secret " +
-			"(MINIO_IDENTITY_OPENID_* or mini.s3g.openid.*), and restart the gateways.",
+	return []problems.Found{{
+		Kind:  problems.SignOnFailing,
 		Items: []string{fmt.Sprintf("%s on %s: %s", s.cfg.SingleSignOn.ConfigURL, s.name(), reason)},
 	}}
 }

@@ -244,7 +244,7 @@ func TestAdviceForADamagedJournal(t *testing.T) {
 		m.must(os.Truncate(filepath.Join(dir, "journal", filepath.Base(logs[0])), 100))
 	}
 	_, _ = m.disks().set.Journal(t.Context()).Scrub() // the status shows the result
-	m.follow(advice.Quotes{"journal-copying": "Wait"}, func() { m.must(syscall.Kill(pid, syscall.SIGCONT)) })
+	m.follow(advice.Quotes{"journal-damaged": "Wait"}, func() { m.must(syscall.Kill(pid, syscall.SIGCONT)) })
 	tables := m.tables()
 	m.restart(func() { m.must(os.RemoveAll(tables)) })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g"
@@ -76,19 +77,15 @@ func (c *Cluster) isolateCopy(cfg *s3g.Config) {
 		return
 	}
 	slices.Sort(notes)
-	problem := client.Problem{
-		Kind: "store-is-a-copy", Title: "This store counts as a copy", Items: notes,
-		Meaning: "At its first start here, its former folders still had the store, or could not be read. " +
-			"To spare the original, this store makes no backups and replicates nothing.",
-		Action: "If this store replaces the original for good, delete these files, and restart the server.",
-	}
+	found := problems.Found{Kind: problems.StoreIsACopy, Items: notes}
+	problem := found.Problem()
 	c.opts.Log.Warn().Strs("files", notes).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)
 	hasBackup := cfg.Backup.To != ""
 	cfg.Backup.To, cfg.WithoutReplication = "", true
 	c.background(func(ctx context.Context) {
 		for ; ctx.Err() == nil; ticks.Sleep(ctx, noticeInterval) { // errors are left to the next round
 			if targets, _ := c.client.ListTargets(ctx, client.BucketRef{}); hasBackup || len(targets) > 0 {
-				_ = c.client.ReportProblems(ctx, "copy in "+notes[0], []client.Problem{problem})
+				_ = c.client.ReportProblems(ctx, "copy in "+notes[0], []problems.Found{found})
 			}
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
@@ -56,28 +57,28 @@ func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	now := m.set.Status()
-	var problems []*ompb.Problem
-	if !machineLeaves(m.members(), nodes) {
+	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: m.servingProblems()}
+	switch {
+	case !machineLeaves(m.members(), nodes):
 		om := omCondition{displaced: m.om.displaced()}
-		problems = m.problems(now, m.describeDisks(now, nodes), refilling(now, nodes), om)
-	}
-	for _, p := range problems {
-		p.Action = "On the machine with the folder: " + p.Action
-		for i, item := range p.Items {
-			p.Items[i] = m.Self.Host + ":" + item
+		for _, found := range m.problems(now, m.describeDisks(now, nodes), refilling(now, nodes), om) {
+			report.Problems = append(report.Problems, m.onThisMachine(found).Problem())
 		}
+	case m.om.id != "":
+		report.Problems = append(report.Problems, problems.MachineDecommissioned.Of(m.Self.Host))
 	}
-	if machineLeaves(m.members(), nodes) && m.om.id != "" {
-		problems = append(problems, &ompb.Problem{
-			Severity: ompb.Problem_WARNING, Kind: "machine-decommissioned", Count: 1, Items: []string{m.Self.Host},
-			Title:   "A machine with a metadata server is decommissioned",
-			Meaning: "The machine cannot leave the line, but gets no data, so uploads may stop when another one fails.",
-			Action:  `Run "ozone admin datanode recommission HOST", or replace the machine.`,
-		})
-	}
-	problems = append(problems, m.servingProblems()...)
-	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: problems}
 	_, _ = m.leader.Submit(ctx, ompb.New(report)) // the next round reports again
+}
+
+// onThisMachine adds the name of this machine to a problem of its disks.
+func (m *member) onThisMachine(found problems.Found) problems.Found {
+	found.First = "On the machine with the folder: " + found.First
+	found.Hosts = []string{m.Self.Host}
+	found.Items = slices.Clone(found.Items)
+	for i, item := range found.Items {
+		found.Items[i] = m.Self.Host + ":" + item
+	}
+	return found
 }
 
 // mayRetire reports whether this machine decides about a datanode that is on none of its disks: the datanode of a disk

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
@@ -73,12 +74,7 @@ func (m *member) servingProblems() []*ompb.Problem {
 	if why == nil || *why == nil {
 		return nil
 	}
-	return []*ompb.Problem{{
-		Severity: ompb.Problem_WARNING, Kind: "machine-not-serving", Count: 1, Items: []string{(*why).Error()},
-		Title:   "A machine does not serve S3",
-		Meaning: "Its settings contradict those of the other machines. Its disks still work for the cluster.",
-		Action:  "Correct the settings, and restart the machines whose settings you have changed.",
-	}}
+	return []*ompb.Problem{problems.MachineNotServing.Of((*why).Error())}
 }
 
 // checkNameInCluster checks the name of a machine that has started before the others, as soon as those have a leader.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
@@ -34,9 +34,9 @@ func (c *Cluster) watchSecretKey(machine string, inUse []byte, folders func() []
 	c.background(func(ctx context.Context) {
 		isCleared := false // om may still have a report from before a restart of this machine
 		for range ticks.Every(ctx, noticeInterval) {
-			if problems := w.problems(ctx, folders()); ctx.Err() == nil && (problems != nil || !isCleared) {
-				err := c.client.ReportProblems(ctx, "secret key of "+machine, problems)
-				isCleared = err == nil && problems == nil
+			if found := w.problems(ctx, folders()); ctx.Err() == nil && (found != nil || !isCleared) {
+				err := c.client.ReportProblems(ctx, "secret key of "+machine, found)
+				isCleared = err == nil && found == nil
 			}
 		}
 	})
@@ -49,22 +49,17 @@ type secretKeyWatch struct {
 	files    map[string]*secretKeyFile // by folder
 }
 
-func (w *secretKeyWatch) problems(ctx context.Context, folders []string) []client.Problem {
+func (w *secretKeyWatch) problems(ctx context.Context, folders []string) []problems.Found {
 	for _, dir := range folders {
 		if w.hasKey(ctx, dir) {
 			return nil
 		}
 	}
-	problem := client.Problem{
-		Kind: "secret-key-file-changed", Title: "The file secret.key is unreadable, or lacks a key that is in use",
-		Meaning: "The secrets of users are encrypted with that key, so the next start may be refused.",
-		Action: "Put your copy of the file back. If you have retired the key on purpose, restart the server. " +
-			`If you have no copy, run "ozone admin check --read-data" before the server stops: it saves the key.`,
-	}
+	problem := problems.Found{Kind: problems.SecretKeyFileChanged}
 	for _, dir := range folders {
 		problem.Items = append(problem.Items, filepath.Join(dir, disks.SecretKey)+" on "+w.machine)
 	}
-	return []client.Problem{problem}
+	return []problems.Found{problem}
 }
 
 // hasKey reports whether a folder has the key. A check that hangs is not repeated, but awaited again by the next call.

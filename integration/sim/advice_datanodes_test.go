@@ -58,7 +58,7 @@ func TestAdviceForABlockedDataPort(t *testing.T) {
 	withSite(t, 1, func(c *cluster) {
 		const reach = "that the metadata server can reach their data ports"
 		blocked.Store("dn1")
-		c.cure(advice.Quotes{"copies-in-doubt": reach}, func() { blocked.Store("") })
+		c.cure(advice.Quotes{"datanodes-silent": reach, "copies-in-doubt": "Wait"}, func() { blocked.Store("") })
 		blocked.Store("dn2")
 		c.start("dn2")
 		c.cure(advice.Quotes{"datanodes-silent": reach}, func() { blocked.Store("") })

@@ -33,12 +33,12 @@ func TestAdviceForMetadataServers(t *testing.T) {
 		c.cure(advice.Quotes{"oms-behind": "Wait"}, onlyWait)
 		c.heal()
 
-		for _, names := range [][]string{followers[:1], oms} {
-			for _, name := range names {
-				full.Store(name, true)
-			}
-			c.cure(advice.Quotes{"metadata-disk-full": "Free space on this disk"}, full.Clear)
+		full.Store(followers[0], true)
+		c.cure(advice.Quotes{"om-disks-full": "Free space on this disk"}, full.Clear)
+		for _, name := range oms {
+			full.Store(name, true)
 		}
+		c.cure(advice.Quotes{"metadata-disk-full": "Free space on this disk"}, full.Clear)
 		c.createBucket(bucket.Bucket, "", 0)
 	})
 }

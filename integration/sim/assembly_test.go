@@ -248,7 +248,7 @@ func TestAbsentMachineIsNotRebuiltOnItsPeers(t *testing.T) {
 		if grown := a.usedBytes() - before; grown > 50<<10 {
 			a.violation("the disks have filled by %.0f bytes", grown)
 		}
-		a.follow(advice.Quotes{"under-replicated": "ozone admin datanode decommission"}, func() {
+		a.follow(advice.Quotes{"machines-down": "ozone admin datanode decommission", "under-replicated": "Wait"}, func() {
 			nodes, err := a.admin.ListNodes(a.ctx())
 			a.must(err)
 			for _, n := range nodes {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -39,7 +40,7 @@ type ClusterStatus struct {
 // CheckFigures returns an Unavailable error if the counts, sizes and jobs of the status are unknown. A store on several
 // disks answers even while its om is down, but then knows only its disks, problems and notes.
 func (s ClusterStatus) CheckFigures() error {
-	if slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Kind == "metadata-unavailable" }) {
+	if slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Is(problems.MetadataUnavailable) }) {
 		return ozerr.New(ozerr.Unavailable, `the metadata is not available: "ozone admin status" says what to do`)
 	}
 	return nil
@@ -114,31 +115,41 @@ type Note struct {
 // Problem is something that needs the operator's attention.
 type Problem struct {
 	Kind    string // such as "datanodes-down"; unlike the sentences, it is the same in every release
-	Count   uint64 // how many things are affected, which may be more than Items names; om sets it
+	Count   uint64 // how many things are affected, which may be more than Items names
 	Error   bool   // objects cannot be read or written; otherwise it is a warning
 	Title   string
 	Meaning string
 	Action  string   // what to do
 	Items   []string // what is affected
+	Hosts   []string // the machines that are affected; none: the whole store
+	// Cause is the kind of the earlier problem in the list from which this one follows. Only the advice of a problem
+	// without a cause is shown.
+	Cause string
+}
+
+// Is reports whether the problem is of a kind.
+func (p Problem) Is(kind problems.Kind) bool { return p.Kind == string(kind) }
+
+func problemFrom(p *ompb.Problem) Problem {
+	return Problem{
+		Kind:    p.Kind,
+		Count:   p.Count,
+		Error:   p.Severity == problems.Error,
+		Title:   p.Title,
+		Meaning: p.Meaning,
+		Action:  p.Action,
+		Items:   p.Items,
+		Hosts:   p.Hosts,
+		Cause:   p.Cause,
+	}
 }
 
 // ReportProblems adds problems that a server has found to the status of the cluster. They replace
 // the last report of that server, and disappear after some minutes.
-func (c *Client) ReportProblems(ctx context.Context, source string, problems []Problem) error {
+func (c *Client) ReportProblems(ctx context.Context, source string, found []problems.Found) error {
 	op := &ompb.ReportProblems{Source: source}
-	for _, p := range problems {
-		severity := ompb.Problem_WARNING
-		if p.Error {
-			severity = ompb.Problem_ERROR
-		}
-		op.Problems = append(op.Problems, &ompb.Problem{
-			Kind:     p.Kind,
-			Severity: severity,
-			Title:    p.Title,
-			Meaning:  p.Meaning,
-			Action:   p.Action,
-			Items:    p.Items,
-		})
+	for _, f := range found {
+		op.Problems = append(op.Problems, f.Problem())
 	}
 	_, err := c.submit(ctx, ompb.New(op))
 	return err
@@ -182,15 +193,7 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 		out.History = append(out.History, SpaceSample{fromNS(m.TimeNs), m.UsedBytes})
 	}
 	for _, p := range s.GetProblems() {
-		out.Problems = append(out.Problems, Problem{
-			Kind:    p.Kind,
-			Count:   p.Count,
-			Error:   p.Severity == ompb.Problem_ERROR,
-			Title:   p.Title,
-			Meaning: p.Meaning,
-			Action:  p.Action,
-			Items:   p.Items,
-		})
+		out.Problems = append(out.Problems, problemFrom(p))
 	}
 	return out, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -16,18 +17,6 @@ type Reporter interface {
 	SubmitToLeader(context.Context, *ompb.Request) (*ompb.Response, error)
 }
 
-// MemoryProblem returns the problem of a server whose memory budget is too small.
-func MemoryProblem(shortage string) *ompb.Problem {
-	return &ompb.Problem{
-		Kind:     "memory-too-small",
-		Severity: ompb.Problem_WARNING,
-		Title:    "The store needs more memory",
-		Meaning:  "Its indexes and buffers do not fit, so the server may be killed for lack of memory.",
-		Action:   "Restart the server with more memory.",
-		Items:    []string{shortage},
-	}
-}
-
 // reportShortage keeps the status up to date until ctx ends. A server with enough memory sends a single empty report,
 // which replaces the report from before its restart.
 func reportShortage(ctx context.Context, to Reporter, server string, shortage func() string) {
@@ -35,7 +24,7 @@ func reportShortage(ctx context.Context, to Reporter, server string, shortage fu
 	for range ticks.Every(ctx, shortageInterval) {
 		report := &ompb.ReportProblems{Source: "memory of " + server}
 		if line := shortage(); line != "" {
-			report.Problems = []*ompb.Problem{MemoryProblem(server + ": " + line)}
+			report.Problems = []*ompb.Problem{problems.MemoryTooSmall.Of(server + ": " + line)}
 		} else if cleared {
 			continue
 		}

@@ -1,11 +1,11 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	storecheck "github.com/mini-ozone/mini-ozone/om/check"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -24,21 +24,20 @@ func failedCheck(f *Facts) *ompb.Problem {
 			items = append(items, text)
 		}
 	}
-	title := fmt.Sprintf("The last check of the store failed (%s)", f.relative(time.Unix(0, last.FinishedNs)))
-	if len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR {
-		return problem("check-incomplete", ompb.Problem_WARNING, title,
-			"Some keys, or some copies of data or metadata, were missing or damaged, or could not be checked.",
-			f.bringBack()+"The store repairs copies by itself, but only you can replace a key: "+
-				`see docs/guides/check.md. To check again now, run "ozone admin check".`, items)
+	found := problems.Found{Kind: problems.CheckFailed, Items: items}
+	found.Detail = "That was " + f.relative(time.Unix(0, last.FinishedNs)) + "."
+	switch {
+	case len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR:
+		found.Kind = problems.CheckIncomplete
+		found.First = f.bringBack()
+	case last.DeletionsStopped:
+		found.Detail += " The metadata contradicts itself or the disks. " +
+			"No bytes are deleted, so deleted objects free no space."
+		found.Then = `If you have understood the cause and need the space, run "ozone admin check --resume-deletions".`
+	case slices.ContainsFunc(last.Findings, storecheck.DoubtsMetadata):
+		found.Detail += " The metadata contradicts itself or the disks."
+	default:
+		found.Detail += " Some data had no good copy. Other objects are not affected."
 	}
-	meaning := "The metadata contradicts itself or the " + f.holder() + "s."
-	if !last.DeletionsStopped && !slices.ContainsFunc(last.Findings, storecheck.DoubtsMetadata) {
-		meaning = "Some data had no good copy. Other objects are not affected."
-	}
-	action := `"ozone admin check" names the affected objects, and docs/guides/check.md says what to do.`
-	if last.DeletionsStopped {
-		meaning += " No bytes are deleted, so deleted objects free no space."
-		action += ` If you have understood the cause and need the space, run "ozone admin check --resume-deletions".`
-	}
-	return problem("check-failed", ompb.Problem_ERROR, title, meaning, action, items)
+	return found.Problem()
 }

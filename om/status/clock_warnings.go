@@ -2,9 +2,9 @@ package status
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -12,28 +12,11 @@ func unconfirmedDate(f *Facts) *ompb.Problem {
 	if !f.Unconfirmed {
 		return nil
 	}
-	return problem("date-unconfirmed", ompb.Problem_WARNING, "The date may be wrong",
-		"The machine was off for long, or its clock is wrong. "+
-			"An hour after the start, objects begin to expire by this date.",
-		"Check the date of the machine now. If the date is wrong, correct it and restart the server. "+
-			"Otherwise wait: this warning lasts up to an hour for each day that the machine was off.",
-		[]string{f.Clock})
+	return problems.DateUnconfirmed.Of(f.Clock)
 }
 
 func clocks(f *Facts) *ompb.Problem {
-	ofOMs, ofDatanodes := f.wrongOMClocks(), f.wrongDatanodeClocks()
-	var meanings []string
-	if len(ofOMs) > 0 {
-		meanings = append(meanings,
-			"Until they agree, nothing expires, and a metadata server with a wrong clock does not lead.")
-	}
-	if len(ofDatanodes) > 0 {
-		meanings = append(meanings, "In secure mode, a datanode whose clock is an hour ahead refuses to read and "+
-			"write. The times in its log are wrong, too.")
-	}
-	return warning("clocks-disagree", "Clocks disagree", strings.Join(meanings, " "),
-		"Correct the clocks of these machines, and check their time synchronisation (NTP).",
-		append(ofOMs, ofDatanodes...))
+	return problems.ClocksDisagree.Of(append(f.wrongOMClocks(), f.wrongDatanodeClocks()...)...)
 }
 
 func (f *Facts) wrongOMClocks() (wrong []string) {

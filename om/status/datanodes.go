@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -23,84 +24,94 @@ func (f *Facts) shouldWork(n fleet.Status) bool {
 	return n.Health == fleet.Healthy && !f.OutOf[n.ID] && !fleet.AllFailed(n.Disks)
 }
 
-// silentDatanodes reports datanodes that do not count as down yet, unless they are named because of their copies.
-func silentDatanodes(f *Facts) *ompb.Problem {
-	if unconfirmedCopies(f) != nil {
-		return nil
+// nameOf returns the host of a datanode, its id for commands, and its folders if it has reported them.
+func nameOf(n fleet.Status) string {
+	name := fmt.Sprintf("%s (%s)", n.Node.GetHost(), n.ID)
+	if len(n.Disks) > 0 {
+		name += " with " + diskPaths(n)
 	}
-	var silent []string
-	for _, n := range f.Datanodes {
-		if f.shouldWork(n) && f.Silent[n.ID] {
-			silent = append(silent, fmt.Sprintf("%s (%s)", n.Node.GetHost(), n.ID))
-		}
-	}
-	return warning("datanodes-silent", plural(len(silent), f.holder())+" not answering",
-		"These have not answered the metadata server just now, or cannot use a disk.", f.checkSilent(), silent)
+	return name
 }
 
-func (f *Facts) checkSilent() string {
-	return f.choose("If it lasts, check their disks, and that the metadata server can reach their data ports.",
-		"If it lasts, check these disks.")
+// silentDatanodes reports datanodes that do not count as down yet.
+func silentDatanodes(f *Facts) *ompb.Problem {
+	silent := f.found(problems.DatanodesSilent)
+	for _, n := range f.Datanodes {
+		if f.shouldWork(n) && f.Silent[n.ID] {
+			silent.Add(n.Node.GetHost(), nameOf(n))
+		}
+	}
+	return silent.IfAny()
+}
+
+// isDown reports whether a datanode is in service, but sends no heartbeats.
+func (f *Facts) isDown(n fleet.Status) bool { return n.Health != fleet.Healthy && !f.OutOf[n.ID] }
+
+func (f *Facts) lastHeartbeat(n fleet.Status) string {
+	if n.Seen.IsZero() {
+		return "no heartbeat since the metadata server started"
+	}
+	return "last heartbeat " + f.relative(n.Seen)
 }
 
 func deadDatanodes(f *Facts) *ompb.Problem {
-	var down []string
+	down := f.found(problems.DatanodesDown)
 	for _, n := range f.Datanodes {
-		if n.Health != fleet.Healthy && !f.OutOf[n.ID] {
-			last := "no heartbeat since the metadata server started"
-			if !n.Seen.IsZero() {
-				last = "last heartbeat " + f.relative(n.Seen)
-			}
-			down = append(down, fmt.Sprintf("%s (%s), %s", n.Node.GetHost(), n.ID, last))
+		if f.isDown(n) {
+			down.Add(n.Node.GetHost(), nameOf(n)+", "+f.lastHeartbeat(n))
 		}
 	}
-	return warning("datanodes-down", plural(len(down), "datanode")+" down",
-		"Their copies are out of reach. After some minutes, they are made again from others, if there are any.",
-		`Start them again. If a disk or machine was replaced, wait until its data has been copied, and run "ozone `+
-			`admin datanode forget ID". Without that command, the old datanode is listed for a week by default.`, down)
+	return down.IfAny()
+}
+
+// deadMachines reports the machines of "ozone server" from which no datanode sends heartbeats.
+func deadMachines(f *Facts) *ompb.Problem {
+	if !f.OfMachines {
+		return nil
+	}
+	isSettled := map[string]bool{} // by host: it runs, or has been named
+	for _, n := range f.Datanodes {
+		if n.Health == fleet.Healthy {
+			isSettled[n.Node.GetHost()] = true
+		}
+	}
+	down := f.found(problems.MachinesDown)
+	for _, n := range f.Datanodes {
+		if host := n.Node.GetHost(); f.isDown(n) && !isSettled[host] {
+			isSettled[host] = true
+			down.Add(host, host+", "+f.lastHeartbeat(n))
+		}
+	}
+	return down.IfAny()
 }
 
 func failedDisks(f *Facts) *ompb.Problem {
-	var failed []string
+	failed := f.found(problems.DisksFailed)
 	for _, n := range f.Datanodes {
 		if f.Leaving[n.ID] && n.Health != fleet.Healthy {
 			continue // its last report is outdated, and a new disk may be at that path
 		}
 		for _, d := range n.Disks {
 			if d.Failed {
-				failed = append(failed,
+				failed.Add(n.Node.GetHost(),
 					strings.TrimSuffix(fmt.Sprintf("%s on %s: %s", d.Path, n.Node.GetHost(), d.Reason), ": "))
 			}
 		}
 	}
-	return warning("disks-failed", plural(len(failed), "disk")+" failed",
-		"The contents are copied from other datanodes to other disks.",
-		"Repair or replace the disks, and then restart their datanodes. The log of the datanode has the details.",
-		failed)
+	return failed.IfAny()
 }
 
 func unadoptedDatanodes(f *Facts) *ompb.Problem {
 	if f.Unused != nil {
-		return problem("metadata-not-followed", ompb.Problem_ERROR, "The datanodes do not follow this metadata",
-			"The metadata server that gave this status serves no clients.", f.Unused.Error(), f.Unadopted)
+		found := problems.Found{Kind: problems.MetadataNotFollowed, Items: f.Unadopted, First: f.Unused.Error() + "."}
+		return found.Problem()
 	}
-	return warning("datanodes-not-adopted", plural(len(f.Unadopted), "datanode")+" not adopted",
-		"They still follow the metadata from before the recovery, so they are not used.",
-		"Run: "+ompb.AdoptCommand, f.Unadopted)
+	return problems.DatanodesNotAdopted.Of(f.Unadopted...)
 }
 
 func foreignDatanodes(f *Facts) *ompb.Problem {
-	title := plural(len(f.Foreign), "datanode") + " of another cluster"
-	switch {
-	case len(f.Foreign) == 0:
-		return nil
-	case len(f.Datanodes) > 0:
-		return warning("foreign-datanodes", title, "They report to this cluster, but are ignored.",
-			"Correct the addresses of the metadata servers in their settings.", f.Foreign)
+	if len(f.Datanodes) == 0 {
+		return problems.OnlyForeignDatanodes.Of(f.Foreign...)
 	}
-	return problem("only-foreign-datanodes", ompb.Problem_ERROR, title,
-		"This cluster is new and has no datanodes. Perhaps the metadata servers have lost their metadata.",
-		"If so, restore it (docs/guides/metadata-recovery.md): the objects are still on the datanodes. "+
-			"Otherwise correct the settings.",
-		f.Foreign)
+	return problems.ForeignDatanodes.Of(f.Foreign...)
 }

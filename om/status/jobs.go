@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -11,13 +12,11 @@ import (
 func jobProblems(f *Facts) (all []*ompb.Problem) {
 	for _, j := range f.Jobs {
 		r := j.Report
-		title := r.Title + " has fallen behind"
 		item := j.Job + ": nothing is known to be complete"
 		if r.AgeNs != nil {
 			item = fmt.Sprintf("%s: complete up to %s ago", j.Job, time.Duration(r.GetAgeNs()).Round(time.Second))
 		}
 		if r.Failed > 0 {
-			title = r.Title + " is incomplete"
 			item = fmt.Sprintf("%s; %d failed", item, r.Failed)
 		} else if !j.Late {
 			continue
@@ -28,10 +27,11 @@ func jobProblems(f *Facts) (all []*ompb.Problem) {
 		if r.Error != "" {
 			item += "; " + r.Error
 		}
-		all = append(all, warning(j.Kind()+"-incomplete", title,
-			"What has not been copied would be lost with this store.",
-			"Remove the cause that is named above, and make sure that a gateway runs. The work then goes on by itself.",
-			[]string{item}))
+		kind := problems.ReplicationIncomplete
+		if j.Job == ompb.BackupJob {
+			kind = problems.BackupIncomplete
+		}
+		all = append(all, kind.Of(item))
 	}
 	return all
 }

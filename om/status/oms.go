@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -24,25 +25,33 @@ func (f *Facts) members() (n int) {
 	return n
 }
 
+// majority says how many oms the cluster needs.
+func (f *Facts) majority() string {
+	if f.members() == 1 {
+		return "Only one metadata server has the metadata. The cluster stops if it fails."
+	}
+	return fmt.Sprintf("The cluster stops if fewer than %d of %d metadata servers run.", f.members()/2+1, f.members())
+}
+
 func unreachableOMs(f *Facts) *ompb.Problem {
-	var down []string
+	down := problems.Found{Kind: problems.OMsDown, Detail: f.majority()}
 	for _, m := range f.OMs {
+		// Only "ozone server" starts an om together with the datanodes of its machine, so that one remedy serves both.
+		host := "om " + m.ID
+		name := m.ID
+		if f.OfMachines {
+			host = m.Host
+			name += " on " + m.Host
+		}
 		switch {
 		case m.Foreign != "":
 		case !m.Member:
-			down = append(down, m.ID+" has not joined the others")
+			down.Add(host, m.ID+" has not joined the others")
 		case m.Configured && !m.Reachable:
-			down = append(down, m.ID)
+			down.Add(host, name)
 		}
 	}
-	meaning := fmt.Sprintf(
-		"The cluster stops if fewer than %d of %d metadata servers run.", f.members()/2+1, f.members())
-	if f.members() == 1 {
-		meaning = "Only one metadata server has the metadata. The cluster stops if it fails."
-	}
-	return warning("oms-down", plural(len(down), "metadata server")+" down", meaning,
-		"Start every metadata server again. If its machine runs, its log says what is wrong. "+
-			"One with an empty directory copies the metadata from the others.", down)
+	return down.IfAny()
 }
 
 func foreignOMs(f *Facts) *ompb.Problem {
@@ -52,11 +61,7 @@ func foreignOMs(f *Facts) *ompb.Problem {
 			found = append(found, m.ID+": "+m.Foreign)
 		}
 	}
-	return warning("foreign-oms", plural(len(found), "metadata server")+" of another cluster",
-		fmt.Sprintf("They answer at addresses of this cluster, but are ignored. "+
-			"The cluster stops if fewer than %d of its %d metadata servers run.", f.members()/2+1, f.members()),
-		"Correct the addresses if these metadata servers belong to another store. "+
-			"Otherwise start them again with an empty directory and the settings of this cluster.", found)
+	return problems.Found{Kind: problems.ForeignOMs, Items: found, Detail: f.majority()}.IfAny()
 }
 
 func forgottenOMs(f *Facts) *ompb.Problem {
@@ -70,12 +75,7 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 			unknown = append(unknown, m.ID+" does not answer: ozone admin om decommission -nodeid "+m.ID)
 		}
 	}
-	return warning("oms-not-configured", plural(len(unknown), "metadata server")+" not in the settings",
-		fmt.Sprintf(
-			"Every member of the group counts, so %d of %d metadata servers must run.", f.members()/2+1, f.members()),
-		"Remove metadata servers that no longer exist, with the command above. "+
-			"Add the others to ozone.om.nodes on every server.",
-		unknown)
+	return problems.Found{Kind: problems.OMsNotConfigured, Items: unknown, Detail: f.majority()}.IfAny()
 }
 
 func metadataCopies(f *Facts) *ompb.Problem {
@@ -106,15 +106,13 @@ func metadataCopies(f *Facts) *ompb.Problem {
 	if have >= want {
 		return nil
 	}
-	action := "Free space on the datanodes, or see their logs."
+	found := problems.Found{Kind: problems.TooFewMetadataBackups, Items: lacking}
+	found.Detail = fmt.Sprintf("%s should have one, and only %d do.", plural(want, "datanode"), have)
 	if alive-small < want {
-		action = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
+		found.First = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
 			humanize.IBytes(2*ombackup.MinRoom))
 	}
-	return warning("too-few-metadata-backups", "The metadata has too few copies", fmt.Sprintf(
-		"%s should keep a current copy, in case every metadata server is lost. Only %d do.",
-		plural(want, "datanode"), have),
-		action+" Until then, make backups: ozone admin om backup DIRECTORY.", lacking)
+	return found.IfAny()
 }
 
 // isTooSmallForBackups reports whether no deletion can make room for a backup on a datanode.
@@ -133,14 +131,7 @@ func differingOMs(f *Facts) *ompb.Problem {
 			differing = append(differing, m.ID+": "+m.Differs)
 		}
 	}
-	if len(differing) == 0 {
-		return nil
-	}
-	return problem("oms-differ", ompb.Problem_ERROR, "The metadata servers have different metadata",
-		"They have applied the same changes, but their rows differ from the leader's. Some answers may be wrong.",
-		"Start all metadata servers. "+
-			"One that differs from the quorum exits, and gets the metadata of the others at its next start.",
-		differing)
+	return problems.OMsDiffer.Of(differing...)
 }
 
 func replacedMetadata(f *Facts) *ompb.Problem {
@@ -150,9 +141,7 @@ func replacedMetadata(f *Facts) *ompb.Problem {
 			aside = append(aside, m.ID+": "+dir)
 		}
 	}
-	return warning("metadata-replaced", "Metadata was replaced",
-		"A metadata server could not use its metadata, moved it aside and got that of the others.",
-		"Read the reason, and check the disk if there was damage. Then delete these directories.", aside)
+	return problems.MetadataReplaced.Of(aside...)
 }
 
 // recoveryNotice is how long the status mentions a recovery.
@@ -162,8 +151,6 @@ func recovered(f *Facts) *ompb.Problem {
 	if f.Recovered.IsZero() || f.Now.Sub(f.Recovered) > recoveryNotice {
 		return nil
 	}
-	return problem("metadata-recovered", ompb.Problem_WARNING, "The metadata was restored or recovered",
-		"This was "+f.relative(f.Recovered)+
-			". Objects that were written after the copy was made are not listed.",
-		"Repeat recent uploads if some are missing. This message disappears after a day.", nil)
+	when := "This was " + f.relative(f.Recovered) + "."
+	return problems.Found{Kind: problems.MetadataRecovered, Detail: when}.Problem()
 }

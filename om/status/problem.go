@@ -1,44 +1,15 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// maxItems is the largest number of things that a problem names.
-const maxItems = 20
-
-// problem returns a problem that affects the items. Programs use its kind, its count and its items. The sentences are
-// for people: they are final, and no code compares or edits them.
-func problem(kind string, severity ompb.Problem_Severity, title, meaning, action string, items []string) *ompb.Problem {
-	count := uint64(len(items))
-	if count > maxItems {
-		items = append(items[:maxItems:maxItems], fmt.Sprintf("and %d more", count-maxItems))
-	}
-	return &ompb.Problem{
-		Kind: kind, Count: count, Items: items,
-		Severity: severity, Title: title, Meaning: meaning, Action: action,
-	}
-}
-
-// warning returns a problem with some items, nil if there are none.
-func warning(kind, title, meaning, action string, items []string) *ompb.Problem {
-	if len(items) == 0 {
-		return nil
-	}
-	return problem(kind, ompb.Problem_WARNING, title, meaning, action, items)
-}
-
-// ofContainers returns a problem that counts containers without naming them. Its title consists of the count, the noun
-// and the condition, as in "2 containers without a good copy".
-func ofContainers(kind string, severity ompb.Problem_Severity, count uint64,
-	noun, condition, meaning, action string) *ompb.Problem {
-	p := problem(kind, severity, plural(int(count), noun)+" "+condition, meaning, action, nil)
-	p.Count = count
-	return p
+// found begins the description of a problem of this store.
+func (f *Facts) found(kind problems.Kind) problems.Found {
+	return problems.Found{Kind: kind, OneServer: f.DisksNamed}
 }
 
 // choose returns the words for a cluster, or the words for a server with several disks. The owner of such a server
@@ -56,7 +27,7 @@ func (f *Facts) holder() string { return f.choose("datanode", "disk") }
 // allWork reports whether no datanode is down, failed or out of service.
 func (f *Facts) allWork() bool { return len(f.working()) == len(f.Datanodes) }
 
-// bringBack returns the first sentence of the advice for copies that are out of reach, with a space at its end. It
+// bringBack returns the first sentence of the advice for copies that are out of reach. It
 // returns "" if there is nothing to bring back.
 func (f *Facts) bringBack() string {
 	isOutOfReach := func(n fleet.Status) bool {
@@ -65,5 +36,5 @@ func (f *Facts) bringBack() string {
 	if !slices.ContainsFunc(f.Datanodes, isOutOfReach) {
 		return ""
 	}
-	return f.choose("Start the datanodes that are down. ", "Mount the missing disks. ")
+	return f.choose("Start the datanodes that are down.", "Mount the missing disks.")
 }

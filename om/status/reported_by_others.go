@@ -52,25 +52,3 @@ func (r *Reports) Current(now time.Time) (all []*ompb.Problem) {
 	}
 	return all
 }
-
-// merge adds problems to a list. It combines problems of the same kind into one with all their
-// items, and with the words of the most severe one.
-func merge(to, more []*ompb.Problem) []*ompb.Problem {
-	for _, p := range more {
-		i := slices.IndexFunc(to, func(other *ompb.Problem) bool { return other.Kind == p.Kind })
-		if i < 0 {
-			to = append(to, problem(p.Kind, p.Severity, p.Title, p.Meaning, p.Action, slices.Clone(p.Items)))
-			continue
-		}
-		if p.Severity > to[i].Severity {
-			to[i].Severity, to[i].Title, to[i].Meaning, to[i].Action = p.Severity, p.Title, p.Meaning, p.Action
-		}
-		for _, item := range p.Items {
-			if !slices.Contains(to[i].Items, item) {
-				to[i].Items = append(to[i].Items, item)
-				to[i].Count++
-			}
-		}
-	}
-	return to
-}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -32,10 +33,7 @@ func slowDisks(f *Facts) *ompb.Problem {
 			slow = append(slow, diskPaths(n)+" on "+n.Node.GetHost())
 		}
 	}
-	return warning("disks-slow", plural(len(slow), "disk")+" far slower than the others",
-		"New data go to the other disks if they are as safe there. Otherwise uploads wait. "+
-			"While uploads arrive, a slow disk is tested, and returns by itself when it is well.",
-		"If it lasts, check the disk and its cable, and the network link of its machine, or replace the disk.", slow)
+	return problems.DisksSlow.Of(slow...)
 }
 
 // SlowCollector exports which datanodes are slow. The function returns the datanodes and the running gateways.

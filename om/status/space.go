@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -53,10 +54,10 @@ func space(f *Facts) *ompb.Problem {
 	if f.Past > 0 {
 		meaning += fmt.Sprintf(" The history keeps %s of deleted and overwritten objects.", humanize.IBytes(f.Past))
 	}
-	return problem("low-space", ompb.Problem_WARNING, "Space is running out", meaning, f.makeRoom(), nil)
+	return f.withRemedies(problems.Found{Kind: problems.LowSpace, Detail: meaning})
 }
 
-// shortfalls names the disks for whose space repairs and removals wait, each with the missing bytes.
+// shortfalls names the disks for whose space repairs, removals and conversions wait, each with the missing bytes.
 func (f *Facts) shortfalls() (items []string) {
 	for _, short := range f.Encoding.GetShortfalls() {
 		for _, n := range f.Datanodes {
@@ -70,29 +71,27 @@ func (f *Facts) shortfalls() (items []string) {
 }
 
 func fullDisks(f *Facts) *ompb.Problem {
-	full := f.disksOutOfUse(func(reason string) bool { return reason == dnpb.NoInodes })
-	return warning("disks-without-room", plural(len(full), "disk")+" without room for new data",
-		"Neither new objects nor copies of other containers can be stored there.",
-		"Delete small files that do not belong to the store.", full)
+	return f.disksOutOfUse(problems.DisksWithoutInodes, func(reason string) bool { return reason == dnpb.NoInodes })
 }
 
 func unresponsiveDisks(f *Facts) *ompb.Problem {
-	disks := f.disksOutOfUse(func(reason string) bool { return reason != dnpb.NoInodes })
-	return warning("disks-unresponsive", plural(len(disks), "disk")+" not responding",
-		"Nothing new is stored there. The datanode has not declared a failure yet.",
-		"Check that the disks work and are mounted.", disks)
+	return f.disksOutOfUse(problems.DisksUnresponsive, func(reason string) bool { return reason != dnpb.NoInodes })
 }
 
 // disksOutOfUse describes the disks that have not failed, but take no data for a matching reason.
-func (f *Facts) disksOutOfUse(matches func(reason string) bool) (disks []string) {
+func (f *Facts) disksOutOfUse(kind problems.Kind, matches func(reason string) bool) *ompb.Problem {
+	found := f.found(kind)
 	for _, n := range f.Datanodes {
+		if n.Health == fleet.Dead {
+			continue
+		}
 		for _, d := range n.Disks {
-			if !d.Failed && d.Reason != "" && matches(d.Reason) && n.Health != fleet.Dead {
-				disks = append(disks, fmt.Sprintf("%s on %s: %s", d.Path, n.Node.GetHost(), d.Reason))
+			if isOutOfUse := !d.Failed && d.Reason != ""; isOutOfUse && matches(d.Reason) {
+				found.Add(n.Node.GetHost(), fmt.Sprintf("%s on %s: %s", d.Path, n.Node.GetHost(), d.Reason))
 			}
 		}
 	}
-	return disks
+	return found.IfAny()
 }
 
 func omDisk(f *Facts) *ompb.Problem {
@@ -103,43 +102,29 @@ func omDisk(f *Facts) *ompb.Problem {
 		}
 	}
 	if !f.OMFull {
-		return warning("metadata-disk-full", plural(len(full), "metadata server")+" with a full disk",
-			"It leaves leadership to the others, and exits when it cannot write.",
-			"Free space on this disk.", full)
+		return problems.OMDisksFull.Of(full...)
 	}
-	return problem("metadata-disk-full", ompb.Problem_ERROR, "The disk with the metadata is full",
-		"The metadata server refuses everything that needs more space, "+
-			"including deletions that it would have to keep for an undo.",
-		f.choose("Free space on this disk, or make it larger.",
-			"Free space on this disk, or restart the server with --metadata-dir and a folder on a disk that has room.")+
-			` If an attack has filled it, "ozone undo" still works. `+
-			"Deleting objects is no quick way out: it takes more space here before it frees any.", full)
+	found := f.found(problems.MetadataDiskFull)
+	found.Items = full
+	return found.Problem()
 }
 
 func undoWindow(f *Facts) *ompb.Problem {
 	if f.UndoShortage == "" {
 		return nil
 	}
-	return problem("undo-window-shrunk", ompb.Problem_WARNING, "The undo window has shrunk", "Space is short on "+
-		f.UndoShortage+", so deleted and overwritten objects were dropped early. Snapshots are kept.",
-		"Add space, delete snapshots, or shorten the undo window of buckets that change much. "+
-			"This warning ends an hour after the shortage.", nil)
+	where := "Space was short on " + f.UndoShortage + "."
+	return problems.Found{Kind: problems.UndoWindowShrunk, Detail: where}.Problem()
 }
 
 func heldHistory(f *Facts) *ompb.Problem {
 	if len(f.UndoHeld) == 0 || f.Freeing {
 		return nil
 	}
-	return warning("history-held", "Deleted and overwritten objects take space that is short",
-		"Those that were older than a day are kept for a day, even if writes fail.",
-		`If the changes were an accident or an attack, run "ozone undo BUCKET". Otherwise `+
-			`"ozone sh bucket purge-history `+f.UndoHeld[0]+`" frees the most space at once.`, f.UndoHeld)
+	purge := `"ozone sh bucket purge-history ` + f.UndoHeld[0] + `" frees the most space at once.`
+	return problems.Found{Kind: problems.HistoryHeld, Items: f.UndoHeld, Then: purge}.Problem()
 }
 
 func lateTasks(f *Facts) *ompb.Problem {
-	return warning("tasks-late", "Background work has fallen behind", "Until it is done, space may not be freed.",
-		f.bringBack()+"Solve the other problems of this list, because repairs and deletions may wait for them. "+
-			"The log of the leading metadata server says if a task fails. "+
-			"Otherwise give the metadata server a faster disk.",
-		f.LateTasks)
+	return problems.Found{Kind: problems.TasksLate, Items: f.LateTasks, First: f.bringBack()}.IfAny()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -118,35 +119,28 @@ func (s Space) adviceForVersions() string {
 		`"ozone mc rm --recursive --force --versions --non-current ALIAS/BUCKET" deletes all of them.`
 }
 
-// makeRoom returns the advice for a lack of space.
-func (f *Facts) makeRoom() (advice string) {
+// withRemedies completes a lack of space with what would free some in this store.
+func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
 	if f.SpaceTaken && f.Past > 0 {
-		advice = "Another program has just taken space on the disks: remove its files. " +
+		found.First += "Another program has just taken space on the disks: remove its files. " +
 			"History is evicted only if that shortage lasts for 15 minutes. "
 	}
 	for _, r := range f.Space.remedies(f.Check.GetLast().GetDeletionsStopped(), true) {
-		advice += fmt.Sprintf("%s take %s%s ", r.part, humanize.IBytes(r.bytes), r.action)
+		found.First += fmt.Sprintf("%s take %s%s ", r.part, humanize.IBytes(r.bytes), r.action)
 	}
-	add := "Add "
-	if advice != "" {
-		add = "Otherwise add "
-	}
-	advice += add + f.moreDisks()
-	if f.Objects == 0 {
-		return advice + ", or remove the files of other programs."
-	}
-	return advice + ", or delete objects." + f.Space.adviceForVersions() + adviceForOtherFiles
+	found.Then = f.moreDisks() + f.Space.adviceForVersions()
+	return found.Problem()
 }
 
-// moreDisks names what must be added to give a full store room. Each of the first three disks of a server gets a copy
-// of every object.
+// moreDisks says how many disks a small store must add. Each of the first three disks of a server gets a copy of
+// every object.
 func (f *Facts) moreDisks() string {
 	inService := slices.DeleteFunc(slices.Clone(f.Datanodes), func(n fleet.Status) bool { return f.OutOf[n.ID] })
 	switch {
 	case len(inService) == 1:
-		return "space to the disk, or add three or more disks (fewer may only get further copies)"
+		return "Enlarge the one disk, or add three or more disks: fewer may only get further copies."
 	case len(inService) == 2 && f.DisksNamed:
-		return "two or more disks (a single one would only get a third copy), or replace both disks with larger ones"
+		return "Replace both disks with larger ones, or add two or more disks: one would only get a third copy."
 	}
-	return f.choose("datanodes or disks", "disks")
+	return ""
 }

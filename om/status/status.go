@@ -1,15 +1,15 @@
-// Package status finds the problems of a cluster. For each, it says what is wrong, what that means and
-// what to do. The command line, om's /api/status and the console show the same list.
+// Package status finds the problems of a cluster. Their words are in the catalogue of package problems.
+// The command line, om's /api/status and the console show the same list.
 package status
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -56,6 +56,7 @@ type Facts struct {
 	Recovered   time.Time                // when the metadata was last restored or recovered; zero: never
 	Unreadable  []string                 // access keys whose secrets cannot be decrypted
 	DisksNamed  bool                     // the store is on several disks of one machine, and names lost ones itself
+	OfMachines  bool                     // the store is a cluster of "ozone server", whose machines run all servers
 	Reported    []*ompb.Problem          // by other servers
 	Jobs        []*ompb.JobStatus
 	Backup      *ompb.BackupState
@@ -75,7 +76,7 @@ type Facts struct {
 
 // OM is a member of the metadata group, or configured to be one.
 type OM struct {
-	ID                            string
+	ID, Host                      string
 	Member, Configured, Reachable bool
 	Clock, Disk                   string   // what is wrong with them
 	Replaced                      []string // directories with metadata that it could not use, each with the reason
@@ -104,25 +105,21 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		s.Problems, s.Safety = []*ompb.Problem{unadoptedDatanodes(f)}, safety.Unknown()
 		return s
 	}
+	var found []*ompb.Problem
 	for _, check := range []check{
 		restoring, paused,
 		missingObjects, missingPastVersions, lackingKeys,
-		lostContainers, unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
-		symptom(deadDatanodes), symptom(failedDisks), symptom(unresponsiveDisks), fullDisks, underReplicated,
-		unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards,
+		unreadableContainers, contradictedBlocks, failedCheck, massChanges, writable,
+		deadMachines, symptom(deadDatanodes), symptom(failedDisks), symptom(unresponsiveDisks), fullDisks,
+		underReplicated, unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards,
 		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, symptom(metadataCopies), unconfirmedDate, clocks, space,
 		slowDisks, lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, differingRoots, openMode,
+		unpatchedBuild,
 	} {
-		if p := check(f); p != nil {
-			s.Problems = append(s.Problems, p)
-		}
+		found = append(found, check(f))
 	}
-	s.Problems = merge(merge(s.Problems, jobProblems(f)), f.Reported)
-	if f.Unpatched {
-		s.Problems = append(s.Problems, unpatchedBuild())
-	}
-	slices.SortStableFunc(s.Problems, func(a, b *ompb.Problem) int { return cmp.Compare(b.Severity, a.Severity) })
+	s.Problems = problems.Arrange(slices.Concat(found, jobProblems(f), f.Reported)...)
 	return s
 }
 

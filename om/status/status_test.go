@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -112,7 +113,7 @@ func TestAssess(t *testing.T) {
 	}{
 		"fine":              {func(*Facts) {}, "", "", false},
 		"one datanode down": {func(f *Facts) { f.Datanodes[0].Health = fleet.Dead }, "1 datanode down", "dn1 (1)", false},
-		"replaced datanode": {func(f *Facts) { f.Datanodes[0].Health, f.Datanodes[0].Seen = fleet.Stale, time.Time{} }, "1 datanode down", "dn1 (1), no heartbeat since the metadata server started", false},
+		"replaced datanode": {func(f *Facts) { f.Datanodes[0].Health, f.Datanodes[0].Seen = fleet.Stale, time.Time{} }, "1 datanode down", "dn1 (1) with /d1, no heartbeat since the metadata server started", false},
 		"decommissioned":    {func(f *Facts) { f.Datanodes[0].Health, f.OutOf["1"] = fleet.Dead, true }, "", "", false},
 		"failed disk":       {func(f *Facts) { f.Datanodes[1].Disks = []*dnpb.Disk{{Path: "/d1", Failed: true, Reason: "I/O error"}} }, "1 disk failed", "/d1 on dn2: I/O error", false},
 		"too few copies":    {func(f *Facts) { f.Safety = &ompb.Safety{ShortContainers: 7} }, "7 containers with too few copies", "", false},
@@ -127,7 +128,7 @@ func TestAssess(t *testing.T) {
 		}, "1 disk failed", "", false},
 		"silent in maintenance":           {func(f *Facts) { f.Silent, f.OutOf["1"] = map[string]bool{"1": true}, true }, "", "", false},
 		"failed write":                    {func(f *Facts) { f.Safety = &ompb.Safety{UnconfirmedContainers: 2} }, "may have too few copies", "", false},
-		"all holders are away":            {func(f *Facts) { f.Safety, f.Judged = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers out of reach", "", true},
+		"all holders are away":            {func(f *Facts) { f.Safety, f.Judged = &ompb.Safety{UnreadableContainers: 2}, false }, "2 containers without a good copy in reach", "", true},
 		"an om without a vote":            {func(f *Facts) { f.Safety = &ompb.Safety{ShortMetadata: true} }, "has not caught up", "", false},
 		"lost container":                  {func(f *Facts) { f.Containers[string(evaluation.Missing)] = 1 }, "1 container without a good copy", "", true},
 		"unreadable object":               {func(f *Facts) { f.Missing = []string{"vol/photos/cat.jpg"} }, "1 object cannot be read", "vol/photos/cat.jpg", true},
@@ -143,7 +144,7 @@ func TestAssess(t *testing.T) {
 		"datanode ahead":                  {func(f *Facts) { f.Offsets = map[string]time.Duration{"2": 2 * time.Hour} }, "Clocks disagree", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
 		"datanodes behind":                {func(f *Facts) { f.Offsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "Clocks disagree", "dn1 (1) is 1m0s behind the metadata server", false},
 		"follower's disk full":            {func(f *Facts) { f.OMs[1].Disk = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
-		"no inodes":                       {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes (df -i)" }, "1 disk without room for new data", "/d1 on dn2: no free inodes", false},
+		"no inodes":                       {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes (df -i)" }, "1 disk without free inodes", "/d1 on dn2: no free inodes", false},
 		"metadata disk full":              {func(f *Facts) { f.OMFull = true }, "disk with the metadata is full", "", true},
 		"full soon":                       {func(f *Facts) { f.Growth = float64(f.Usable.OnDisks) / (24 * 3600) }, "Space is running out", "", false},
 		"nearly full beside a large disk": {func(f *Facts) { f.Usable.Free = f.Usable.Capacity / 10 }, "Space is running out", "", false},
@@ -231,7 +232,7 @@ func TestAdviceForAFullStoreCountsTheDisks(t *testing.T) {
 	for disks, want := range map[int]string{1: "three or more disks", 2: "two or more disks", 3: "Add disks,"} {
 		f := healthy()
 		f.DisksNamed, f.Datanodes = disks > 1, f.Datanodes[:disks]
-		if advice := f.makeRoom(); !strings.Contains(advice, want) {
+		if advice := f.storeFull(nil, "").Action; !strings.Contains(advice, want) {
 			t.Errorf("with %d disks: %s", disks, advice)
 		}
 	}
@@ -278,7 +279,7 @@ func TestReports(t *testing.T) {
 	r.Set(now, &ompb.ReportProblems{Source: "a", Problems: []*ompb.Problem{expiring("x"), {Title: "Other"}}})
 	r.Set(now.Add(time.Minute), &ompb.ReportProblems{Source: "b", Problems: []*ompb.Problem{expiring("x"), expiring("y")}})
 	items := func(at time.Time) (all []string) {
-		for _, p := range merge(nil, r.Current(at)) {
+		for _, p := range problems.Arrange(r.Current(at)...) {
 			all = append(all, p.Title+":"+strings.Join(p.Items, ","))
 		}
 		return all
@@ -345,7 +346,7 @@ func TestGrowthHistory(t *testing.T) {
 func TestSafeModeBeginsBeforeSilentDatanodesAreStale(t *testing.T) {
 	f := healthy()
 	f.Silent = map[string]bool{"1": true, "2": true, "3": true}
-	if problems := Assess(f).Problems; len(problems) == 0 || problems[0].Kind != "safe-mode" {
+	if problems := Assess(f).Problems; len(problems) != 2 || problems[1].Kind != "safe-mode" {
 		t.Errorf("the problems are %v", problems)
 	}
 }
@@ -354,7 +355,7 @@ func TestAdviceNamesWhatKeepsDeletedObjects(t *testing.T) {
 	f := healthy()
 	f.Objects, f.Space.Versioned = 1, true
 	for _, want := range []string{"old versions", "snapshots"} {
-		for _, advice := range []string{f.makeRoom(), f.Space.AdviceForWriters(false)} {
+		for _, advice := range []string{f.storeFull(nil, "").Action, f.Space.AdviceForWriters(false)} {
 			if !strings.Contains(advice, want) {
 				t.Errorf("%q does not name %s", advice, want)
 			}
@@ -389,7 +390,7 @@ func TestAdviceNamesTheFilesOfOtherPrograms(t *testing.T) {
 	f.Objects = 1
 	for _, dead := range []uint64{0, 100} {
 		f.Space.Datanodes.Dead = dead
-		for _, advice := range []string{f.makeRoom(), f.Space.AdviceForWriters(false)} {
+		for _, advice := range []string{f.storeFull(nil, "").Action, f.Space.AdviceForWriters(false)} {
 			if !strings.Contains(advice, "other programs") {
 				t.Error(advice)
 			}

@@ -13498,6 +13498,8 @@ type Problem struct {
 	Items         []string               `protobuf:"bytes,5,rep,name=items,proto3" json:"items,omitempty"`   // what is affected
 	Kind          string                 `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"`     // such as "datanodes-down"; unlike the sentences, it is the same in every release
 	Count         uint64                 `protobuf:"varint,7,opt,name=count,proto3" json:"count,omitempty"`  // how many things are affected, which may be more than the items name
+	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`   // the kind of the problem from which this one follows; "": none, so follow this advice
+	Hosts         []string               `protobuf:"bytes,9,rep,name=hosts,proto3" json:"hosts,omitempty"`   // the machines that are affected; none: the whole store
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13579,6 +13581,20 @@ func (x *Problem) GetCount() uint64 {
 		return x.Count
 	}
 	return 0
+}
+
+func (x *Problem) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Problem) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
 }
 
 // ReportProblems reports problems that another server has found and om cannot see, such as a TLS
@@ -24096,7 +24112,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\vSpaceSample\x12\x17\n" +
 	"\atime_ns\x18\x01 \x01(\x03R\x06timeNs\x12\x1d\n" +
 	"\n" +
-	"used_bytes\x18\x02 \x01(\x04R\tusedBytes\"\xf7\x01\n" +
+	"used_bytes\x18\x02 \x01(\x04R\tusedBytes\"\xa3\x02\n" +
 	"\aProblem\x126\n" +
 	"\bseverity\x18\x01 \x01(\x0e2\x1a.ozone.om.Problem.SeverityR\bseverity\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x18\n" +
@@ -24104,7 +24120,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
 	"\x05items\x18\x05 \x03(\tR\x05items\x12\x12\n" +
 	"\x04kind\x18\x06 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05count\x18\a \x01(\x04R\x05count\",\n" +
+	"\x05count\x18\a \x01(\x04R\x05count\x12\x14\n" +
+	"\x05cause\x18\b \x01(\tR\x05cause\x12\x14\n" +
+	"\x05hosts\x18\t \x03(\tR\x05hosts\",\n" +
 	"\bSeverity\x12\b\n" +
 	"\x04NONE\x10\x00\x12\v\n" +
 	"\aWARNING\x10\x01\x12\t\n" +

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/webui"
 )
 
@@ -23,11 +24,16 @@ const Path = "/_console/"
 //go:embed assets
 var assets embed.FS
 
+//go:embed problems.html
+var problemsPage string
+
 // Console is the handler of all URLs under Path.
 type Console struct {
 	page  *template.Template
 	data  page
 	files map[string]file
+	// problems is the reference page. The console serves its own, because a store may have no access to the internet.
+	problems *webui.Page
 }
 
 type page struct {
@@ -47,7 +53,7 @@ type file struct {
 // New returns the console of a gateway. secure requires users to sign in.
 func New(secure bool, region, endpoint string) *Console {
 	data := page{Secure: secure, Region: region, Endpoint: endpoint}
-	c := &Console{data: data, files: map[string]file{}}
+	c := &Console{data: data, files: map[string]file{}, problems: webui.NewPage(problemsPage)}
 	entries, _ := assets.ReadDir("assets") // cannot fail for embedded files
 	for _, e := range entries {
 		content, _ := assets.ReadFile("assets/" + e.Name())
@@ -72,6 +78,10 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, Path)
 	if name == "" {
 		c.servePage(w, r)
+		return
+	}
+	if name == "problems" {
+		c.problems.Write(w, problems.Sections())
 		return
 	}
 	f, ok := c.files[name]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
@@ -21,7 +22,7 @@ func Absent(err error) bool {
 
 // Cluster is the part of the store that concerns its servers.
 type Cluster interface {
-	ReportProblems(ctx context.Context, source string, problems []client.Problem) error
+	ReportProblems(ctx context.Context, source string, found []problems.Found) error
 	AnnounceGateway(ctx context.Context, a client.Announcement) (client.KeyTrial, error)
 	GatewaysShareRootPassword(ctx context.Context, changed time.Time) (bool, error)
 	NeedsEncryptionKey(ctx context.Context, of client.DataKey) (bool, error)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -185,6 +186,20 @@ func TestInterruptedBase(t *testing.T) {
 		s.starts()
 		done = done || s.set.journal.base() > 0
 	}
+}
+
+func TestAdviceWhileTheJournalIsCopied(t *testing.T) {
+	s := newShelf(t, 4)
+	s.disk(s.copies()[0]).Fail(os.ErrClosed)
+	s.append(1, 10)
+	status := advice.Status{Problems: func() (all []*ompb.Problem, _ error) {
+		for _, found := range s.set.Status().JournalProblems(nil) {
+			all = append(all, found.Problem())
+		}
+		return all, nil
+	}}
+	nextRound := func() { s.must(s.set.addCopies(t.Context(), "")) }
+	status.Follow(t, advice.Quotes{"journal-copying": "Wait"}, nextRound)
 }
 
 func TestNoRoomForAnotherCopy(t *testing.T) {

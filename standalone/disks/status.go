@@ -4,9 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
+
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 )
 
 // Status describes the disks of a store.
@@ -144,4 +148,35 @@ func (s *Set) Roomiest(avoid string) *Disk {
 		return nil
 	}
 	return roomiest(disks)
+}
+
+// JournalProblems returns the problems of the copies of the metadata. working are the folders that work.
+func (st Status) JournalProblems(working []string) (all []problems.Found) {
+	if st.Stuck != nil {
+		all = append(all, problems.Found{
+			Kind:   problems.ReadOnly,
+			Detail: fmt.Sprintf("The reason: %v.", st.Stuck),
+			Then:   strings.Join(working, " "), // the arguments of the advised command
+		})
+	}
+	if st.Damaged {
+		all = append(all, problems.Found{Kind: problems.JournalDamaged})
+	}
+	if st.NoRoomForCopy {
+		all = append(all, problems.Found{Kind: problems.NoSpaceForJournal, Items: st.withoutJournal()})
+	}
+	if st.FewCopies && len(all) == 0 { // each of the other problems prevents the copy
+		all = append(all, problems.Found{Kind: problems.JournalCopying})
+	}
+	return all
+}
+
+// withoutJournal returns the paths of the disks that work and have no copy of the journal.
+func (st Status) withoutJournal() (paths []string) {
+	for _, d := range st.Disks {
+		if d.Trouble == nil && !d.Journal {
+			paths = append(paths, d.Path)
+		}
+	}
+	return paths
 }

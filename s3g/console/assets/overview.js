@@ -47,8 +47,18 @@ function summary({ Safety: safety, Problems: problems, Notes: notes, Copies: cop
   const errors = problems.some(p => p.Error);
   return h('section', { class: `card verdict ${errors ? 'bad' : 'warn'}` }, icon('alert'), h('div', {},
     h('h2', {}, errors ? 'Something is wrong' : 'Everything works, but needs attention'), mayFail,
-    problems.map(p => h('div', { class: 'finding' }, h('h3', {}, p.Title), h('p', {}, p.Meaning), h('p', {}, h('strong', {}, 'What to do: '), p.Action),
-      p.Items?.length > 0 && h('ul', {}, p.Items.map(i => h('li', {}, h('bdi', {}, i)))))), remarks, repairs, check));
+    problems.filter(p => !p.Cause).map(p => fault(p, problems)), remarks, repairs, check));
+}
+
+/** Returns a problem with its consequences and its advice. */
+function fault(cause, all) {
+  const consequences = all.filter(p => p.Cause === cause.Kind);
+  const items = p => p.Items?.length > 0 && h('ul', {}, p.Items.map(item => h('li', {}, h('bdi', {}, item))));
+  const reference = (p, text) => h('a', { href: `/_console/problems#${p.Kind}`, target: '_blank' }, text);
+  return h('div', { class: 'finding' }, h('h3', {}, cause.Title), items(cause), h('p', {}, cause.Meaning),
+    consequences.length > 0 && [h('p', {}, 'As a result:'),
+      h('ul', {}, consequences.map(p => h('li', {}, reference(p, p.Title), items(p))))],
+    h('p', {}, h('strong', {}, 'What to do: '), cause.Action, ' ', reference(cause, 'About this problem')));
 }
 
 function tiles({ Status: s, Datanodes: nodes, OMs: oms }, buckets) {

@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -63,7 +64,7 @@ func printSafemode(ctx context.Context, s *cli.Session, minimum int, c cli.Clust
 		return false, err
 	}
 	obstacle := slices.IndexFunc(status.Problems, func(p client.Problem) bool {
-		return p.Kind == "safe-mode" || p.Kind == "store-full"
+		return p.Is(problems.SafeMode) || p.Is(problems.StoreFull)
 	})
 	ready = alive >= minimum && obstacle < 0
 	state := "in"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 )
 
 func newStatusCommand(s *cli.Session) *cobra.Command {
@@ -40,8 +42,9 @@ a WARNING should be repaired soon.
 			default:
 				err = cli.PrintJSON(s.Out, j)
 			}
-			if err == nil && check && len(status.Problems) > 0 {
-				err = ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(status.Problems), "problem", ""))
+			faults := causedBy("", status.Problems)
+			if hasFailed := check && len(faults) > 0; hasFailed && err == nil {
+				err = ozerr.New(ozerr.Unavailable, "%s", english.Plural(len(faults), "problem", ""))
 			}
 			return err
 		}),
@@ -58,12 +61,8 @@ func printStatus(out io.Writer, status client.ClusterStatus) error {
 		b.WriteString("Healthy. ")
 	}
 	b.WriteString(s.Safety.Summary + "\n\n")
-	for _, p := range s.Problems {
-		fmt.Fprintf(&b, "%s: %s\n", p.Severity, p.Title)
-		for _, item := range p.Items {
-			fmt.Fprintf(&b, "    %s\n", item)
-		}
-		fmt.Fprintf(&b, "  %s\n  What to do: %s\n\n", p.Meaning, p.Action)
+	for _, cause := range causedBy("", status.Problems) {
+		b.WriteString(describeFault(cause, causedBy(cause.Kind, status.Problems)))
 	}
 	if status.CheckFigures() == nil {
 		b.WriteString(describeFigures(s, status.Encoding))
@@ -78,6 +77,40 @@ func printStatus(out io.Writer, status client.ClusterStatus) error {
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// causedBy returns the problems that follow from a kind. With "", it returns those that follow from no other.
+func causedBy(kind string, all []client.Problem) []client.Problem {
+	return slices.DeleteFunc(slices.Clone(all), func(p client.Problem) bool { return p.Cause != kind })
+}
+
+// describeFault returns the paragraph about a problem and its consequences. It is as severe as the worst of them.
+func describeFault(cause client.Problem, consequences []client.Problem) string {
+	var b strings.Builder
+	isError := cause.Error || slices.ContainsFunc(consequences, func(p client.Problem) bool { return p.Error })
+	fmt.Fprintf(&b, "%s: %s\n", severity(isError), cause.Title)
+	for _, item := range cause.Items {
+		fmt.Fprintf(&b, "    %s\n", item)
+	}
+	fmt.Fprintf(&b, "  %s\n", cause.Meaning)
+	if len(consequences) > 0 {
+		b.WriteString("  As a result:\n")
+	}
+	for _, p := range consequences {
+		fmt.Fprintf(&b, "  - %s\n", p.Title)
+		for _, item := range p.Items {
+			fmt.Fprintf(&b, "      %s\n", item)
+		}
+	}
+	fmt.Fprintf(&b, "  What to do: %s\n  More: %s\n\n", cause.Action, problems.Kind(cause.Kind).Reference())
+	return b.String()
+}
+
+func severity(isError bool) string {
+	if isError {
+		return "ERROR"
+	}
+	return "WARNING"
 }
 
 // describeFigures returns the lines with the counts, sizes and jobs of the store.
@@ -207,6 +240,7 @@ type jobJSON struct {
 
 type problemJSON struct {
 	Kind     string   `json:"kind"`
+	Cause    string   `json:"cause,omitempty"`
 	Count    uint64   `json:"count,omitempty"`
 	Severity string   `json:"severity"`
 	Title    string   `json:"title"`
@@ -242,12 +276,8 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		out.Jobs = append(out.Jobs, jobJSON{j.Job, j.Title, j.Summary(), j.Complete, j.Waiting, j.Failed})
 	}
 	for _, p := range s.Problems {
-		severity := "WARNING"
-		if p.Error {
-			severity = "ERROR"
-		}
 		out.Problems = append(out.Problems,
-			problemJSON{p.Kind, p.Count, severity, p.Title, p.Meaning, p.Action, p.Items})
+			problemJSON{p.Kind, p.Cause, p.Count, severity(p.Error), p.Title, p.Meaning, p.Action, p.Items})
 	}
 	return out
 }

@@ -1,0 +1,118 @@
+// One fault is one problem: what merely follows from another problem is listed below it, and needs no advice.
+
+package problems
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Arrange returns the list for the status. Each kind appears once. A problem that others explain gets the field Cause,
+// and comes after that cause. Causes with an error come first, and otherwise the order is that of the catalogue.
+// Arrange skips nil, and does not change its arguments.
+func Arrange(found ...*ompb.Problem) (arranged []*ompb.Problem) {
+	all := merge(found)
+	slices.SortStableFunc(all, func(a, b *ompb.Problem) int {
+		return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(position(a), position(b)))
+	})
+	for _, p := range all {
+		p.Cause = ""
+		for cause := directCause(p, all); cause != nil; cause = directCause(cause, all) {
+			p.Cause = cause.Kind
+		}
+	}
+	for _, p := range all { // the worst problem of each fault decides where the fault is listed
+		cause := cmp.Or(find(all, Kind(p.Cause)), p)
+		if !slices.Contains(arranged, cause) {
+			arranged = append(arranged, cause)
+			arranged = append(arranged, consequences(cause, all)...)
+		}
+	}
+	return arranged
+}
+
+func position(p *ompb.Problem) int {
+	_, position := Kind(p.Kind).lookUp()
+	return position
+}
+
+// find returns the problem of a kind, or nil.
+func find(all []*ompb.Problem, kind Kind) *ompb.Problem {
+	for _, p := range all {
+		if kind != "" && Kind(p.Kind) == kind {
+			return p
+		}
+	}
+	return nil
+}
+
+func consequences(cause *ompb.Problem, all []*ompb.Problem) []*ompb.Problem {
+	return slices.DeleteFunc(slices.Clone(all), func(p *ompb.Problem) bool {
+		return p.Cause == "" || p.Cause != cause.Kind
+	})
+}
+
+// directCause returns the most likely problem that explains p, or nil. A problem of certain machines is explained only
+// if each of them has a cause: a lost disk in one machine must not hide a datanode that is down in another.
+func directCause(p *ompb.Problem, all []*ompb.Problem) (likeliest *ompb.Problem) {
+	entry, _ := Kind(p.Kind).lookUp()
+	unexplained := slices.Clone(p.Hosts)
+	for _, kind := range entry.Causes {
+		cause := find(all, kind)
+		if cause == nil {
+			continue
+		}
+		isOfWholeStore := len(p.Hosts) == 0 || len(cause.Hosts) == 0
+		if isOfWholeStore {
+			return cause
+		}
+		isExplained := func(host string) bool { return slices.Contains(cause.Hosts, host) }
+		if slices.ContainsFunc(unexplained, isExplained) {
+			likeliest = cmp.Or(likeliest, cause)
+			unexplained = slices.DeleteFunc(unexplained, isExplained)
+		}
+	}
+	if len(unexplained) > 0 {
+		return nil
+	}
+	return likeliest
+}
+
+// merge returns copies of the problems, and combines those of one kind that several servers have reported.
+func merge(found []*ompb.Problem) (all []*ompb.Problem) {
+	for _, p := range found {
+		if p == nil {
+			continue
+		}
+		p = proto.CloneOf(p)
+		p.Count = cmp.Or(p.Count, uint64(len(p.Items))) // servers of 1.0.0 report no count
+		first := find(all, Kind(p.Kind))
+		switch {
+		case first == nil:
+			all = append(all, p)
+		case p.Severity > first.Severity: // in 1.0.0, some kinds had two severities
+			all[slices.Index(all, first)] = p
+			addItems(p, first)
+		default:
+			addItems(first, p)
+		}
+	}
+	return all
+}
+
+func addItems(to, from *ompb.Problem) {
+	for _, item := range from.Items {
+		if !slices.Contains(to.Items, item) {
+			to.Items = append(to.Items, item)
+			to.Count++
+		}
+	}
+	to.Hosts = append(to.Hosts, from.Hosts...)
+	if entry, _ := Kind(to.Kind).lookUp(); entry.Counts != "" {
+		to.Title = entry.title(to.Count)
+	}
+}

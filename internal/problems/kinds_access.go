@@ -1,0 +1,75 @@
+// Problems of certificates, credentials and the services that provide them.
+
+package problems
+
+// The kinds of this file.
+const (
+	OpenMode              Kind = "open-mode"
+	CertificatesExpired   Kind = "certificates-expired"
+	CertificatesExpiring  Kind = "certificates-expiring"
+	VaultAccessExpiring   Kind = "vault-access-expiring"
+	AccessKeysExpiring    Kind = "access-keys-expiring"
+	SecretsUnreadable     Kind = "secrets-unreadable"
+	RootCredentialsDiffer Kind = "root-credentials-differ"
+	SignOnFailing         Kind = "sign-on-failing"
+)
+
+var accessEntries = [...]Entry{{
+	Kind:     OpenMode,
+	Severity: Warning,
+	Title:    "Anyone can use this store",
+	Meaning: "It is in open mode, and other machines may be able to reach it. Any access key can read and " +
+		"delete everything.",
+	Advice: "Set ozone.security.enabled to true on all servers, and restart them. Or, if only people you " +
+		"trust can reach the ports, set it to false, which ends this warning.",
+}, {
+	Kind:     CertificatesExpired,
+	Severity: Error,
+	Title:    "TLS certificates have expired",
+	Meaning:  "Clients refuse to connect to these servers.",
+	Advice:   "Replace the files. Servers load new certificates without a restart.",
+}, {
+	Kind:     CertificatesExpiring,
+	Severity: Warning,
+	Title:    "TLS certificates expire soon",
+	Meaning:  "After that, clients refuse to connect to these servers.",
+	Advice:   "Replace the files. Servers load new certificates without a restart.",
+}, {
+	Kind:     VaultAccessExpiring,
+	Severity: Warning,
+	Title:    "Access to Vault is about to end",
+	Meaning:  "Without Vault, objects with aws:kms cannot be read or written.",
+	Advice: "Write a new token into the file: a periodic one with Vault's default policy is renewed for ever. " +
+		"Replace a certificate in Vault. The gateways need no restart.",
+}, {
+	Kind:     AccessKeysExpiring,
+	Severity: Warning,
+	Title:    "Access keys expire soon, or have expired",
+	Meaning:  "Programs that use an expired key are refused.",
+	Advice:   "Give these programs new keys, and delete the old keys. Or change when the keys expire.",
+}, {
+	Kind:     SecretsUnreadable,
+	Severity: Warning,
+	Counts:   "access key",
+	Title:    "without a usable secret",
+	Meaning: "The secrets were encrypted with a secret.key that the metadata server no longer has, so requests " +
+		"with these access keys fail.",
+	Advice: "Put the old key back, as a further line of secret.key, and restart. If the key is lost, give the " +
+		"users new secrets: ozone s3 revokesecret -u NAME, then ozone s3 getsecret -u NAME. Replace access keys " +
+		"of IAM users.",
+}, {
+	Kind:     RootCredentialsDiffer,
+	Severity: Warning,
+	Title:    "The gateways have different root credentials",
+	Meaning: "Each gateway accepts only its own, so some requests of root fail, and an old password still " +
+		"works.",
+	Advice: "Give all gateways the same MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, or the same settings " +
+		"mini.s3g.root.*, and restart the changed ones one at a time.",
+}, {
+	Kind:     SignOnFailing,
+	Severity: Warning,
+	Title:    "The identity provider cannot be read, or refuses this store",
+	Meaning:  "People and programs cannot use single sign-on. Existing sessions and access keys still work.",
+	Advice: "Repair the provider. Or correct the config URL, the client id and the client secret " +
+		"(MINIO_IDENTITY_OPENID_* or mini.s3g.openid.*), and restart the gateways.",
+}}

@@ -1,0 +1,110 @@
+// Mistakes in the settings, the command line and the clocks.
+
+package problems
+
+import "github.com/mini-ozone/mini-ozone/proto/ompb"
+
+// The kinds of this file.
+const (
+	OnlyForeignDatanodes  Kind = "only-foreign-datanodes"
+	DisksNotNamed         Kind = "disks-not-named"
+	DateUnconfirmed       Kind = "date-unconfirmed"
+	ClocksDisagree        Kind = "clocks-disagree"
+	DatanodesNotAdopted   Kind = "datanodes-not-adopted"
+	ForeignDatanodes      Kind = "foreign-datanodes"
+	ForeignOMs            Kind = "foreign-oms"
+	OMsNotConfigured      Kind = "oms-not-configured"
+	MachineDecommissioned Kind = "machine-decommissioned"
+	MachineNotServing     Kind = "machine-not-serving"
+	FoldersUnused         Kind = "folders-unused"
+	UnpatchedBuild        Kind = "unpatched-build"
+)
+
+var setupEntries = [...]Entry{{
+	Kind:     OnlyForeignDatanodes,
+	Severity: Error,
+	Counts:   "datanode",
+	Title:    "of another cluster",
+	Meaning:  "This cluster is new and has no datanodes. Perhaps the metadata servers have lost their metadata.",
+	Advice: "If so, restore it (docs/guides/metadata-recovery.md): the objects are still on the datanodes. " +
+		"Otherwise correct the settings.",
+}, {
+	Kind:     DisksNotNamed,
+	Severity: Warning,
+	Title:    "The command line of the server names too few disks",
+	Meaning: "If the disks that it names are lost, the next start may not find these, and create a new, empty " +
+		"store.",
+	Advice: "Add these folders to the command line, and restart the server.",
+}, {
+	Kind:     DateUnconfirmed,
+	Severity: Warning,
+	Title:    "The date may be wrong",
+	Meaning: "The machine was off for long, or its clock is wrong. An hour after the start, objects begin to " +
+		"expire by this date.",
+	Advice: "Check the date of the machine now. If the date is wrong, correct it and restart the server. " +
+		"Otherwise wait: this warning lasts up to an hour for each day that the machine was off.",
+}, {
+	Kind:     ClocksDisagree,
+	Severity: Warning,
+	Title:    "Clocks disagree",
+	Meaning: "While the clocks of metadata servers disagree, nothing expires, and one with a wrong clock does " +
+		"not lead. In secure mode, a datanode whose clock is an hour ahead refuses to read and write.",
+	Advice: "Correct the clocks of these machines, and check their time synchronisation (NTP).",
+}, {
+	Kind:     DatanodesNotAdopted,
+	Severity: Warning,
+	Counts:   "datanode",
+	Title:    "not adopted",
+	Meaning:  "They still follow the metadata from before the recovery, so they are not used.",
+	Advice:   "Run: " + ompb.AdoptCommand,
+}, {
+	Kind:     ForeignDatanodes,
+	Severity: Warning,
+	Counts:   "datanode",
+	Title:    "of another cluster",
+	Meaning:  "They report to this cluster, but are ignored.",
+	Advice:   "Correct the addresses of the metadata servers in their settings.",
+}, {
+	Kind:     ForeignOMs,
+	Severity: Warning,
+	Counts:   "metadata server",
+	Title:    "of another cluster",
+	Meaning:  "They answer at addresses of this cluster, but are ignored.",
+	Advice: "Correct the addresses if these metadata servers belong to another store. Otherwise start them " +
+		"again with an empty directory and the settings of this cluster.",
+}, {
+	Kind:     OMsNotConfigured,
+	Severity: Warning,
+	Counts:   "metadata server",
+	Title:    "not in the settings",
+	Meaning:  "Every metadata server of the group counts for the majority.",
+	Advice: `Remove metadata servers that no longer exist, with "ozone admin om decommission". Add the others ` +
+		"to ozone.om.nodes on every server.",
+}, {
+	Kind:     MachineDecommissioned,
+	Severity: Warning,
+	Title:    "A machine with a metadata server is decommissioned",
+	Meaning: "The machine cannot leave the cluster, but gets no data, so uploads may stop when another one " +
+		"fails.",
+	Advice: `Run "ozone admin datanode recommission HOST", or replace the machine.`,
+}, {
+	Kind:     MachineNotServing,
+	Severity: Warning,
+	Title:    "A machine does not serve S3",
+	Meaning:  "Its settings contradict those of the other machines. Its disks still work for the cluster.",
+	Advice:   "Correct the settings, and restart the machines whose settings you have changed.",
+}, {
+	Kind:     FoldersUnused,
+	Severity: Warning,
+	Counts:   "folder",
+	Title:    "not used",
+	Meaning:  "The server was started with these folders, but they are no disks of the store.",
+	Advice: `Mount a disk there, or run "ozone admin disk add FOLDER", or leave the folder out at the next ` +
+		"start.",
+}, {
+	Kind:     UnpatchedBuild,
+	Severity: Warning,
+	Title:    "This build is only for tests",
+	Meaning:  "The metadata server lacks our patch of badger, so a disk error can hide objects unnoticed.",
+	Advice:   `Build the programs with "make", or use a release.`,
+}}
