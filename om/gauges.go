@@ -5,7 +5,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/leases"
-	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/status"
@@ -30,8 +29,6 @@ func (s *Server) registerGauges() {
 	g.usableSpaceOfStore()
 	g.checks()
 	g.limits()
-	g.add("late_jobs", "Backups and replications that have fallen behind (leader).", nil,
-		func() float64 { return float64(leases.Late(s.jobStatus())) })
 }
 
 func (g gauges) add(name, help string, labels prometheus.Labels, f func() float64) {
@@ -77,23 +74,14 @@ func (g gauges) raft() {
 }
 
 func (g gauges) machine() {
-	g.add("damaged_states", "Damaged states that were moved aside in the metadata directory.", nil,
-		func() float64 {
-			dirs, _ := raftnode.DamagedDirs(g.cfg.Dir) // fails only for a bad pattern
-			return float64(len(dirs))
-		})
 	g.add("disk_free_bytes", "Free space of the disk with the metadata.", nil, func() float64 {
 		_, free, _ := g.space.figures()
 		return float64(free)
 	})
-	g.flag("disk_full", "1 while that is below the reserve and nothing new is taken.",
-		func() bool { _, _, low := g.space.figures(); return low })
 	g.add("clock_offset_seconds",
 		"How far this metadata server's clock is ahead of most others; "+
 			"0 while the difference is below mini.om.clock.max.offset.",
 		nil, func() float64 { return g.member.Clocks.Status().Offset.Seconds() })
-	g.flag("clock_good", "0 while this metadata server's clock is wrong or has jumped, and nothing is deleted by date.",
-		g.member.Clocks.Good)
 	g.flag("leader", "1 on the leader.", g.member.Leads)
 }
 
@@ -160,17 +148,13 @@ func (g gauges) redundancy() {
 		})
 }
 
-// usableSpaceOfStore adds the figures of the status, so that alerts need no threshold of their own.
+// usableSpaceOfStore adds the figures of the status.
 func (g gauges) usableSpaceOfStore() {
 	const help = "Bytes of large objects that fit on the datanodes now, and if they were empty (leader)."
 	g.ofLeader("usable_bytes", help, prometheus.Labels{"kind": "free"},
 		func(t *leaderState) int { return int(g.usableSpace(t, nil).Free) })
 	g.ofLeader("usable_bytes", help, prometheus.Labels{"kind": "capacity"},
 		func(t *leaderState) int { return int(g.usableSpace(t, nil).Capacity) })
-	g.flag("near_full", "1 while the status warns that little usable space is left (leader).", func() bool {
-		t := g.currentTerm()
-		return t != nil && g.usableSpace(t, nil).NearFull()
-	})
 }
 
 // encoding adds the metrics of erasure coding.
@@ -191,21 +175,10 @@ func (g gauges) encoding() {
 		nil, func() float64 { return float64(g.encodingReport().GetSavedBytes()) })
 	g.add("conversions", "Containers that are being encoded, or copied back to replicas (leader).", nil,
 		func() float64 { return float64(g.encodingReport().GetConversions()) })
-	g.add("containers_without_spare",
-		"Containers with a shard that needs another datanode, and there is none (leader).",
-		nil, func() float64 { return float64(g.encodingReport().GetWithoutSpare()) })
-	g.add("exposed_containers", "Encoded containers that depend on one of several machines or racks (leader).", nil,
-		func() float64 { return float64(g.encodingReport().GetExposed()) })
 }
 
 // limits adds what limits the speed of the store.
 func (g gauges) limits() {
-	g.metrics.registry.MustRegister(status.SlowCollector(func() ([]fleet.Status, []*ompb.AnnounceGateway) {
-		if t := g.currentTerm(); t != nil {
-			return g.view.Nodes(), t.gateways.Heard()
-		}
-		return g.view.Nodes(), nil
-	}))
 	for _, resource := range status.Resources() {
 		g.ofLeader("limited", "1 while this resource limits the speed of the store (leader).",
 			prometheus.Labels{"by": resource}, func(t *leaderState) int {
@@ -227,8 +200,4 @@ func (g gauges) checks() {
 	}
 	g.add("check_passed_timestamp_seconds", "When a check of the store has last passed; 0: never.", nil,
 		func() float64 { return float64(record().GetPassedNs()) / 1e9 })
-	g.flag("check_failed", "1 if the last check of the store has not passed.",
-		func() bool { last := record().GetLast(); return last != nil && !last.Passed })
-	g.flag("deletions_stopped", "1 while no bytes are deleted, because a check has found a contradiction.",
-		func() bool { return record().GetLast().GetDeletionsStopped() })
 }

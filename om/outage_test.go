@@ -83,7 +83,7 @@ func TestForgottenMember(t *testing.T) {
 			}
 		}
 		page := advice.Status{Problems: func() ([]*ompb.Problem, error) {
-			return om1.statusForPage(testContext(t)).Problems, nil
+			return om1.statusOrOutage(testContext(t)).Problems, nil
 		}}
 		page.Follow(t, advice.Quotes{"status-unknown": "Start the other metadata servers"}, func() { g.start("om2") })
 		g.createVolume("late")

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/membership"
@@ -109,7 +110,21 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	response.History = s.growth.Samples(shownSamples)
 	copies, bytes := t.repair.Running()
 	response.Copies, response.CopyBytes = uint32(copies), bytes
+	if s.problems != nil {
+		s.problems.Observe(response)
+	}
 	return response, nil
+}
+
+// watchProblems begins to export and to log the problems of the status. Every om does that, so that neither an alert
+// nor a log has a gap when the leader changes.
+func (s *Server) watchProblems() {
+	if s.cfg.Raft.Journal != nil { // a server with several disks knows more than its om, and outlives it
+		return
+	}
+	s.problems = problems.NewWatch(s.log)
+	s.metrics.registry.MustRegister(s.problems)
+	s.wg.Go(func() { s.problems.Run(s.ctx, s.statusOrOutage) })
 }
 
 // missingPaths names the first objects that cannot be read. If past is set, it names past versions and parts instead.

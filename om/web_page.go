@@ -114,7 +114,7 @@ func (s *Server) page(ctx context.Context) (*page, error) {
 			c.Nodes[i] = cmp.Or(s.view.Status(id).Node.GetAddress(), id)
 		}
 	}
-	status := s.statusForPage(ctx)
+	status := s.statusOrOutage(ctx)
 	p.Problems, p.Room, p.MayFail = status.Problems, status.RoomBytes, status.Safety.GetSummary()
 	return p, err
 }
@@ -134,8 +134,8 @@ func (*page) Ago(ns int64) string { return humanize.Time(time.Unix(0, ns)) }
 // Usable returns the used and the free space, in bytes, without the data of other programs on the disks.
 func (p *page) Usable() uint64 { return p.Used + p.Free }
 
-// statusForPage returns the status of the cluster. If there is no leader, that is the only problem.
-func (s *Server) statusForPage(ctx context.Context) *ompb.ClusterStatus {
+// statusOrOutage returns the status of the cluster. If there is no leader, that is the only problem.
+func (s *Server) statusOrOutage(ctx context.Context) *ompb.ClusterStatus {
 	status, err := s.clusterStatus(ctx)
 	if err != nil {
 		unknown := problems.StatusUnknown.Of(cmp.Or(s.member.Outage(), err).Error())

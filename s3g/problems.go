@@ -17,9 +17,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 )
 
-// reportEvery is the interval at which the gateway reports its problems to om, which forgets them
-// after some minutes.
-const reportEvery = 5 * time.Minute
+const (
+	// reportEvery is the interval at which the gateway looks for all its problems.
+	reportEvery = 5 * time.Minute
+	// repeatEvery is the interval at which it repeats present problems, because a new leader does not know them.
+	repeatEvery = 10 * time.Second
+)
 
 // reportProblems sends the problems of this gateway to om, which shows them in the status of the
 // cluster. It ignores errors: the next report may succeed.

@@ -180,6 +180,7 @@ func (s *Server) watch(ctx context.Context) {
 	probe, report, warn, step := time.Tick(probeEvery), time.Tick(reportEvery), time.Tick(warnEvery),
 		time.Tick(loadchart.Step)
 	save := time.Tick(saveEvery)
+	repeat := time.Tick(repeatEvery)
 	s.gateway.health.awaitStart(ctx, s.store)
 	s.reportProblems(ctx)
 	for {
@@ -198,6 +199,10 @@ func (s *Server) watch(ctx context.Context) {
 			s.gateway.consoleAPI.Load.Add()
 		case <-report:
 			s.reportProblems(ctx)
+		case <-repeat:
+			if s.reported || len(s.found)+len(s.expiring) > 0 {
+				s.reportProblems(ctx)
+			}
 		case <-save:
 			s.saveUses(ctx)
 		case <-warn:

@@ -16,17 +16,46 @@ import (
 
 // status returns om's status, extended by the disks and their problems. It works even while om is down.
 func (s *severalDisks) status(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
-	st, nodes, down := &ompb.ClusterStatus{Safety: safety.Unknown()}, []client.NodeInfo(nil), s.om.trouble()
-	if down == nil {
-		resp, err := s.om.Submit(ctx, req)
-		if err == nil {
-			nodes, err = s.c.client.ListNodes(ctx)
-		}
-		if err != nil {
-			return nil, err
-		}
-		st = resp.GetStatus()
+	st, err := s.askForStatus(ctx, req)
+	if err != nil {
+		return nil, err
 	}
+	if op := req.GetGetStatus(); op.RoomFor == nil && !op.TestDisks { // otherwise om has not looked for problems
+		s.watch.Observe(st)
+	}
+	return &ompb.Response{Result: &ompb.Response_Status{Status: st}}, nil
+}
+
+// statusOrOutage returns the status, in which an om that does not answer is a problem.
+func (s *severalDisks) statusOrOutage(ctx context.Context) *ompb.ClusterStatus {
+	st, err := s.askForStatus(ctx, ompb.New(&ompb.GetStatus{}))
+	if err != nil {
+		return s.statusWithoutOM(err)
+	}
+	return st
+}
+
+func (s *severalDisks) askForStatus(ctx context.Context, req *ompb.Request) (*ompb.ClusterStatus, error) {
+	if down := s.om.trouble(); down != nil {
+		return s.statusWithoutOM(down), nil
+	}
+	resp, err := s.om.Submit(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := s.c.client.ListNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.withDisks(resp.GetStatus(), nodes, nil), nil
+}
+
+func (s *severalDisks) statusWithoutOM(why error) *ompb.ClusterStatus {
+	return s.withDisks(&ompb.ClusterStatus{Safety: safety.Unknown()}, nil, why)
+}
+
+// withDisks adds the disks and their problems to a status. down is why om does not answer, or nil.
+func (s *severalDisks) withDisks(st *ompb.ClusterStatus, nodes []client.NodeInfo, down error) *ompb.ClusterStatus {
 	st.Notes = append(st.Notes, s.om.restarts.notes()...)
 	now := s.set.Status()
 	if st.Use != nil {
@@ -41,7 +70,7 @@ func (s *severalDisks) status(ctx context.Context, req *ompb.Request) (*ompb.Res
 		st.Problems = append(st.Problems, found.Problem())
 	}
 	st.Problems = problems.Arrange(st.Problems...)
-	return &ompb.Response{Result: &ompb.Response_Status{Status: st}}, nil
+	return st
 }
 
 // reason returns why a disk cannot be used, in a few words. If a system call has failed, its error is the reason, and

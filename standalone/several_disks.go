@@ -6,9 +6,12 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -19,7 +22,8 @@ import (
 // severalDisks is the layout of a store on 2 to 60 disks of one machine.
 type severalDisks struct {
 	diskStore
-	om *journalOM
+	om    *journalOM
+	watch *problems.Watch
 }
 
 func newSeveralDisks(c *Cluster) (_ *severalDisks, err error) {
@@ -27,7 +31,11 @@ func newSeveralDisks(c *Cluster) (_ *severalDisks, err error) {
 		return nil, err
 	}
 	const mostCopies = 3
-	return &severalDisks{diskStore: diskStore{c: c, adapt: func(*datanode.Config) {}}}, c.setLocalDefaults(mostCopies)
+	s := &severalDisks{
+		diskStore: diskStore{c: c, adapt: func(*datanode.Config) {}},
+		watch:     problems.NewWatch(c.opts.Log),
+	}
+	return s, c.setLocalDefaults(mostCopies)
 }
 
 func (s *severalDisks) startStore(ctx context.Context) error {
@@ -52,6 +60,7 @@ func (s *severalDisks) startStore(ctx context.Context) error {
 	s.set.DropOldOM()
 	s.watchDisks(s, watchInterval)
 	c.background(s.renewDamagedJournal)
+	c.background(func(ctx context.Context) { s.watch.Run(ctx, s.statusOrOutage) })
 	return nil
 }
 
@@ -60,7 +69,9 @@ func (s *severalDisks) startGateway() error {
 	if err != nil {
 		return err
 	}
-	cfg.Metrics = append(cfg.Metrics, named("om", s.om.restarts.metrics()))
+	ofProblems := prometheus.NewRegistry()
+	ofProblems.MustRegister(s.watch)
+	cfg.Metrics = append(cfg.Metrics, named("om", s.om.restarts.metrics()), named("om", ofProblems))
 	cfg.ReadOnly = func() bool {
 		_, stuck := s.set.Limits()
 		return stuck != nil

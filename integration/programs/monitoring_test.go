@@ -18,6 +18,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
 	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/problems"
 )
 
 // series is a time series on /metrics.
@@ -38,6 +39,11 @@ func TestMonitoring(t *testing.T) {
 	s3.MustPut(t, "/bucket1", nil)
 	s3.MustPut(t, "/bucket1/key", []byte("xxxx"))
 	all := []series{{"up", map[string]string{"job": "ozone"}}} // from Prometheus itself
+	// A healthy store exports no problem. TestPrometheusAlertsOnProblems has real ones.
+	for _, entry := range problems.Catalogue() {
+		labels := map[string]string{"kind": string(entry.Kind), "severity": strings.ToLower(entry.Severity.String())}
+		all = append(all, series{"ozone_problem", labels})
+	}
 	for _, p := range c.All() {
 		all = append(all, scrape(t, p)...)
 	}

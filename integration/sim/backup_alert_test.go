@@ -1,47 +1,25 @@
 package sim
 
 import (
-	"fmt"
-	"os"
+	"slices"
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/advice"
 )
 
-// TestBackupAlertFires applies the rule of compose/monitoring to om's metrics while the link to the backup is down.
+// TestBackupAlertFires watches the metric for alerts while the link to the backup is down.
 func TestBackupAlertFires(t *testing.T) {
 	testenv.Slow(t)
-	var file struct {
-		Groups []struct {
-			Rules []struct {
-				Alert, Expr string
-				For         time.Duration
-			}
-		}
-	}
 	withBackup(t, false, nil, func(c *cluster, v *vault) {
-		content, err := os.ReadFile("../../compose/monitoring/alerts.yaml")
-		c.must(err)
-		c.must(yaml.Unmarshal(content, &file))
-		metric, limit, wait := "", 0.0, time.Duration(0)
-		for _, g := range file.Groups {
-			for _, r := range g.Rules {
-				if r.Alert == "OzoneCopyBehind" {
-					_, err := fmt.Sscanf(r.Expr+"\n", "%s > %g\n", &metric, &limit)
-					c.must(err)
-					wait = r.For
-				}
-			}
-		}
 		want := func(active bool, period time.Duration) {
 			c.t.Helper()
 			for end := time.Now().Add(period); !time.Now().After(end); time.Sleep(30 * time.Second) {
-				if value := c.gauge(metric); (value > limit) != active {
-					c.t.Fatalf("%s is %v", metric, value)
+				if got := c.exports("om1", "backup-incomplete"); got != active {
+					c.t.Fatalf("the metric has the problem: %v, want %v", got, active)
 				}
 			}
 		}
@@ -51,7 +29,7 @@ func TestBackupAlertFires(t *testing.T) {
 		c.store("key", 100)
 		want(false, 3*time.Minute)
 		time.Sleep(2 * time.Minute)
-		want(true, wait)
+		want(true, 5*time.Minute) // longer than the rule OzoneWarning waits
 		c.follow(advice.Quotes{"backup-incomplete": "Remove the cause"}, func() {
 			v.set(func() { v.down = false })
 			c.awaitBackup(10 * time.Minute)
@@ -60,15 +38,17 @@ func TestBackupAlertFires(t *testing.T) {
 	})
 }
 
-// gauge returns a metric of the first om.
-func (c *cluster) gauge(name string) float64 {
-	all, err := c.running["om1"].om.Metrics().Gather()
+// exports reports whether the metrics of an om have a kind of problem.
+func (c *cluster) exports(om, kind string) bool {
+	all, err := c.running[om].om.Metrics().Gather()
 	c.must(err)
+	isKind := func(l *dto.LabelPair) bool { return l.GetName() == "kind" && l.GetValue() == kind }
 	for _, family := range all {
-		if family.GetName() == name {
-			return family.Metric[0].GetGauge().GetValue()
+		for _, metric := range family.Metric {
+			if family.GetName() == "ozone_problem" && slices.ContainsFunc(metric.Label, isKind) {
+				return true
+			}
 		}
 	}
-	c.t.Fatalf("om has no metric %q", name)
-	return 0
+	return false
 }

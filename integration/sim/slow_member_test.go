@@ -43,25 +43,18 @@ func (c *cluster) wantSlow(host string) {
 	c.t.Helper()
 	status, err := c.admin.Status(c.ctx())
 	c.must(err)
-	var named, measured string
+	var named string
 	for _, p := range status.Problems {
 		if p.Kind == "disks-slow" {
 			_, named, _ = strings.Cut(strings.Join(p.Items, ","), " on ")
 		}
 	}
-	for _, name := range oms {
-		families, err := c.running[name].om.Metrics().Gather()
-		c.must(err)
-		for _, family := range families {
-			for _, m := range family.GetMetric() {
-				if family.GetName() == "ozone_om_datanode_slow" && m.GetGauge().GetValue() == 1 {
-					measured += m.GetLabel()[1].GetValue() // dir, host, id
-				}
-			}
-		}
+	if named != host {
+		c.t.Errorf("the status calls %q slow, want %q: %+v", named, host, status.Problems)
 	}
-	if named != host || measured != host {
-		c.t.Errorf("the status calls %q slow, and the metrics %q, want %q: %+v", named, measured, host, status.Problems)
+	leader, _ := c.leader()
+	if got := c.exports(leader, "disks-slow"); got != (host != "") {
+		c.t.Errorf("the metric has a slow disk: %v; the slow host is %q", got, host)
 	}
 }
 

@@ -53,7 +53,7 @@ func TestMachineInMaintenanceIsNotRebuiltOnItsPeers(t *testing.T) {
 	})
 }
 
-// The expressions stand for the alerts about dead datanodes and low redundancy. The fourth machine has no om.
+// The expressions stand for the dashboard and the alert. The fourth machine has no om.
 func TestEveryMachineExportsThatAnotherStaysDown(t *testing.T) {
 	withMachines(t, []int{1, 1, 1, 1}, func(a *assembly) {
 		for _, m := range a.machines {
@@ -66,7 +66,7 @@ func TestEveryMachineExportsThatAnotherStaysDown(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		for _, name := range rest {
 			resp := s3raw.Read(a.http.Get(fmt.Sprintf("http://%s:9000/minio/v2/metrics/cluster", name)))
-			for _, alert := range []string{`ozone_om_datanodes{health="DEAD".*} 1`, `ozone_om_redundancy_low{.*} 1`} {
+			for _, alert := range []string{`ozone_om_datanodes{health="DEAD".*} 1`, `ozone_problem{cause="",kind="machines-down".*} 1`} {
 				if !regexp.MustCompile(alert).Match(resp.Body) {
 					a.violation("the metrics of %s (status %d) lack %s", name, resp.Status, alert)
 				}

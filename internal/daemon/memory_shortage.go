@@ -10,7 +10,7 @@ import (
 )
 
 // shortageInterval is the time between reports. They are repeated, because a new leader does not know them.
-const shortageInterval = 30 * time.Second
+const shortageInterval = 15 * time.Second
 
 // Reporter is a Service through which the problems of its process get into the status of the store.
 type Reporter interface {

@@ -38,6 +38,7 @@ func tools() []tool {
 		{name: "nginx", deb: "nginx-light"},
 		{name: "caddy", deb: "caddy"},
 		{name: "haproxy", deb: "haproxy"},
+		{name: "prometheus", deb: "prometheus"},
 		{name: "docker", deb: "docker.io", probe: []string{"docker", "info"}},
 		{name: "docker-compose", deb: "docker-compose"},
 	}

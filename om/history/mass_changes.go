@@ -77,7 +77,6 @@ func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 	})
 	s.watched = all
 	s.massChanges.Store(&found)
-	s.metrics.massChanges.Set(float64(len(found)))
 	for _, note := range notes {
 		if _, failed := s.node.Change(ctx, ompb.New(note)); failed != nil {
 			all[note.BucketId].unsaved, err = true, failed

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	dto "github.com/prometheus/client_model/go"
-
 	"github.com/mini-ozone/mini-ozone/om/truetime"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -35,10 +33,6 @@ func TestMassChanges(t *testing.T) {
 		r.work()
 		if !slices.Equal(r.MassChanges(), want) {
 			t.Errorf("%s: %q, want %q", when, r.MassChanges(), want)
-		}
-		var metric dto.Metric
-		if err := r.metrics.massChanges.Write(&metric); err != nil || int(metric.GetGauge().GetValue()) != len(want) {
-			t.Errorf("%s: the metric is %v, %v", when, metric.GetGauge(), err)
 		}
 	}
 	keys := r.putMany("one", "dir/", 330)

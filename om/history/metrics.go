@@ -4,8 +4,8 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // metrics describe the history of all buckets. The gauges are 0 on an om that does not lead.
 type metrics struct {
-	objects, bytes, snapshots, forks, massChanges prometheus.Gauge
-	expired                                       *prometheus.CounterVec
+	objects, bytes, snapshots, forks prometheus.Gauge
+	expired                          *prometheus.CounterVec
 }
 
 func newMetrics(r prometheus.Registerer, node Log) *metrics {
@@ -19,8 +19,6 @@ func newMetrics(r prometheus.Registerer, node Log) *metrics {
 		bytes:     gauge("ozone_om_history_bytes", "Bytes that only soft-deleted objects have, without replicas."),
 		snapshots: gauge("ozone_om_history_snapshots", "Snapshots of buckets."),
 		forks:     gauge("ozone_om_history_copying_forks", "Forks whose keys are still being copied."),
-		massChanges: gauge("ozone_om_history_mass_changes",
-			"Series of deletions and overwrites in the last hour that have changed a third of a bucket or more."),
 		expired: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ozone_om_history_expired_total",
 			Help: "Soft-deleted objects that were dropped because of their age, a budget, or a lack of space.",

@@ -29,13 +29,3 @@ func (c Collector) Collect(out chan<- prometheus.Metric) {
 		gauge("failed", "Items that a job could not do (leader).", float64(j.Report.Failed))
 	}
 }
-
-// Late returns how many jobs have fallen behind.
-func Late(all []*ompb.JobStatus) (n int) {
-	for _, j := range all {
-		if j.Late {
-			n++
-		}
-	}
-	return n
-}

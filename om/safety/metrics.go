@@ -29,16 +29,4 @@ func (c Collector) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(mayFail, prometheus.GaugeValue, float64(n), part, domain)
 		}
 	}
-	out <- flag("ozone_om_may_fail_unknown", "1 while unconfirmed copies may make that number too low (leader).",
-		s.Unknown)
-	out <- flag("ozone_om_redundancy_low", "1 while data or metadata have fewer confirmed copies than wanted (leader).",
-		s.ShortMetadata || s.UnreadableContainers+s.ShortContainers+s.UnconfirmedContainers > 0)
-}
-
-func flag(name, help string, set bool) prometheus.Metric {
-	value := 0.0
-	if set {
-		value = 1
-	}
-	return prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, nil), prometheus.GaugeValue, value)
 }

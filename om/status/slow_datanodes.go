@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -34,29 +32,4 @@ func slowDisks(f *Facts) *ompb.Problem {
 		}
 	}
 	return problems.DisksSlow.Of(slow...)
-}
-
-// SlowCollector exports which datanodes are slow. The function returns the datanodes and the running gateways.
-type SlowCollector func() ([]fleet.Status, []*ompb.AnnounceGateway)
-
-func (SlowCollector) desc() *prometheus.Desc {
-	return prometheus.NewDesc("ozone_om_datanode_slow",
-		"1 while the disk or the link of a datanode is far slower than the others (leader).",
-		[]string{"id", "host", "dir"}, nil)
-}
-
-// Describe implements prometheus.Collector.
-func (c SlowCollector) Describe(to chan<- *prometheus.Desc) { to <- c.desc() }
-
-// Collect implements prometheus.Collector.
-func (c SlowCollector) Collect(to chan<- prometheus.Metric) {
-	datanodes, gateways := c()
-	for _, n := range datanodes {
-		value := 0.0
-		if isSlow(n, gateways) {
-			value = 1
-		}
-		to <- prometheus.MustNewConstMetric(c.desc(), prometheus.GaugeValue, value,
-			n.ID, n.Node.GetHost(), diskPaths(n))
-	}
 }

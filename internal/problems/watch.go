@@ -1,0 +1,92 @@
+package problems
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// lookEvery is the pause between two looks at the status. Each look probes all datanodes, so the pause grows by
+	// pausePerDatanode for each of them.
+	lookEvery        = 20 * time.Second
+	pausePerDatanode = 100 * time.Millisecond
+	lookTimeout      = time.Minute
+)
+
+// Watch exports the problems of the latest status as the metric ozone_problem, and tells their story in the log. It is
+// safe for concurrent use.
+type Watch struct {
+	mu      sync.Mutex
+	present []*ompb.Problem
+	story   story
+}
+
+// NewWatch returns a Watch that has seen no status yet.
+func NewWatch(log zerolog.Logger) *Watch { return &Watch{story: story{log: log}} }
+
+// Run looks at the status regularly until ctx ends. A status that cannot be had is a problem like StatusUnknown.
+func (w *Watch) Run(ctx context.Context, look func(context.Context) *ompb.ClusterStatus) {
+	for pause := beginsAfter; ticks.Sleep(ctx, pause); {
+		limited, cancel := context.WithTimeout(ctx, lookTimeout)
+		status := look(limited)
+		cancel()
+		if ctx.Err() != nil {
+			return
+		}
+		pause = lookEvery + time.Duration(status.Datanodes)*pausePerDatanode
+		if hasNews := w.Observe(status); hasNews {
+			pause = beginsAfter
+		}
+	}
+}
+
+// Observe takes note of a status, and reports whether it has a new problem that a further look must confirm. Servers
+// also pass each status that a person gets, so that the metric never knows less than that person.
+func (w *Watch) Observe(status *ompb.ClusterStatus) (hasNews bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := slices.Clone(status.Problems)
+	isPartial := slices.ContainsFunc(now, hidesOthers)
+	for _, earlier := range w.present {
+		mayGoOn := isPartial && !hidesOthers(earlier)
+		if mayGoOn && find(now, Kind(earlier.Kind)) == nil {
+			now = append(now, earlier)
+		}
+	}
+	w.present = Arrange(now...)
+	return w.story.tell(time.Now(), w.present, status.Safety.GetSummary())
+}
+
+// hidesOthers reports whether a status with this problem lacks the others, which therefore have not ended.
+func hidesOthers(p *ompb.Problem) bool {
+	return slices.Contains([]Kind{StatusUnknown, MetadataUnavailable, MetadataNotFollowed}, Kind(p.Kind))
+}
+
+func metricOfProblems() *prometheus.Desc {
+	return prometheus.NewDesc("ozone_problem",
+		"1 for each problem in the status. The cause is the kind from which the problem follows, if any.",
+		[]string{"kind", "severity", "cause"}, nil)
+}
+
+// Describe implements prometheus.Collector.
+func (w *Watch) Describe(to chan<- *prometheus.Desc) { to <- metricOfProblems() }
+
+// Collect implements prometheus.Collector.
+func (w *Watch) Collect(to chan<- prometheus.Metric) {
+	w.mu.Lock()
+	present := w.present
+	w.mu.Unlock()
+	for _, p := range present {
+		severity := strings.ToLower(p.Severity.String())
+		to <- prometheus.MustNewConstMetric(metricOfProblems(), prometheus.GaugeValue, 1, p.Kind, severity, p.Cause)
+	}
+}
