@@ -98,15 +98,13 @@ func (g *gateway) noteUse(o *request.Outcome) {
 }
 
 // logRequest writes a line of the access log. With AccessLog, or at debug level, it logs every
-// request, otherwise a limited number of server errors.
+// request, otherwise only server errors, whose repetitions the logger counts.
 func (g *gateway) logRequest(o *request.Outcome) {
 	r, w := o.Request, o.Response
 	e := g.log.Debug()
 	switch {
 	case storeFailed(o):
-		if g.cfg.AccessLog || g.failed.Allow(time.Now(), g.log) {
-			e = g.log.Warn()
-		}
+		e = g.log.Warn()
 	case g.cfg.AccessLog:
 		e = g.log.Info()
 	}
@@ -116,6 +114,9 @@ func (g *gateway) logRequest(o *request.Outcome) {
 	e = e.Str("request_id", r.ID).Str("op", r.Operation()).Str("method", r.Method).
 		Str("path", r.URL.Path).Int("status", w.Status).Int64("bytes", w.Bytes).Dur("took", o.Took).
 		Str("remote", r.Remote()).Str("caller", r.Auth.AccessKey)
+	if g.cfg.AccessLog {
+		e = e.Str("log", "access")
+	}
 	if r.URL.RawQuery != "" {
 		e = e.Str("query", redact.Query(r.URL.RawQuery))
 	}

@@ -62,7 +62,6 @@ type gateway struct {
 	admission *frontend.Admission
 	health    *health
 	console   *console.Console
-	failed    *frontend.FailureLog // server errors
 	refused   *frontend.FailureLog // unauthenticated requests
 
 	proxyWarning sync.Once
@@ -81,7 +80,6 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 		admission:  frontend.NewAdmission(cfg.Config),
 		health:     &health{},
 		console:    console.New(cfg.Secure, cfg.Region, cfg.PublicURL),
-		failed:     &frontend.FailureLog{Kind: "failed"},
 		refused:    &frontend.FailureLog{Kind: "unauthenticated"},
 	}
 	g.buckets = buckets.New(cfg.Defaults, store, who, g.encryption, log)

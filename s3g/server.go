@@ -190,7 +190,6 @@ func (s *Server) watch(ctx context.Context) {
 			return
 		case now := <-probe:
 			s.gateway.health.check(ctx, s.store)
-			s.gateway.failed.Report(now, s.log)
 			s.gateway.refused.Report(now, s.log)
 			if s.problemsChanged(ctx, now) {
 				s.reportProblems(ctx)

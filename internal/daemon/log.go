@@ -20,6 +20,14 @@ func NewLogger(w io.Writer, program string, level zerolog.Level) zerolog.Logger 
 	if IsTerminal(w) {
 		w = zerolog.ConsoleWriter{Out: w, TimeFormat: "15:04:05.000"}
 	}
+	return NewJSONLogger(w, program, level)
+}
+
+// NewJSONLogger returns a logger that writes JSON lines to w. Above the level debug, it counts repeated warnings.
+func NewJSONLogger(w io.Writer, program string, level zerolog.Level) zerolog.Logger {
+	if level > zerolog.DebugLevel {
+		w = &repetitions{Writer: w, counted: map[string]*repeated{}}
+	}
 	return zerolog.New(w).Level(level).Hook(stamp{}).With().Str("program", program).Logger()
 }
 

@@ -226,7 +226,7 @@ func startStore(ctx context.Context, o standalone.Options, warnings io.Writer) (
 func (o options) logger(c *conf.Config, w io.Writer) zerolog.Logger {
 	level := daemon.LogLevel(c)
 	if o.json {
-		return zerolog.New(w).Level(level).With().Timestamp().Logger()
+		return daemon.NewJSONLogger(w, "ozone", level)
 	}
 	return daemon.NewLogger(cli.Raw(w), "ozone", level)
 }

@@ -1,0 +1,109 @@
+// One fault makes thousands of requests and orders fail in the same way. The log has the first of these warnings, and
+// then counts the others.
+
+package daemon
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+)
+
+const (
+	// The first count is written after firstCount. Each further period is ten times as long, up to longestCount.
+	firstCount   = time.Minute
+	longestCount = time.Hour
+	// maxCounted bounds the memory. Further kinds of warnings are all written.
+	maxCounted = 1000
+)
+
+// repetitions is a zerolog.LevelWriter for JSON lines. Its timers need no owner, because a log lives as long as its
+// process. The counts of the last period end with the process.
+type repetitions struct {
+	io.Writer
+	mu      sync.Mutex
+	counted map[string]*repeated // by topic
+}
+
+// repeated has the omitted lines of a topic in the present period.
+type repeated struct {
+	times int
+	last  []byte
+}
+
+// WriteLevel implements zerolog.LevelWriter.
+func (r *repetitions) WriteLevel(level zerolog.Level, line []byte) (int, error) {
+	isTrouble := level == zerolog.WarnLevel || level == zerolog.ErrorLevel
+	if isTrouble && r.count(topicOf(line), line) {
+		return len(line), nil
+	}
+	return r.Write(line)
+}
+
+// count reports whether a line is a repetition, and has been counted.
+func (r *repetitions) count(topic string, line []byte) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if earlier := r.counted[topic]; earlier != nil {
+		earlier.times++
+		earlier.last = append(earlier.last[:0], line...)
+		return true
+	}
+	if topic != "" && len(r.counted) < maxCounted {
+		r.beginPeriod(topic, firstCount)
+	}
+	return false
+}
+
+// beginPeriod begins to count a topic. The caller holds mu.
+func (r *repetitions) beginPeriod(topic string, period time.Duration) {
+	r.counted[topic] = &repeated{}
+	time.AfterFunc(period, func() { r.endPeriod(topic, period) })
+}
+
+// endPeriod writes the last omitted line of a topic, with the field "repeated".
+func (r *repetitions) endPeriod(topic string, period time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	omitted := r.counted[topic]
+	delete(r.counted, topic)
+	if omitted.times == 0 {
+		return
+	}
+	r.beginPeriod(topic, min(10*period, longestCount))
+	fields := bytes.TrimSuffix(omitted.last, []byte("}\n"))
+	_, _ = fmt.Fprintf(r, "%s,\"repeated\":%d}\n", fields, omitted.times) // a log cannot report its own failure
+}
+
+// topicOf returns what a line has in common with its repetitions: the message, and the names of disks, files and
+// servers. It returns "" for a line that must not be omitted.
+func topicOf(line []byte) string {
+	var fields map[string]any
+	if json.Unmarshal(line, &fields) != nil {
+		return ""
+	}
+	isPresent := func(name string) bool { return fields[name] != nil }
+	message, _ := fields[zerolog.MessageFieldName].(string)
+	switch {
+	case slices.ContainsFunc([]string{"problem", "work", "repeated"}, isPresent), fields["log"] == "access":
+		return ""
+	case isPresent("request_id"):
+		return fmt.Sprint(message, fields["op"], fields["status"])
+	case isPresent("lib"): // a library appends its details to the message
+		message, _, _ = strings.Cut(message, "=")
+		return message
+	}
+	maps.DeleteFunc(fields, func(name string, value any) bool {
+		_, isNumber := value.(float64)
+		return isNumber || slices.Contains([]string{"time", "error", "reason", "code", "block"}, name)
+	})
+	return fmt.Sprint(fields)
+}
