@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/rs/zerolog"
@@ -43,11 +45,14 @@ func (o *omOutput) Write(p []byte) (int, error) {
 			continue
 		}
 		level := zerolog.WarnLevel
-		if entry.Lib == "raft" { // its lines about elections and retries are routine, and om reports what lasts
+		switch {
+		case entry.Lib == "raft": // its lines about elections and retries are routine, and om reports what lasts
 			level = zerolog.InfoLevel
+		case entry.Level != "":
+			level, _ = zerolog.ParseLevel(entry.Level) // zerolog has written the name
 		}
 		if entry.Message != "ended" { // keepRunning reports that
-			o.log.WithLevel(level).RawJSON("line", []byte(o.last)).Msg(entry.Message)
+			withFieldsOf(line, o.log.WithLevel(level)).Msg(entry.Message)
 		}
 		o.last = cmp.Or(entry.Error, entry.Message)
 		if entry.Level == zerolog.LevelWarnValue { // a warning is no reason to exit
@@ -55,6 +60,18 @@ func (o *omOutput) Write(p []byte) (int, error) {
 		}
 	}
 	return len(p), nil
+}
+
+// withFieldsOf adds the fields of one of om's JSON lines to an event, except those that the event has anyway.
+func withFieldsOf(line string, event *zerolog.Event) *zerolog.Event {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(line), &fields) // the caller has parsed the line
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.Contains([]string{"level", "time", "program", "message"}, name) {
+			event.RawJSON(name, fields[name])
+		}
+	}
+	return event
 }
 
 func (o *omOutput) explain(exit error) error {

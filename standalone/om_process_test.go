@@ -3,6 +3,7 @@ package standalone
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -27,6 +28,15 @@ func TestOutputOfOMInPieces(t *testing.T) {
 	}
 	if err := o.explain(nil); !strings.HasSuffix(err.Error(), ": panic: it broke") || strings.Count(logged.String(), "\n") != 1 {
 		t.Errorf("%v, and in the log:\n%s", err, &logged)
+	}
+}
+
+func TestLinesOfOMAreNotNested(t *testing.T) {
+	var logged strings.Builder
+	o := &omOutput{log: zerolog.New(&logged)}
+	fmt.Fprintln(o, `{"level":"error","program":"om","disk":"/d1","time":"2027-01-01T00:00:00Z","message":"failed"}`)
+	if want := `{"level":"error","disk":"/d1","message":"failed"}` + "\n"; logged.String() != want {
+		t.Errorf("got %s, want %s", &logged, want)
 	}
 }
 
