@@ -16,7 +16,8 @@ import (
 )
 
 // audit writes the line of the audit log for a request in secure mode: who did what to which
-// names, and why that was allowed or not. Administrative changes are recorded at every log level.
+// names, and why that was allowed or not. Administrative changes, and a limited number of the
+// denials of users, are recorded at every log level.
 func (g *gateway) audit(o *request.Outcome) {
 	if !g.cfg.Secure || (o.Verdict == nil && g.unaudited[o.Request.Op]) {
 		return
@@ -52,7 +53,13 @@ func (g *gateway) audit(o *request.Outcome) {
 		return
 	}
 	log := g.auditLog
-	if (caller != nil || v.Allowed) && g.rowOf[r.Op].administrative(r, v) {
+	isOfUser := caller != nil || v.Allowed
+	isHiddenDenial := decision == "denied" && log.GetLevel() > zerolog.InfoLevel
+	switch {
+	case isOfUser && g.rowOf[r.Op].administrative(r, v):
+		log = log.Level(zerolog.InfoLevel)
+	case user == identity.Anonymous: // scanners of the internet would fill the default log
+	case isHiddenDenial && g.denied.Allow(time.Now(), g.log):
 		log = log.Level(zerolog.InfoLevel)
 	}
 	line := log.Info().Str("log", "audit").Str("user", user)

@@ -62,6 +62,7 @@ type gateway struct {
 	admission *frontend.Admission
 	health    *health
 	console   *console.Console
+	denied    *frontend.FailureLog // requests of users
 	refused   *frontend.FailureLog // unauthenticated requests
 
 	proxyWarning sync.Once
@@ -80,6 +81,7 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 		admission:  frontend.NewAdmission(cfg.Config),
 		health:     &health{},
 		console:    console.New(cfg.Secure, cfg.Region, cfg.PublicURL),
+		denied:     &frontend.FailureLog{Kind: "denied"},
 		refused:    &frontend.FailureLog{Kind: "unauthenticated"},
 	}
 	g.buckets = buckets.New(cfg.Defaults, store, who, g.encryption, log)

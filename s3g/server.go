@@ -190,6 +190,7 @@ func (s *Server) watch(ctx context.Context) {
 			return
 		case now := <-probe:
 			s.gateway.health.check(ctx, s.store)
+			s.gateway.denied.Report(now, s.log)
 			s.gateway.refused.Report(now, s.log)
 			if s.problemsChanged(ctx, now) {
 				s.reportProblems(ctx)

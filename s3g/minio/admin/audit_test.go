@@ -121,6 +121,19 @@ func TestAuditLog(t *testing.T) {
 	}
 }
 
+func TestDefaultLogHasTheReasonOfADenial(t *testing.T) {
+	store := standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure()))
+	log := whileOpen(t, store, "root", audit.Config{}, func(e *endpoint) {
+		e.fill()
+		user := e.encrypted(administrator, `{"secretKey":"`+password+`","status":"enabled"}`)
+		e.must("PUT "+adminPath+"add-user?accessKey=leaked", user)
+		e.status(leaked, "GET /one/b", "", http.StatusForbidden)
+	})
+	if !hasLine(log, `leaked GetObject one/b "decision":"denied" "reason":"no`) {
+		t.Errorf("the log lacks the denial:\n%s", log)
+	}
+}
+
 func TestDefaultAuditLogHasAllAdministration(t *testing.T) {
 	const public = `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::one"}]}`
 	log := whileOpen(t, standalone.ClientOf(ozonetest.Start(t, ozonetest.Secure())), "root", audit.Config{}, func(e *endpoint) {
