@@ -142,7 +142,8 @@ func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heart
 
 // badBlock handles a datanode's report of a damaged block, or of a replica that lacks blocks.
 func (s *Server) badBlock(t *leaderState, node string, b *dnpb.BadBlock) {
-	log := s.log.Warn().Uint64("container", b.GetBlock().GetContainer()).Str("node", node).Str("reason", b.Reason)
+	log := s.log.Warn().Uint64("container", b.GetBlock().GetContainer()).EmbedObject(s.view.Status(node)).
+		Str("reason", b.Reason)
 	if b.GetBlock().GetLocal() == 0 {
 		log.Msg("incomplete replica reported")
 		t.repair.ReportIncompleteReplica(node, b.GetBlock().GetContainer())

@@ -47,7 +47,7 @@ func (s *Server) closeNow(ctx context.Context, t *leaderState, id uint64) error 
 // is in the log, and the container gets no new blocks.
 func (s *Server) reportBadReplica(ctx context.Context, t *leaderState, req *ompb.ReportBadReplica) error {
 	s.log.Warn().Uint64("container", req.GetBlock().GetContainer()).Uint64("local", req.GetBlock().GetLocal()).
-		Str("node", req.NodeId).Bool("close", req.CloseContainer).
+		EmbedObject(s.view.Status(req.NodeId)).Bool("close", req.CloseContainer).
 		Str("reason", req.Reason).Msg("client reported a bad replica")
 	s.metrics.badReplicas.Inc()
 	if !req.CloseContainer {

@@ -1,7 +1,6 @@
 package s3g
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -219,10 +220,10 @@ func Routes() []Route {
 // A flood of unauthenticated requests, or of server errors, writes a limited number of log lines.
 func TestFloodOfFailures(t *testing.T) {
 	for name, secure := range map[string]bool{"failed": false, "refused": true} {
-		var out bytes.Buffer
+		var out lockedBuffer // the logger writes its counts later
 		cfg := DefaultConfig()
 		cfg.Secure = secure
-		g, err := newGateway(cfg, down{}, newMetrics(prometheus.NewRegistry()), zerolog.New(&out).Level(zerolog.InfoLevel))
+		g, err := newGateway(cfg, down{}, newMetrics(prometheus.NewRegistry()), daemon.NewLogger(&out, "s3g", zerolog.InfoLevel))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -233,10 +234,28 @@ func TestFloodOfFailures(t *testing.T) {
 			}
 			g.ServeHTTP(httptest.NewRecorder(), r)
 		}
-		if n := strings.Count(out.String(), "\n"); n < 100 || n > 101 { // the last line is about omitted lines
+		want := map[string]int{"failed": 1, "refused": 100}[name]
+		if n := strings.Count(out.String(), "\n"); n < want || n > want+1 { // the last line is about omitted lines
 			t.Errorf("%s: %d lines", name, n)
 		}
 	}
+}
+
+type lockedBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
 }
 
 // down is a store that cannot be reached.

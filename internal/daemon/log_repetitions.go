@@ -83,8 +83,8 @@ func (r *repetitions) endPeriod(topic string, period time.Duration) {
 	_, _ = fmt.Fprintf(r, "%s,\"repeated\":%d}\n", fields, omitted.times) // a log cannot report its own failure
 }
 
-// topicOf returns what a line has in common with its repetitions: the message, and the names of disks, files and
-// servers. It returns "" for a line that must not be omitted.
+// topicOf returns what a line has in common with its repetitions: the message, and the names of folders, files and
+// hosts. It returns "" for a line that must not be omitted.
 func topicOf(line []byte) string {
 	var fields map[string]any
 	if json.Unmarshal(line, &fields) != nil {
@@ -101,9 +101,13 @@ func topicOf(line []byte) string {
 		message, _, _ = strings.Cut(message, "=")
 		return message
 	}
+	details := []string{
+		"time", "error", "reason", "code", "block", "what", "close",
+		"server", "node", "disks", // a machine with 60 disks fails as a whole, so only its host counts
+	}
 	maps.DeleteFunc(fields, func(name string, value any) bool {
 		_, isNumber := value.(float64)
-		return isNumber || slices.Contains([]string{"time", "error", "reason", "code", "block"}, name)
+		return isNumber || slices.Contains(details, name)
 	})
 	return fmt.Sprint(fields)
 }

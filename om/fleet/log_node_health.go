@@ -44,47 +44,58 @@ func (w *Watch) observe(now Status, opState ompb.NodeState) {
 	}
 	if opState != was.opState {
 		was.opState = opState
-		w.opStateChanged(now.ID, opState)
+		w.opStateChanged(now, opState)
 	}
 	for _, d := range now.Disks {
 		switch {
 		case d.Failed && !was.failed[d.Path]:
 			was.failed[d.Path] = true
-			w.event("disk_failed", w.log.Error().Str("reason", d.Reason), now.ID).Str("disk", d.Path).
+			w.event("disk_failed", w.log.Error().Str("reason", d.Reason), now).Str("disk", d.Path).
 				Msg("disk of a datanode has failed")
 		case !d.Failed && was.failed[d.Path]:
 			delete(was.failed, d.Path)
-			w.event("disk_recovered", w.log.Info(), now.ID).Str("disk", d.Path).Msg("disk of a datanode works again")
+			w.event("disk_recovered", w.log.Info(), now).Str("disk", d.Path).Msg("disk of a datanode works again")
 		}
 	}
 }
 
+// healthChanged gives no warning, because the problem of the status is logged once for all datanodes.
 func (w *Watch) healthChanged(now Status) {
 	switch now.Health {
 	case Stale:
-		w.event("stale", w.log.Warn(), now.ID).Time("last_heartbeat", now.Seen).
+		w.event("stale", w.log.Info(), now).Time("last_heartbeat", now.Seen).
 			Msg("datanode is stale: it sends no heartbeats and gets no new blocks")
 	case Dead:
-		w.event("dead", w.log.Error(), now.ID).Time("last_heartbeat", now.Seen).
+		w.event("dead", w.log.Info(), now).Time("last_heartbeat", now.Seen).
 			Msg("datanode is dead: its containers are copied to other datanodes")
 	default:
-		w.event("healthy", w.log.Info(), now.ID).Msg("datanode is healthy again")
+		w.event("healthy", w.log.Info(), now).Msg("datanode is healthy again")
 	}
 }
 
-func (w *Watch) opStateChanged(id string, opState ompb.NodeState) {
+func (w *Watch) opStateChanged(now Status, opState ompb.NodeState) {
 	switch opState {
 	case ompb.Decommissioned:
-		w.event("decommissioned", w.log.Info(), id).Msg("decommissioning has finished: the datanode can be shut down")
+		w.event("decommissioned", w.log.Info(), now).Msg("decommissioning has finished: the datanode can be shut down")
 	case ompb.InMaintenance:
-		w.event("in_maintenance", w.log.Info(), id).Msg("the datanode is in maintenance: it can be stopped")
+		w.event("in_maintenance", w.log.Info(), now).Msg("the datanode is in maintenance: it can be stopped")
 	default:
-		w.log.Info().Str("node", id).Str("state", string(opState)).Msg("operational state of a datanode has changed")
+		w.log.Info().EmbedObject(now).Str("state", string(opState)).Msg("operational state of a datanode has changed")
 	}
 }
 
 // event counts an event and begins its log line.
-func (w *Watch) event(name string, e *zerolog.Event, id string) *zerolog.Event {
+func (w *Watch) event(name string, e *zerolog.Event, now Status) *zerolog.Event {
 	w.count(name)
-	return e.Str("node", id)
+	return e.EmbedObject(now)
+}
+
+// MarshalZerologObject names the datanode in a line of the log: by its id for commands, and by its host and its folders
+// for people.
+func (s Status) MarshalZerologObject(e *zerolog.Event) {
+	var paths []string
+	for _, d := range s.Disks {
+		paths = append(paths, d.Path)
+	}
+	e.Str("node", s.ID).Str("host", s.Node.GetHost()).Strs("disks", paths)
 }

@@ -23,7 +23,7 @@ func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
 	}
 	for _, d := range p.Irreparable {
 		s.damage.forget(replicaKey{d.Container.Info.Id, d.Node})
-		s.log.Error().Uint64("container", d.Container.Info.Id).Str("node", d.Node).
+		s.log.Error().Uint64("container", d.Container.Info.Id).EmbedObject(s.view.Status(d.Node)).
 			Msg("could not repair bad blocks: there is no other replica")
 	}
 	s.addToLoad(p.Steps)

@@ -243,8 +243,8 @@ func (r *running) lostElsewhere(p replicaKey, t *task) (lost []uint64) {
 }
 
 func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
-	r.log.Warn().Uint64("container", p.container).Str("node", t.Node).Stringer("what", t.Kind).
-		Str("code", f.GetCode()).Str("reason", f.GetReason()).Msg("order failed")
+	r.log.Warn().Uint64("container", p.container).EmbedObject(r.view.Status(t.Node)).
+		Stringer("what", t.Kind).Str("code", f.GetCode()).Str("reason", f.GetReason()).Msg("order failed")
 	lost := f.GetCode() == string(ozerr.BlockNotFound)
 	if len(f.GetLost()) > 0 {
 		r.missing.note(p.container, t.Locals, f.Lost)
@@ -265,7 +265,8 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 	case lost && t.Adds() && !t.Balances && !t.Converts:
 		// The new replica holds every block that living nodes have, so it is no worse than the one it
 		// replaces. It is not sound, so no other replica is removed because of it.
-		r.log.Error().Uint64("container", p.container).Str("node", p.node).Str("reason", f.GetReason()).
+		r.log.Error().Uint64("container", p.container).EmbedObject(r.view.Status(p.node)).
+			Str("reason", f.GetReason()).
 			Msg("could not copy all blocks: no living datanode has the missing ones")
 		t.done, t.lacks = true, true
 	default:
@@ -351,7 +352,8 @@ func (r *running) expire(now time.Time) {
 			continue
 		}
 		t.withdraw()
-		r.log.Warn().Uint64("container", p.container).Str("node", t.Node).Stringer("what", t.Kind).
+		r.log.Warn().Uint64("container", p.container).EmbedObject(r.view.Status(t.Node)).
+			Stringer("what", t.Kind).
 			Bool("died", died).Msg("gave up an order")
 		r.giveUp(p, t, now)
 		r.checkAgain(p, t)
