@@ -22,28 +22,49 @@ type foreignUse struct {
 	metadata history.DiskUse // as last measured
 }
 
+func (f *foreignUse) ofMetadataDisk() history.DiskUse {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.metadata
+}
+
 func (s *Server) foreignUseFile() string { return filepath.Join(s.cfg.Dir, "foreign-use") }
 
 // watchForeignUse looks at all disks, and saves the result for the next start.
 func (s *Server) watchForeignUse() {
-	s.withoutForeignUse(s.view.Nodes())
 	s.takenOfMetadataDisk()
+	s.withoutForeignUse(s.view.Nodes())
 	if err := s.foreignUse.Save(s.foreignUseFile()); err != nil {
 		s.log.Warn().Err(err).Msg("the space that other programs use is not remembered across a restart")
 	}
 }
 
-// withoutForeignUse returns the nodes as they would be if other programs had not taken space lately.
-func (s *Server) withoutForeignUse(nodes []fleet.Status) []fleet.Status {
+// withoutForeignUse returns the nodes as they would be if other programs had not taken space lately. foreign is the
+// part of their disks that the store could not have even then, between 0 and 1.
+func (s *Server) withoutForeignUse(nodes []fleet.Status) (_ []fleet.Status, foreign float64) {
 	all := s.view.Nodes()
 	nodes = slices.Clone(nodes)
+	var capacity, own uint64
 	for i, n := range nodes {
-		if n.Capacity > 0 {
-			use := diskUseOf(n, all)
-			nodes[i].Remaining = max(n.Remaining, use.Free+s.foreignUse.Note(time.Now(), n.ID, use))
+		if n.Capacity == 0 {
+			continue
 		}
+		use := diskUseOf(n, all)
+		use.Metadata = s.foreignUse.ofMetadataDisk().Own
+		free := use.Free + s.foreignUse.Note(time.Now(), n.ID, use)
+		nodes[i].Remaining = max(n.Remaining, free)
+		capacity += n.Capacity
+		own += free + use.Own
 	}
-	return nodes
+	return nodes, float64(capacity-min(capacity, own)) / float64(max(capacity, 1))
+}
+
+// noteEmptyDatanode looks at a datanode before it gets its first block. Afterwards, the files that other programs have
+// had on its disk all along would count as new.
+func (s *Server) noteEmptyDatanode(id string) {
+	if n := s.view.Status(id); usedBy(n) == 0 {
+		s.withoutForeignUse([]fleet.Status{n})
+	}
 }
 
 // diskUseOf returns the state of a datanode's file system, which other datanodes may use too.
@@ -74,9 +95,7 @@ func usedBy(n fleet.Status) (bytes uint64) {
 func (s *Server) takenOfMetadataDisk() uint64 {
 	_, free, _ := s.space.figures()
 	f := &s.foreignUse
-	f.mu.Lock()
-	use := f.metadata
-	f.mu.Unlock()
+	use := f.ofMetadataDisk()
 	// Measuring om's files may wake the disk, so that is done only after a considerable change.
 	if max(free, use.Free)-min(free, use.Free) > diskspace.Negligible(free) || use.Own == 0 {
 		use = history.DiskUse{Free: free, Own: s.ownBytes()}

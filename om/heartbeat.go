@@ -53,6 +53,7 @@ func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heart
 			return nil, err
 		}
 	}
+	defer s.noteEmptyDatanode(hb.Node.Id) // once the view has the heartbeat
 	if _, leads := s.node.Leading(); !leads {
 		return s.followerHeartbeat(hb, own)
 	}

@@ -37,20 +37,11 @@ func (s *Server) freeSpace() (r history.Room) {
 	r.Capacity = usable.Capacity
 	r.Free = usable.Free
 	r.Margin = usable.Margin
-	undisturbed := s.withoutForeignUse(nodes)
-	r.Foreign = uint64(foreignShare(nodes) * float64(usable.Capacity))
+	undisturbed, foreign := s.withoutForeignUse(nodes)
+	r.Foreign = uint64(foreign * float64(usable.Capacity))
 	r.Taken = max(t.blocks.Usable(undisturbed, nil).Free, r.Free) - r.Free
 	r.Written = max(t.blocks.Written(usable.Usable), r.Taken) - r.Taken // the disks do not say who has written
 	return r
-}
-
-// foreignShare returns the part of the nodes' disks that is neither free nor used by them, between 0 and 1.
-func foreignShare(nodes []fleet.Status) float64 {
-	capacity, own := fleet.Space(nodes)
-	for _, n := range nodes {
-		own += n.Used
-	}
-	return float64(capacity-min(capacity, own)) / float64(max(capacity, 1))
 }
 
 // expectedSpace returns the bytes that a writer on full disks may be about to get. arrival is the raft index at which

@@ -41,6 +41,8 @@ func TestDeletionsMakeRoomInAFullStore(t *testing.T) {
 		t.Fatalf("history %v", h)
 	}
 	for _, n := range all {
+		// The store has filled the disk, and no other program.
+		n.beat.Disks = []*dnpb.Disk{{Capacity: 10 * size, Used: n.beat.Remaining}}
 		n.beat.Capacity, n.beat.Remaining = 10*size, 0
 	}
 	until(t, all, "the block is deleted", func() bool {

@@ -25,6 +25,8 @@ const foreignPatience = 15 * time.Minute
 type DiskUse struct {
 	Free uint64
 	Own  uint64 // the files of the store
+	// Metadata is the size of om's files if they are not in Own; 0: unknown. They may be on this disk.
+	Metadata uint64
 	// Presumed is how much the store may have had before, if nothing is known about the disk. See share.
 	Presumed uint64
 }
@@ -44,7 +46,7 @@ type ForeignUse struct {
 type watchedDisk struct {
 	last DiskUse
 	// written is how much the store has grown in all. Each written byte excuses the loss of another byte, because
-	// metadata and the file system's own records grow with the data, and would look like another program.
+	// indexes and the file system's own records grow with the data, and would look like another program.
 	written uint64
 	peaks   []peak // within foreignPatience, the highest first
 }
@@ -76,6 +78,9 @@ func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (taken uint64
 func (d *watchedDisk) note(now time.Time, use DiskUse) {
 	if use.Own > d.last.Own && use.Free < d.last.Free { // files that a datanode merely reports late take no space
 		d.written += min(use.Own-d.last.Own, d.last.Free-use.Free)
+	}
+	if d.last.Metadata > 0 && use.Metadata > d.last.Metadata {
+		d.written += use.Metadata - d.last.Metadata
 	}
 	d.last = use
 	present := peak{use.share() + d.written, now}

@@ -40,6 +40,14 @@ func TestOnlyAShortageFromOutsideIsWaitedFor(t *testing.T) {
 	}
 }
 
+func TestMetadataIsNoOtherProgram(t *testing.T) {
+	var use ForeignUse
+	use.Note(time.Now(), "disk", DiskUse{Free: 900, Metadata: 1})
+	if got := use.Note(time.Now(), "disk", DiskUse{Own: 100, Metadata: 801}); got != 0 {
+		t.Errorf("%d bytes are taken, want 0", got)
+	}
+}
+
 func TestAStartWaitsOnlyForNewFilesOfOthers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "foreign-use")
 	for _, start := range []struct {
@@ -47,12 +55,12 @@ func TestAStartWaitsOnlyForNewFilesOfOthers(t *testing.T) {
 		use        DiskUse
 		taken      uint64
 	}{
-		{"a new store on a nearly full disk", "a", DiskUse{90, 0, 0}, 0},
-		{"the store has grown", "a", DiskUse{40, 50, 1000}, 0},
-		{"another program has taken the rest", "a", DiskUse{0, 50, 1000}, 40},
-		{"a disk of which nothing is known", "b", DiskUse{0, 50, 1000}, 950},
-		{"a restart during the shortage", "a", DiskUse{0, 50, 1000}, 40},
-		{"the store itself has taken the rest", "a", DiskUse{0, 90, 1000}, 0},
+		{"a new store on a nearly full disk", "a", DiskUse{Free: 90, Own: 0, Presumed: 0}, 0},
+		{"the store has grown", "a", DiskUse{Free: 40, Own: 50, Presumed: 1000}, 0},
+		{"another program has taken the rest", "a", DiskUse{Free: 0, Own: 50, Presumed: 1000}, 40},
+		{"a disk of which nothing is known", "b", DiskUse{Free: 0, Own: 50, Presumed: 1000}, 950},
+		{"a restart during the shortage", "a", DiskUse{Free: 0, Own: 50, Presumed: 1000}, 40},
+		{"the store itself has taken the rest", "a", DiskUse{Free: 0, Own: 90, Presumed: 1000}, 0},
 	} {
 		var use ForeignUse
 		if err := use.Load(path); err != nil {
