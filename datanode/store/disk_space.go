@@ -130,7 +130,12 @@ func (d *disk) reserve(n int64, work diskspace.Work) error {
 		if err != nil && err != errOldUsage {
 			return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
-		if reserve = d.keptFrom(work, u); u.Free >= reserve+uint64(n) {
+		reserve = d.keptFrom(work, u)
+		needed := reserve + uint64(n)
+		if !fresh { // other datanodes on this file system may have written since, and must not take om's space together
+			needed += reserve
+		}
+		if u.Free >= needed {
 			if work == diskspace.Compaction {
 				d.borrowed.Add(uint64(n))
 			}

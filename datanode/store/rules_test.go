@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
@@ -263,6 +265,33 @@ func TestFullDisk(t *testing.T) {
 	}
 	for i := uint64(1); i <= n; i++ {
 		holds(t, s, block(1, i), data)
+	}
+}
+
+func TestDatanodesOnOneDiskKeepOneReserve(t *testing.T) {
+	const capacity = 12 << 20
+	mem := vfstest.NewMem(capacity)
+	var sets []*store.Set
+	for _, dir := range []string{"/a", "/b", "/c"} {
+		s, err := store.Open([]store.Disk{{Dir: dir, FS: mem}}, store.DefaultOptions())
+		must(t, err)
+		defer func() { must(t, s.Close(ctx)) }()
+		sets = append(sets, s)
+	}
+	must(t, vfs.WriteFile(mem, "/other", bytes.Repeat([]byte{1}, 10<<20)))
+	for _, s := range sets {
+		testenv.Eventually(t, "the datanode knows its space", func() bool { return s.Disks()[0].Remaining <= 1<<20 })
+	}
+	data := bytesFor(1, 50_000)
+	for n := range uint64(60) {
+		if err := sets[n%3].Write(ctx, commitReq(block(1, n+1), 0, data, data), data); !errors.Is(err, ozerr.DiskFull) {
+			must(t, err)
+		}
+	}
+	usage, err := mem.Usage("/")
+	must(t, err)
+	if usage.Free < 900<<10 {
+		t.Errorf("%d bytes are free, want about the reserve of 1 MiB", usage.Free)
 	}
 }
 
