@@ -149,13 +149,18 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 	om omCondition) []problems.Found {
 	items := itemsByState(now, list)
 	lost := problems.Found{Kind: problems.TooManyDisksLost, Items: items[client.DiskLost]}
+	for _, d := range list {
+		if d.State == client.DiskLost {
+			lost.Hosts = append(lost.Hosts, d.Path)
+		}
+	}
 	if len(lost.Items) <= now.Bearable {
 		lost.Kind = problems.DisksLost
 		lost.Then = adviceForReadOnlyMirror(now)
 	}
 	all := []problems.Found{
 		lost,
-		{Kind: problems.DisksRebuilding, Items: filling},
+		{Kind: problems.DisksRebuilding, Items: filling, Hosts: filling},
 		{Kind: problems.FoldersUnused, Items: items[client.DiskUnused]},
 		{Kind: problems.DisksLeaving, Items: items[client.DiskLeaving]},
 		{Kind: problems.DisksNotNamed, Items: now.Unnamed},

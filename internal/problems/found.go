@@ -20,7 +20,7 @@ type Found struct {
 	Items []string // what is affected, with paths and host names
 	Count uint64   // how many things are affected; 0: as many as there are items
 	More  bool     // counting has stopped at that number
-	// Hosts are the machines that are affected; none: the whole store. See Arrange.
+	// Hosts are the machines that are affected, or the disks of one server; none: the whole store. See Arrange.
 	Hosts     []string
 	OneServer bool // the store is one server with several disks
 

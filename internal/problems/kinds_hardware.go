@@ -132,7 +132,7 @@ var hardwareEntries = [...]Entry{{
 	Meaning:  "The cluster needs more than half of its metadata servers.",
 	Advice: "Start every metadata server again. If its machine runs, its log says what is wrong. One with an " +
 		"empty directory copies the metadata from the others.",
-	Causes: lostHardware(),
+	Causes: lostHardware(DisksSlow),
 }, {
 	Kind:     OMsBehind,
 	Severity: Warning,
@@ -193,7 +193,7 @@ var hardwareEntries = [...]Entry{{
 		"compared the copies yet.",
 	Advice: `Wait, and ask "ozone admin ok-to-stop" before you take anything away. Missing copies are made ` +
 		"without a command.",
-	Causes: lostHardware(MetadataDiskFull, StoreFull, UnderReplicated),
+	Causes: lostHardware(MetadataDiskFull, StoreFull, UnderReplicated, DisksSlow, OMsDown),
 }, {
 	Kind:     JournalCopying,
 	Severity: Warning,
@@ -245,6 +245,7 @@ var hardwareEntries = [...]Entry{{
 		"arrive, a slow disk is tested, and returns by itself when it is well.",
 	Advice: "If it lasts, check the disk and its cable, and the network link of its machine, or replace the " +
 		"disk.",
+	Causes: lostHardware(),
 }, {
 	Kind:     MetadataReplaced,
 	Severity: Warning,

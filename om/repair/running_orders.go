@@ -243,7 +243,8 @@ func (r *running) lostElsewhere(p replicaKey, t *task) (lost []uint64) {
 }
 
 func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
-	r.log.Warn().Uint64("container", p.container).EmbedObject(r.view.Status(t.Node)).
+	// The datanode gives the warning.
+	r.log.Info().Uint64("container", p.container).EmbedObject(r.view.Status(t.Node)).
 		Stringer("what", t.Kind).Str("code", f.GetCode()).Str("reason", f.GetReason()).Msg("order failed")
 	lost := f.GetCode() == string(ozerr.BlockNotFound)
 	if len(f.GetLost()) > 0 {

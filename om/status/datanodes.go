@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
@@ -33,12 +34,21 @@ func nameOf(n fleet.Status) string {
 	return name
 }
 
+// failureDomain returns the entry of a datanode in problems.Found.Hosts: its machine, or on one server the folder of
+// its disk.
+func (f *Facts) failureDomain(n fleet.Status) string {
+	if f.DisksNamed && len(n.Disks) == 1 {
+		return filepath.Dir(n.Disks[0].Path)
+	}
+	return n.Node.GetHost()
+}
+
 // silentDatanodes reports datanodes that do not count as down yet.
 func silentDatanodes(f *Facts) *ompb.Problem {
 	silent := f.found(problems.DatanodesSilent)
 	for _, n := range f.Datanodes {
 		if f.shouldWork(n) && f.Silent[n.ID] {
-			silent.Add(n.Node.GetHost(), nameOf(n))
+			silent.Add(f.failureDomain(n), nameOf(n))
 		}
 	}
 	return silent.IfAny()

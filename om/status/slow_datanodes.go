@@ -25,11 +25,11 @@ func diskPaths(n fleet.Status) string {
 }
 
 func slowDisks(f *Facts) *ompb.Problem {
-	var slow []string
+	slow := f.found(problems.DisksSlow)
 	for _, n := range f.Datanodes {
 		if f.shouldWork(n) && isSlow(n, f.Gateways) {
-			slow = append(slow, diskPaths(n)+" on "+n.Node.GetHost())
+			slow.Add(f.failureDomain(n), diskPaths(n)+" on "+n.Node.GetHost())
 		}
 	}
-	return problems.DisksSlow.Of(slow...)
+	return slow.IfAny()
 }
