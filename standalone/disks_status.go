@@ -9,6 +9,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
+	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
@@ -76,6 +77,9 @@ func (s *severalDisks) withDisks(st *ompb.ClusterStatus, nodes []client.NodeInfo
 // reason returns why a disk cannot be used, in a few words. If a system call has failed, its error is the reason, and
 // the chain of operations that led to the call is left to the log.
 func reason(trouble error) string {
+	if errors.Is(trouble, dirlock.ErrInUse) { // a disk that hangs cannot release the lock of this server
+		return "it hangs, or " + trouble.Error()
+	}
 	if errno, ok := errors.AsType[syscall.Errno](trouble); ok {
 		return errno.Error()
 	}
