@@ -24,11 +24,13 @@ type watched struct {
 	verdicts       map[accidentID]*verdict
 	series         series
 	slow           slowChanges
+	renames        renames
+	fresh          freshRenames
 	unsaved        bool // the list has changed since its routines were stored
 }
 
 func newWatched() *watched {
-	return &watched{series: series{latest: map[string]*ompb.Accident{}}, slow: slowChanges{}}
+	return &watched{series: series{latest: map[string]*ompb.Accident{}}, slow: slowChanges{}, fresh: freshRenames{}}
 }
 
 type accidentID struct {
@@ -55,14 +57,15 @@ func (s *Service) MassChanges() []string {
 func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
 	all, found := map[uint64]*watched{}, []string{}
 	var notes []*ompb.NoteRoutine
-	since := s.clock.Now().Date.Add(-massChangeShown).UnixNano()
+	now := s.clock.Now().Date
+	since := now.Add(-massChangeShown).UnixNano()
 	err = s.node.View(func(tx *table.Txn) error {
 		for _, b := range a.buckets {
 			if !s.watches(b) {
 				continue
 			}
 			w := cmp.Or(s.watched[b.id], newWatched())
-			w.read(tx, b, a.old)
+			w.read(tx, b, a.old, now)
 			all[b.id], more = w, more || w.More
 			changes, learned := w.massChanges(tx, b, since)
 			found = append(found, changes...)
@@ -96,17 +99,38 @@ func (s *Service) watches(b bucket) bool {
 }
 
 // read adds a page of new removals. Only versions that were written up to the raft index old can be settled.
-func (w *watched) read(tx *table.Txn, b bucket, old uint64) {
-	if !w.More && w.objects == b.Objects && w.bytes == b.Bytes {
-		return
-	}
-	state.FindAccidents(tx, b.id, &w.AccidentList, nil, func(r *ompb.Removal, index uint64, past []byte) {
-		w.series.add(r, index)
-		if r.AddedIndex <= old { // so the removal of a young object costs no read
-			w.slow.add(r, table.Past.Head(tx, past))
+func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
+	count := func(r *ompb.Removal, index uint64, original *ompb.KeyInfo) {
+		delete(w.fresh, original.GetSerial())
+		w.series.add(r, original.GetAddedIndex(), index)
+		if original.GetAddedIndex() <= old {
+			w.slow.add(r, original)
 		}
-	})
-	w.objects, w.bytes, w.unsaved = b.Objects, b.Bytes, true
+	}
+	isLoss := func(r *ompb.Removal, index uint64, past []byte) bool {
+		if r.Overwritten {
+			return true
+		}
+		deleted := table.Past.Get(tx, past)
+		isRename := w.renames.recognize(tx, b.id, deleted)
+		if isRename {
+			w.fresh.add(rename{r, index, deleted}, now)
+		}
+		return !isRename
+	}
+	hasChanged := w.objects != b.Objects || w.bytes != b.Bytes
+	if hasChanged || w.More {
+		state.FindAccidents(tx, b.id, &w.AccidentList, isLoss, func(r *ompb.Removal, index uint64, past []byte) {
+			// A rename must not make an old object look like a temporary one.
+			count(r, index, state.BeforeRenames(tx, b.id, table.Past.Get(tx, past)))
+		})
+		w.objects, w.bytes, w.unsaved = b.Objects, b.Bytes, true
+	}
+	if !w.More {
+		for _, lost := range w.fresh.withoutCopy(tx, b.id, now) {
+			count(lost.removal, lost.index, lost.deleted)
+		}
+	}
 }
 
 // massChanges describes the mass changes of a bucket that ended after the time since, except for routine changes such

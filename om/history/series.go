@@ -17,16 +17,16 @@ type series struct {
 	large  []*ompb.Accident          // that may be a mass change or a routine, the oldest first
 }
 
-// add counts a removal that was made at a raft index.
-func (s *series) add(r *ompb.Removal, index uint64) {
+// add counts a removal that was made at a raft index. The bucket got the object at the index added.
+func (s *series) add(r *ompb.Removal, added, index uint64) {
 	a := s.latest[r.User]
 	if a == nil || r.TimeNs-a.LastNs > int64(seriesPause) {
 		a = &ompb.Accident{User: ompb.UserName(r.User), FirstIndex: index, FirstNs: r.TimeNs}
 		s.latest[r.User] = a
-	} else if r.AddedIndex >= a.FirstIndex {
+	} else if added >= a.FirstIndex {
 		return
 	}
-	a.LastIndex = index
+	a.LastIndex = max(a.LastIndex, index)
 	countRemoval(a, r)
 	if a.Objects() == leastMassChange/2 {
 		s.large = append(s.large, a)

@@ -25,7 +25,7 @@ func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	FindAccidents(c.tx, b.Id, list, func(rm *ompb.Removal, index uint64) bool {
+	FindAccidents(c.tx, b.Id, list, func(rm *ompb.Removal, index uint64, _ []byte) bool {
 		inPlace := rm.Key == r.Prefix || (!r.SingleKey && strings.HasPrefix(rm.Key, r.Prefix))
 		return inPlace && index <= until && (r.By == "" || r.By == ompb.UserName(rm.User))
 	}, nil)
@@ -36,9 +36,10 @@ func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
 }
 
 // FindAccidents adds the next page of the removals of a bucket to a list. Both functions get a removal with its raft
-// index, and may be nil. selects limits the removals that count. each is called for every object that counts, with the
-// name of its row in table.Past.
-func FindAccidents(tx *table.Txn, bucket uint64, list *ompb.AccidentList, selects func(*ompb.Removal, uint64) bool,
+// index and the name of its row in table.Past, and may be nil. selects limits the removals that count. each is called
+// for every object that counts.
+func FindAccidents(tx *table.Txn, bucket uint64, list *ompb.AccidentList,
+	selects func(r *ompb.Removal, index uint64, past []byte) bool,
 	each func(r *ompb.Removal, index uint64, past []byte)) {
 	if len(list.Next) == 0 {
 		list.Next = table.RemovalKey(bucket, table.Histories.Get(tx, table.U64(bucket)).GetOldestIndex(), 0)
@@ -53,7 +54,7 @@ func FindAccidents(tx *table.Txn, bucket uint64, list *ompb.AccidentList, select
 		}
 		examined, index = examined+1, rm.removed.index
 		switch {
-		case selects != nil && !selects(r, index):
+		case selects != nil && !selects(r, index, rm.row()):
 		case rm.erasesMarker(tx):
 			addToSeries(list, rm)
 		case !r.Unlisted && !r.Retagged && !rm.cleansUp(tx) && !rm.fillsNewFile(tx):

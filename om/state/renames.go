@@ -1,0 +1,89 @@
+// S3 clients rename an object by copying it and deleting the original. The copy shares the blocks of the original, so
+// the references of a block lead from one to the other.
+
+package state
+
+import (
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/undoplan"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// maxSharers is how many references of a block are examined in search of a rename.
+const maxSharers = 16
+
+// CurrentCopy returns another key of the bucket whose current version has exactly the stored bytes of a past version,
+// or "". Work files do not count, because FindAccidents would overlook their deletion.
+func CurrentCopy(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) string {
+	for _, name := range sharers(tx, bucket, past, versionReferenceKind) {
+		key := string(name[:len(name)-orderSize])
+		if key == past.Key || undoplan.IsWorkFile(key, past.Size) {
+			continue
+		}
+		if slices.Equal(extentsOf(past), extentsOf(table.Keys.Get(tx, table.ObjectKey(bucket, key)))) {
+			return key
+		}
+	}
+	return ""
+}
+
+// BeforeRenames returns the head of the deleted version from which a past version was copied, or else that past
+// version itself.
+func BeforeRenames(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) *ompb.KeyInfo {
+	for _, name := range sharers(tx, bucket, past, pastReferenceKind) {
+		earlier := pastVersion{bucket: bucket, removed: lastPosition(name)}
+		r := table.Removals.Get(tx, earlier.removalRow())
+		if r == nil || r.Overwritten {
+			continue
+		}
+		if r.Key != past.Key && r.AddedIndex < past.AddedIndex {
+			earlier.key = r.Key
+			return table.Past.Head(tx, earlier.row())
+		}
+	}
+	return past
+}
+
+// sharers returns references of one kind from a bucket to the first block of v, without their kind and bucket. It
+// returns none if the block is not shared.
+func sharers(tx *table.Txn, bucket uint64, v *ompb.KeyInfo, kind byte) (names [][]byte) {
+	if len(v.GetBlocks()) == 0 {
+		return nil
+	}
+	id := idOf(v.Blocks[0])
+	if block, _ := (&call{tx: tx}).blockRow(id); block.refs < 2 {
+		return nil
+	}
+	prefix := slices.Concat(id.row(), []byte{kind}, table.U64(bucket))
+	for row := range table.References.Scan(tx, prefix, nil) {
+		names = append(names, slices.Clone(row[len(prefix):]))
+		if len(names) == maxSharers {
+			break
+		}
+	}
+	return names
+}
+
+// extent is a range of the bytes of a block.
+type extent struct {
+	block      blockID
+	begin, end uint64
+}
+
+// extentsOf returns where the bytes of v are. It joins adjacent slices, into which a multipart copy cuts a block.
+func extentsOf(v *ompb.KeyInfo) (all []extent) {
+	var last extent
+	for _, b := range v.GetBlocks() {
+		next := extent{idOf(b), b.Offset, b.Offset + b.Length}
+		continues := last.block == next.block && last.end == next.begin
+		if continues && len(all) > 0 {
+			all[len(all)-1].end = next.end
+		} else {
+			all = append(all, next)
+		}
+		last = next
+	}
+	return all
+}
