@@ -140,14 +140,16 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	if cfg.AdminKey, err = adminkey.Load(c); err != nil {
 		return cfg, err
 	}
-	if cfg.Authorities, err = authorities.Load(c.String("mini.tls.authorities.dir")); err != nil {
+	if cfg.Authorities, err = authorities.FromConf(c); err != nil {
 		return cfg, fmt.Errorf("s3g: %w", err)
 	}
 	cfg.Audit.Authorities = cfg.Authorities
 	if err := cfg.encryption(c); err != nil {
 		return cfg, err
 	}
-	cfg.Backup = backup.FromConf(c)
+	if cfg.Backup, err = backup.FromConf(c); err != nil {
+		return cfg, err
+	}
 	return cfg, cfg.Validate()
 }
 

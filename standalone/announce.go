@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -17,6 +18,9 @@ func (c *Cluster) announce(adminKey []byte, s3 string) (withdraw func() error) {
 		AdminKeyChecksum: discovery.KeyChecksum(adminKey), Cluster: c.om.group}
 	if !c.sseKeyConfigured() {
 		store.EncryptionKeys = filepath.Join(c.DataDir(), disks.SSEKey)
+	}
+	if folder := c.opts.Conf.String(authorities.Setting); folder != "" {
+		store.Authorities, _ = filepath.Abs(folder) // after an error, commands use their own folder
 	}
 	for _, dir := range c.Folders() {
 		if key := c.adminKeyIn(dir); key != store.AdminKey {

@@ -294,8 +294,8 @@ var keys = []Key{
 		Doc: "How long a server may take to shut down. After that, it exits anyway. A server with an S3 gateway " +
 			"gets mini.s3g.drain.timeout in addition, and a datanode 35 seconds."},
 	{Name: "mini.tls.authorities.dir", Kind: KindString, Default: "",
-		Doc: "Folder with certificates (PEM) of authorities to trust besides the system's, for notification " +
-			"targets, identity providers, Vault and the audit webhook."},
+		Doc: "Folder with certificates (PEM) of authorities to trust besides the system's, for all outgoing " +
+			"connections."},
 	{Name: "mini.web.hosts", Kind: KindList, Default: "",
 		Doc: "Host names and domains under which browsers may use the servers in open mode, separated by commas. " +
 			"IP addresses, localhost and names that no website can have are always allowed, " +

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/tracing/export"
 )
 
@@ -38,7 +39,11 @@ func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
 	open func(ctx context.Context, traces trace.TracerProvider) (Service, error)) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	traces := export.Open(name, log)
+	trusted, err := authorities.FromConf(c)
+	if err != nil {
+		return err
+	}
+	traces := export.Open(name, trusted, log)
 	defer traces.Close()
 	limit := c.Duration("mini.stop.timeout")
 	var svc Service

@@ -30,6 +30,8 @@ type Store struct {
 	Cluster map[string]string `json:"cluster,omitempty"`
 	// EncryptionKeys is the path of the keys of server-side encryption; "" if its settings have them.
 	EncryptionKeys string `json:"encryptionKeys,omitempty"`
+	// Authorities is the folder with the private certificate authorities that the store trusts.
+	Authorities string `json:"authorities,omitempty"`
 	// Spares are copies of the admin key on other disks. Find returns one of them if AdminKey is lost or damaged.
 	Spares []string `json:"spares,omitempty"`
 	// AdminKeyChecksum is the KeyChecksum of the admin key that the store uses.

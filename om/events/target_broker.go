@@ -11,6 +11,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 // broker is the address of a message broker, with the credentials.
@@ -60,8 +62,8 @@ func parseBroker(address string, trusted *x509.CertPool, options ...string) (*br
 }
 
 func tlsConfig(options url.Values, trusted *x509.CertPool) (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted,
-		InsecureSkipVerify: options.Get("verify") == "false"}
+	c := authorities.TLS(trusted)
+	c.InsecureSkipVerify = options.Get("verify") == "false"
 	if path := options.Get("cacertfile"); path != "" {
 		pem, err := os.ReadFile(path)
 		if err != nil {

@@ -2,7 +2,6 @@ package events
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -11,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 // natsTarget publishes a message for each record under a subject. A message counts as
@@ -61,7 +62,7 @@ func (t *natsTarget) connect(ctx context.Context) (err error) {
 		timeout = min(timeout, time.Until(deadline))
 	}
 	trust := func(o *nats.Options) error { // unlike nats.Secure, this does not demand TLS
-		o.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: t.trusted}
+		o.TLSConfig = authorities.TLS(t.trusted)
 		return nil
 	}
 	t.conn, err = nats.Connect(t.server, nats.Name("ozone om"), nats.NoReconnect(), nats.Timeout(timeout), trust)

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"cmp"
+	"crypto/x509"
 	"net/http"
 	"os"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
 )
@@ -29,9 +31,10 @@ type Config struct {
 	// Address is where the blocks of the backup are served during a restore, and while the store lacks blocks.
 	Address string `conf:"mini.backup.address"`
 
-	Memory      memory.Budget // of the gateway; 0 is ample
-	AdminKey    []byte        // nil in open mode
-	OMAddresses []string      // to find this machine's address, if Address names none
+	Memory      memory.Budget  // of the gateway; 0 is ample
+	AdminKey    []byte         // nil in open mode
+	OMAddresses []string       // to find this machine's address, if Address names none
+	Authorities *x509.CertPool // that may sign the certificate of the repository; nil: the system's
 
 	// For tests; the zero values stand for the defaults.
 	Network   rpc.Network
@@ -40,11 +43,12 @@ type Config struct {
 }
 
 // FromConf reads the settings.
-func FromConf(c *conf.Config) (cfg Config) {
+func FromConf(c *conf.Config) (cfg Config, err error) {
 	c.Fill(&cfg)
 	cfg.Memory = memory.FromConf(c)
 	cfg.From, cfg.KeepIsDefault = cmp.Or(cfg.From, cfg.To), !c.IsSet("mini.backup.keep")
-	return cfg
+	cfg.Authorities, err = authorities.FromConf(c)
+	return cfg, err
 }
 
 // buffers returns the bytes for packs, or for the cache of a restore.
@@ -57,7 +61,7 @@ func (c Config) largestPack() uint64 {
 
 // Place returns the options for the backup at an address.
 func (c Config) Place(address string) place.Options {
-	return place.Options{Address: address, Password: c.Password, Transport: c.Transport}
+	return place.Options{Address: address, Password: c.Password, Authorities: c.Authorities, Transport: c.Transport}
 }
 
 // EncryptionKeys returns the keys of server-side encryption that the settings name, as the text of a key file. It

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/oauth2"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 const (
@@ -69,7 +71,8 @@ func (s *Service) CheckSignOn(ctx context.Context) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.unreadable, t.checked = err, s.now()
+	t.unreadable = authorities.WithAdvice(err)
+	t.checked = s.now()
 }
 
 func (s *Service) readSignOnProvider(ctx context.Context) error {

@@ -4,6 +4,7 @@ package s3client
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 )
 
@@ -24,7 +26,8 @@ import (
 type Endpoint struct {
 	URL                                string // http://host:port
 	AccessKey, SecretKey, SessionToken string
-	Region                             string // "": the store's own
+	Region                             string         // "": the store's own
+	Authorities                        *x509.CertPool // that may sign the certificate of the store; nil: the system's
 	// Transport replaces the network, for a store in this process.
 	Transport http.RoundTripper
 }
@@ -56,6 +59,7 @@ func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, e
 	var transport http.RoundTripper = &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         dial,
+		TLSClientConfig:     authorities.TLS(e.Authorities),
 		TLSHandshakeTimeout: 10 * time.Second,
 		MaxIdleConnsPerHost: connections,
 		IdleConnTimeout:     stalled / 4,
@@ -188,5 +192,5 @@ func Describe(err error) string {
 	if e, ok := errors.AsType[minio.ErrorResponse](err); ok && e.Message != "" {
 		return e.Code + ": " + e.Message
 	}
-	return err.Error()
+	return authorities.WithAdvice(err).Error()
 }

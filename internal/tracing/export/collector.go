@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	spans "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
 )
 
@@ -33,13 +35,13 @@ type collector struct {
 
 // newCollector reads the environment variables of OpenTelemetry for exporters. It returns nil if they
 // configure none.
-func newCollector(log zerolog.Logger) (*collector, error) {
+func newCollector(trusted *x509.CertPool, log zerolog.Logger) (*collector, error) {
 	address, err := endpoint()
 	if address == nil || err != nil {
 		return nil, err
 	}
 	c := &collector{url: address, headers: http.Header{"Content-Type": {"application/x-protobuf"}},
-		client: &http.Client{Timeout: 10 * time.Second}, log: log}
+		client: &http.Client{Timeout: 10 * time.Second, Transport: authorities.Transport(trusted)}, log: log}
 	if text := variable("TIMEOUT"); text != "" {
 		ms, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {

@@ -4,6 +4,7 @@ package export
 
 import (
 	"context"
+	"crypto/x509"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -25,8 +26,8 @@ type Exporter struct{ provider *sdk.TracerProvider }
 // Open returns the exporter that the environment configures, nil without OTEL_EXPORTER_OTLP_ENDPOINT.
 // service is the name of the process in traces, unless OTEL_SERVICE_NAME specifies another one. Invalid
 // variables are logged and switch traces off: they may be meant for other programs.
-func Open(service string, log zerolog.Logger) *Exporter {
-	c, err := newCollector(log)
+func Open(service string, trusted *x509.CertPool, log zerolog.Logger) *Exporter {
+	c, err := newCollector(trusted, log)
 	if err != nil {
 		log.Warn().Err(err).Msg("no traces are sent")
 	}

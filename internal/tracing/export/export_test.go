@@ -13,7 +13,7 @@ import (
 func TestLogHasNoPassword(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://user:secret@127.0.0.1:1")
 	var log bytes.Buffer
-	e := Open("test", zerolog.New(&log))
+	e := Open("test", nil, zerolog.New(&log))
 	_, span := e.Provider().Tracer("test").Start(t.Context(), "span", trace.WithNewRoot())
 	span.End()
 	e.Close()

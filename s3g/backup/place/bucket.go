@@ -18,6 +18,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 // requestTimeout limits a request with its repetitions. It lets a pack pass at 25 kB/s.
@@ -63,9 +65,12 @@ func openBucket(o Options) (*s3Bucket, error) {
 	bucket, prefix, _ := strings.Cut(strings.Trim(path, "/")+"/", "/")
 	b, err := &s3Bucket{bucket: bucket, prefix: prefix, attacked: o.Attacked, transport: o.Transport}, error(nil)
 	if b.transport == nil {
-		if b.transport, err = minio.DefaultTransport(scheme == "https"); err != nil {
+		network, err := minio.DefaultTransport(false)
+		if err != nil {
 			return nil, err
 		}
+		network.TLSClientConfig = authorities.TLS(o.Authorities)
+		b.transport = network
 	}
 	b.s3, err = minio.New(host, &minio.Options{Creds: keys, Secure: scheme == "https", Transport: b, MaxRetries: 4})
 	if err != nil || bucket == "" || (scheme != "http" && scheme != "https") { // err may quote a part of the secret

@@ -5,6 +5,7 @@ package place
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 // ErrDamaged is wrapped by the error for a file that is missing or does not decrypt. Trying again will not help.
@@ -64,7 +67,8 @@ type Options struct {
 	Address  string
 	Password string
 	// Attacked hides all that was stored after it, unless it is zero. An attacker may have known the password.
-	Attacked time.Time
+	Attacked    time.Time
+	Authorities *x509.CertPool // that may sign the certificate of the bucket's store; nil: the system's
 	// Transport makes the requests to a bucket; nil: the default one.
 	Transport http.RoundTripper
 }
@@ -263,5 +267,5 @@ func (p *Place) explain(what, name string, err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		err = e.Err
 	}
-	return fmt.Errorf("%s %s/%s: %w", what, p, name, err)
+	return fmt.Errorf("%s %s/%s: %w", what, p, name, authorities.WithAdvice(err))
 }

@@ -17,7 +17,6 @@ package s3import
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"net/http"
 	"sync"
@@ -231,10 +230,7 @@ func (im *importer) failed(s *store, err error) error {
 		return ozerr.Wrap(ozerr.Canceled, err, "the import was interrupted. Run the same command again to continue")
 	}
 	code, reason := ozerr.Unavailable, s3client.Describe(err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
-	case untrusted:
-		reason += "; to trust the certificate, name its file in SSL_CERT_FILE"
 	case s == im.to && hopeless(err) && s3client.Status(err) == http.StatusForbidden:
 		code = ozerr.PermissionDenied
 		reason += " The keys for Mini Ozone come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"

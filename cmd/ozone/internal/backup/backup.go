@@ -51,11 +51,15 @@ func failed(err error) error {
 // with place.ErrHidden.
 func open(ctx context.Context, s *cli.Session, address string,
 	attacked time.Time) (*place.Place, []backup.Point, error) {
-	settings, err := s.Config()
+	settings, err := s.OutgoingConfig()
 	if err != nil {
 		return nil, nil, err
 	}
-	where := backup.FromConf(settings).Place(address)
+	cfg, err := backup.FromConf(settings)
+	if err != nil {
+		return nil, nil, err
+	}
+	where := cfg.Place(address)
 	where.Attacked = attacked
 	at, err := place.Open(ctx, where, false)
 	if err != nil {

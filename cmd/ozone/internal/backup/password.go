@@ -23,11 +23,15 @@ The data are not encrypted again. If an attacker has had the old password, begin
 
   ozone backup password /mnt/usb/store1 < new-password.txt`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			settings, err := s.Config()
+			settings, err := s.OutgoingConfig()
 			if err != nil {
 				return err
 			}
-			cfg, lines := backup.FromConf(settings), bufio.NewScanner(s.In)
+			cfg, err := backup.FromConf(settings)
+			if err != nil {
+				return err
+			}
+			lines := bufio.NewScanner(s.In)
 			if !lines.Scan() || lines.Text() == cfg.Password {
 				return cli.Usagef("pass a new password on standard input")
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
@@ -127,13 +128,17 @@ func (r *restoring) addConfiguredKeys(keys []byte) error {
 }
 
 // trialSettings returns the settings of a trial that reads a backup, and has a root user. Of the user's settings, which
-// may name the files and ports of the running store, it takes only those of Vault.
+// may name the files and ports of the running store, it takes only those of Vault and the authorities.
 func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3import.Endpoint) (*conf.Config, error) {
-	given, err := r.Config()
+	given, err := r.OutgoingConfig()
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]string{"mini.backup.from": address, "mini.backup.password": backup.FromConf(given).Password}
+	values := map[string]string{
+		"mini.backup.from":     address,
+		"mini.backup.password": given.String("mini.backup.password"),
+		authorities.Setting:    given.String(authorities.Setting),
+	}
 	if point.Files[0].Secure {
 		values["ozone.security.enabled"] = "true"
 		values["mini.s3g.root.access.key"], values["mini.s3g.root.secret.key"] = root.AccessKey, root.SecretKey
@@ -156,6 +161,11 @@ func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3i
 func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, policy []byte) (copied int64, _ error) {
 	to := s3import.Endpoint{URL: r.endpoint, AccessKey: cmp.Or(r.Variable("AWS_ACCESS_KEY_ID"), r.User, "ozone"),
 		SecretKey: cmp.Or(r.Variable("AWS_SECRET_ACCESS_KEY"), "any"), SessionToken: r.Variable("AWS_SESSION_TOKEN")}
+	trusted, err := r.Authorities()
+	if err != nil {
+		return 0, err
+	}
+	to.Authorities = trusted
 	differences := 0
 	report := func(d s3import.Difference) {
 		if d.Kind == s3import.Extra || d.Reason == s3import.WrittenByClient {
@@ -172,7 +182,7 @@ func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, po
 	defer ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })()
 	// A trial has the id of its original, and the owner of a bucket may not read its quota.
 	accepted := []string{"different source", "unchecked setting quota of " + r.bucket}
-	err := s3import.Run(ctx, s3import.Options{From: from, To: to, Buckets: []string{r.bucket}, Threads: bucketThreads,
+	err = s3import.Run(ctx, s3import.Options{From: from, To: to, Buckets: []string{r.bucket}, Threads: bucketThreads,
 		Restore: true, Policy: policy, Accept: accepted, Report: report}, &progress)
 	switch {
 	case err != nil && !errors.Is(err, s3import.Incomplete):

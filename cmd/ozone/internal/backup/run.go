@@ -49,7 +49,7 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// Most of the memory is buffers and lists without pointers, so collecting it often costs little.
 			defer debug.SetGCPercent(debug.SetGCPercent(15))
-			settings, err := s.Config()
+			settings, err := s.OutgoingConfig()
 			if err != nil {
 				return err
 			}
@@ -63,9 +63,12 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 				if err := compareKeys(cmd.Context(), &store, withoutKeys); err != nil {
 					return err
 				}
-				cfg := backup.FromConf(settings)
+				cfg, err := backup.FromConf(settings)
+				if err != nil {
+					return err
+				}
 				cfg.Memory = cfg.Memory.Gateway() // the command often runs in the container of the store
-				err := runAsOwner(cmd.Context(), s, store, cfg, args[0], create)
+				err = runAsOwner(cmd.Context(), s, store, cfg, args[0], create)
 				if err != nil || withoutKeys {
 					return failed(err)
 				}

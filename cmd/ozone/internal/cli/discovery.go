@@ -74,20 +74,23 @@ func (s *Session) StoreConfig(host string) (*conf.Config, error) {
 
 // RunningS3 returns the URL of S3 of the store that a command calls, if that store has announced itself on this
 // machine, or else "". host is as in StoreConfig.
-func (s *Session) RunningS3(host string) string {
+func (s *Session) RunningS3(host string) string { return ForPeople(s.runningStore(host).S3) }
+
+// runningStore returns the announcement of the store that a command calls, or the zero value.
+func (s *Session) runningStore(host string) discovery.Store {
 	quiet := *s
 	quiet.Err = io.Discard // the command has already said which store it uses
 	quiet.ThisMachine = true
 	addresses, _, err := quiet.OMs(host)
 	if err != nil {
-		return "" // the command has already reported that
+		return discovery.Store{} // the command has already reported that
 	}
 	for _, store := range discovery.Find(s.Running) {
 		if SameOM(store.OM, addresses[0]) {
-			return ForPeople(store.S3)
+			return store
 		}
 	}
-	return ""
+	return discovery.Store{}
 }
 
 // listens reports whether a program on this machine accepts connections at an address.

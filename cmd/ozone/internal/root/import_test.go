@@ -126,7 +126,7 @@ func TestImportMistakes(t *testing.T) {
 		vars   []string
 	}{
 		"AWS_ACCESS_KEY_ID": {from.Endpoint(), nil},
-		"SSL_CERT_FILE":     {private.URL, keys},
+		"certs/CAs":         {private.URL, keys},
 		"MINIO_NOTIFY_":     {from.Endpoint(), keys},
 	} {
 		r := runVariables(t, c.vars, []string{"s3", "import", "--from", c.source, "--access-key", moveRoot, "--secret-key", moveSecret, "-e", to.Endpoint()})

@@ -87,9 +87,9 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 					return cli.Usagef("missing secret key: pass it on standard input, or with --secret-key")
 				}
 			}
-			o.To.AccessKey = cmp.Or(s.Variable("AWS_ACCESS_KEY_ID"), s.User, "ozone")
-			o.To.SecretKey = cmp.Or(s.Variable("AWS_SECRET_ACCESS_KEY"), "any")
-			o.To.SessionToken = s.Variable("AWS_SESSION_TOKEN")
+			if err := completeEndpoints(s, &o); err != nil {
+				return err
+			}
 			var p s3import.Progress
 			r := newImportReport(s, &p)
 			o.Report = r.difference
@@ -121,4 +121,14 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 		"`file` with lines of differences that may remain; a line that ends with * stands for many")
 	cli.PositiveFlag(f, &o.Threads, "threads", "t", 16, "transfers at a time")
 	return cmd
+}
+
+// completeEndpoints adds what no flag gives: the keys for this store, and the certificate authorities.
+func completeEndpoints(s *cli.Session, o *s3import.Options) (err error) {
+	o.To.AccessKey = cmp.Or(s.Variable("AWS_ACCESS_KEY_ID"), s.User, "ozone")
+	o.To.SecretKey = cmp.Or(s.Variable("AWS_SECRET_ACCESS_KEY"), "any")
+	o.To.SessionToken = s.Variable("AWS_SESSION_TOKEN")
+	o.To.Authorities, err = s.Authorities()
+	o.From.Authorities = o.To.Authorities
+	return err
 }
