@@ -52,6 +52,8 @@ type leaderState struct {
 	gateways  safety.Gateways
 	keyTrials keytrial.Trials
 	keyUses   datakeys.Counter
+
+	targetTests targetTests
 }
 
 // follows reports whether a datanode has accepted this leader.

@@ -207,6 +207,9 @@ func (s *Server) lead(ctx context.Context, req *ompb.Request) (*ompb.Response, e
 		return &ompb.Response{}, nil
 	case *ompb.Request_LeaseJob:
 		return s.leaseJob(ctx, t, op.LeaseJob)
+	case *ompb.Request_RelayTargetTest:
+		tests, err := t.targetTests.relay(time.Now(), op.RelayTargetTest.GetTest())
+		return &ompb.Response{Result: &ompb.Response_TargetTests{TargetTests: tests}}, err
 	case *ompb.Request_ChangeDisks: // package standalone answers it
 		return nil, ozerr.New(ozerr.NotSupported, "this store was not started with several folders. "+
 			`To move it to a bigger disk, stop the server, copy its folder with "cp -a", `+

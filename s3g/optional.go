@@ -39,18 +39,20 @@ const maxScrapes = 4
 func newOptional(g *gateway) optional {
 	metrics := promhttp.HandlerFor(append(prometheus.Gatherers{g.metrics.registry}, g.cfg.Metrics...),
 		promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes})
+	replicator := &replication.Service{
+		Store: g.history.Store, Encryption: g.encryption, Memory: g.cfg.Memory, Log: g.log,
+		Authorities: g.cfg.Authorities, Transport: g.cfg.Transport,
+	}
 	return optional{
 		minIO: admin.New(admin.Options{
 			Store: g.store, Access: g.access, S3: g, Metrics: metrics, Region: g.cfg.Region, Domains: g.cfg.Domains,
+			Replication: replicator,
 		}),
 		websites:   website.New(g.objects),
 		accessLogs: accesslog.NewService(g.store, g.access, g.encryption),
 
-		replication: &replication.Service{
-			Store: g.history.Store, Encryption: g.encryption, Memory: g.cfg.Memory, Log: g.log,
-			Transport: g.cfg.Transport,
-		},
-		replicationAPI: replication.Operations{Store: g.store, Access: g.access},
+		replication:    replicator,
+		replicationAPI: replication.Operations{Store: g.store, Access: g.access, Service: replicator},
 	}
 }
 

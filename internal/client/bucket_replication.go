@@ -90,8 +90,7 @@ type Unsent struct {
 // one with the same URL and bucket, if there is one.
 func (c *Client) SetTarget(ctx context.Context, ref BucketRef, id uint64, a TargetAddress) (Target, error) {
 	resp, err := c.submitOnce(ctx, ompb.New(&ompb.ChangeTargets{Ref: bucketRefTo(ref), Target: id,
-		Change: &ompb.ChangeTargets_Address{Address: &ompb.TargetAddress{Url: a.URL, Bucket: a.Bucket,
-			Region: a.Region, Path: a.Path, AccessKey: a.AccessKey, Secret: a.Secret, Versions: a.Versions}}}))
+		Change: &ompb.ChangeTargets_Address{Address: targetAddressTo(a)}}))
 	if err != nil {
 		return Target{}, err
 	}
@@ -162,15 +161,55 @@ func (c *Client) FinishUnsent(ctx context.Context, t *Target, done []Unsent) err
 }
 
 func targetFrom(t *ompb.ReplicationTarget) Target {
-	a := t.GetAddress()
 	return Target{
-		TargetAddress: TargetAddress{URL: a.GetUrl(), Bucket: a.GetBucket(), Region: a.GetRegion(), Path: a.GetPath(),
-			AccessKey: a.GetAccessKey(), Secret: a.GetSecret(), Versions: a.GetVersions()},
-		ID: t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
+		TargetAddress: targetAddressFrom(t.GetAddress()),
+		ID:            t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
 		Source:  BucketRef{Volume: t.GetSourceVolume(), Bucket: t.GetSourceBucket()},
 		Waiting: t.GetWaiting() - t.GetFailed(), Failed: t.GetFailed(), Sent: t.GetSent(), SentBytes: t.GetSentBytes(),
 		LeftOut: t.GetLeftOut(), Doubt: t.Doubt(), LostDeletions: t.GetLostDeletions(),
 		Scanning: t.GetScan() != nil, ScanBegan: fromNS(t.GetScanBeganNs()), ScanEnded: fromNS(t.GetScanEndedNs()),
 		Oldest: fromNS(t.GetOldestNs()), Failure: t.GetFailure(), Trouble: t.GetTrouble(), row: t,
 	}
+}
+
+func targetAddressFrom(a *ompb.TargetAddress) TargetAddress {
+	return TargetAddress{URL: a.GetUrl(), Bucket: a.GetBucket(), Region: a.GetRegion(), Path: a.GetPath(),
+		AccessKey: a.GetAccessKey(), Secret: a.GetSecret(), Versions: a.GetVersions()}
+}
+
+func targetAddressTo(a TargetAddress) *ompb.TargetAddress {
+	return &ompb.TargetAddress{Url: a.URL, Bucket: a.Bucket, Region: a.Region, Path: a.Path,
+		AccessKey: a.AccessKey, Secret: a.Secret, Versions: a.Versions}
+}
+
+// TargetTest asks the gateways whether they can use a target, or has the answer of one of them.
+type TargetTest struct {
+	ID      string
+	Source  BucketRef
+	Address TargetAddress // the gateway completes it
+	Done    bool
+	Failure string
+}
+
+// RelayTargetTest leaves a test or its result with om for some seconds, and returns the present state of the test.
+func (c *Client) RelayTargetTest(ctx context.Context, t TargetTest) (TargetTest, error) {
+	resp, err := c.submit(ctx, ompb.New(&ompb.RelayTargetTest{Test: &ompb.TargetTest{
+		Id: t.ID, Source: bucketRefTo(t.Source), Address: targetAddressTo(t.Address),
+		Done: t.Done, Failure: strings.ToValidUTF8(t.Failure, "?"),
+	}}))
+	if tests := resp.GetTargetTests().GetTests(); len(tests) > 0 {
+		t = targetTestFrom(tests[0])
+	}
+	return t, err
+}
+
+// PendingTargetTests returns the tests that no gateway has done yet.
+func (c *Client) PendingTargetTests(ctx context.Context) ([]TargetTest, error) {
+	resp, err := c.submit(ctx, ompb.New(&ompb.RelayTargetTest{}))
+	return mapSlice(resp.GetTargetTests().GetTests(), targetTestFrom), err
+}
+
+func targetTestFrom(t *ompb.TargetTest) TargetTest {
+	return TargetTest{ID: t.Id, Source: BucketRef{Volume: t.Source.GetVolume(), Bucket: t.Source.GetBucket()},
+		Address: targetAddressFrom(t.Address), Done: t.Done, Failure: t.Failure}
 }

@@ -137,7 +137,7 @@ func (x ControlReplication_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlReplication_Action.Descriptor instead.
 func (ControlReplication_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{104, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107, 0}
 }
 
 type Problem_Severity int32
@@ -186,7 +186,7 @@ func (x Problem_Severity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Problem_Severity.Descriptor instead.
 func (Problem_Severity) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122, 0}
 }
 
 type ChangeGroup_Action int32
@@ -241,7 +241,7 @@ func (x ChangeGroup_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeGroup_Action.Descriptor instead.
 func (ChangeGroup_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128, 0}
 }
 
 type GetSecret_Action int32
@@ -293,7 +293,7 @@ func (x GetSecret_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use GetSecret_Action.Descriptor instead.
 func (GetSecret_Action) EnumDescriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164, 0}
 }
 
 type Request struct {
@@ -409,6 +409,7 @@ type Request struct {
 	//	*Request_CheckStop
 	//	*Request_AnnounceGateway
 	//	*Request_LeaseJob
+	//	*Request_RelayTargetTest
 	//	*Request_ChangeDisks
 	//	*Request_ResumeFromCopy
 	//	*Request_SetFeatureLevel
@@ -1342,6 +1343,15 @@ func (x *Request) GetLeaseJob() *LeaseJob {
 	return nil
 }
 
+func (x *Request) GetRelayTargetTest() *RelayTargetTest {
+	if x != nil {
+		if x, ok := x.Op.(*Request_RelayTargetTest); ok {
+			return x.RelayTargetTest
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetChangeDisks() *ChangeDisks {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ChangeDisks); ok {
@@ -2043,6 +2053,10 @@ type Request_LeaseJob struct {
 	LeaseJob *LeaseJob `protobuf:"bytes,200,opt,name=lease_job,json=leaseJob,proto3,oneof"`
 }
 
+type Request_RelayTargetTest struct {
+	RelayTargetTest *RelayTargetTest `protobuf:"bytes,1790,opt,name=relay_target_test,json=relayTargetTest,proto3,oneof"`
+}
+
 type Request_ChangeDisks struct {
 	ChangeDisks *ChangeDisks `protobuf:"bytes,450,opt,name=change_disks,json=changeDisks,proto3,oneof"`
 }
@@ -2371,6 +2385,8 @@ func (*Request_AnnounceGateway) isRequest_Op() {}
 
 func (*Request_LeaseJob) isRequest_Op() {}
 
+func (*Request_RelayTargetTest) isRequest_Op() {}
+
 func (*Request_ChangeDisks) isRequest_Op() {}
 
 func (*Request_ResumeFromCopy) isRequest_Op() {}
@@ -2561,6 +2577,7 @@ type Response struct {
 	//	*Response_KeyUses
 	//	*Response_ResealedSecrets
 	//	*Response_JobLease
+	//	*Response_TargetTests
 	//	*Response_Targets
 	//	*Response_Unsent
 	//	*Response_Adoption
@@ -2968,6 +2985,15 @@ func (x *Response) GetJobLease() *JobLease {
 	return nil
 }
 
+func (x *Response) GetTargetTests() *TargetTests {
+	if x != nil {
+		if x, ok := x.Result.(*Response_TargetTests); ok {
+			return x.TargetTests
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetTargets() *ReplicationTargets {
 	if x != nil {
 		if x, ok := x.Result.(*Response_Targets); ok {
@@ -3268,6 +3294,10 @@ type Response_JobLease struct {
 	JobLease *JobLease `protobuf:"bytes,200,opt,name=job_lease,json=jobLease,proto3,oneof"`
 }
 
+type Response_TargetTests struct {
+	TargetTests *TargetTests `protobuf:"bytes,1790,opt,name=target_tests,json=targetTests,proto3,oneof"`
+}
+
 type Response_Targets struct {
 	Targets *ReplicationTargets `protobuf:"bytes,201,opt,name=targets,proto3,oneof"`
 }
@@ -3407,6 +3437,8 @@ func (*Response_KeyUses) isResponse_Result() {}
 func (*Response_ResealedSecrets) isResponse_Result() {}
 
 func (*Response_JobLease) isResponse_Result() {}
+
+func (*Response_TargetTests) isResponse_Result() {}
 
 func (*Response_Targets) isResponse_Result() {}
 
@@ -5523,6 +5555,172 @@ func (x *ListTargets) GetRef() *BucketRef {
 	return nil
 }
 
+// RelayTargetTest passes the test of a new target from a command to the gateways, and its result back. The response
+// has the present state of that test. Without a test, it has all tests that are not done.
+type RelayTargetTest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Test          *TargetTest            `protobuf:"bytes,1,opt,name=test,proto3" json:"test,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayTargetTest) Reset() {
+	*x = RelayTargetTest{}
+	mi := &file_ompb_om_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayTargetTest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayTargetTest) ProtoMessage() {}
+
+func (x *RelayTargetTest) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayTargetTest.ProtoReflect.Descriptor instead.
+func (*RelayTargetTest) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *RelayTargetTest) GetTest() *TargetTest {
+	if x != nil {
+		return x.Test
+	}
+	return nil
+}
+
+type TargetTests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tests         []*TargetTest          `protobuf:"bytes,1,rep,name=tests,proto3" json:"tests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TargetTests) Reset() {
+	*x = TargetTests{}
+	mi := &file_ompb_om_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TargetTests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TargetTests) ProtoMessage() {}
+
+func (x *TargetTests) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TargetTests.ProtoReflect.Descriptor instead.
+func (*TargetTests) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *TargetTests) GetTests() []*TargetTest {
+	if x != nil {
+		return x.Tests
+	}
+	return nil
+}
+
+type TargetTest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Source        *BucketRef             `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	Address       *TargetAddress         `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // the gateway completes it
+	Done          bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
+	Failure       string                 `protobuf:"bytes,5,opt,name=failure,proto3" json:"failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TargetTest) Reset() {
+	*x = TargetTest{}
+	mi := &file_ompb_om_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TargetTest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TargetTest) ProtoMessage() {}
+
+func (x *TargetTest) ProtoReflect() protoreflect.Message {
+	mi := &file_ompb_om_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TargetTest.ProtoReflect.Descriptor instead.
+func (*TargetTest) Descriptor() ([]byte, []int) {
+	return file_ompb_om_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *TargetTest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *TargetTest) GetSource() *BucketRef {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *TargetTest) GetAddress() *TargetAddress {
+	if x != nil {
+		return x.Address
+	}
+	return nil
+}
+
+func (x *TargetTest) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *TargetTest) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
 // BucketDocument is a configuration of a bucket, such as a policy or CORS rules. om parses only
 // lifecycle and notification documents. Their content is a message (see below).
 type BucketDocument struct {
@@ -5538,7 +5736,7 @@ type BucketDocument struct {
 
 func (x *BucketDocument) Reset() {
 	*x = BucketDocument{}
-	mi := &file_ompb_om_proto_msgTypes[28]
+	mi := &file_ompb_om_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5550,7 +5748,7 @@ func (x *BucketDocument) String() string {
 func (*BucketDocument) ProtoMessage() {}
 
 func (x *BucketDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[28]
+	mi := &file_ompb_om_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5563,7 +5761,7 @@ func (x *BucketDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketDocument.ProtoReflect.Descriptor instead.
 func (*BucketDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{28}
+	return file_ompb_om_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BucketDocument) GetKind() string {
@@ -5606,7 +5804,7 @@ type GetBucketDocument struct {
 
 func (x *GetBucketDocument) Reset() {
 	*x = GetBucketDocument{}
-	mi := &file_ompb_om_proto_msgTypes[29]
+	mi := &file_ompb_om_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5618,7 +5816,7 @@ func (x *GetBucketDocument) String() string {
 func (*GetBucketDocument) ProtoMessage() {}
 
 func (x *GetBucketDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[29]
+	mi := &file_ompb_om_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5631,7 +5829,7 @@ func (x *GetBucketDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBucketDocument.ProtoReflect.Descriptor instead.
 func (*GetBucketDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{29}
+	return file_ompb_om_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetBucketDocument) GetRef() *BucketRef {
@@ -5673,7 +5871,7 @@ type Lifecycle struct {
 
 func (x *Lifecycle) Reset() {
 	*x = Lifecycle{}
-	mi := &file_ompb_om_proto_msgTypes[30]
+	mi := &file_ompb_om_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5685,7 +5883,7 @@ func (x *Lifecycle) String() string {
 func (*Lifecycle) ProtoMessage() {}
 
 func (x *Lifecycle) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[30]
+	mi := &file_ompb_om_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5698,7 +5896,7 @@ func (x *Lifecycle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lifecycle.ProtoReflect.Descriptor instead.
 func (*Lifecycle) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{30}
+	return file_ompb_om_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Lifecycle) GetRules() []*LifecycleRule {
@@ -5741,7 +5939,7 @@ type LifecycleRule struct {
 
 func (x *LifecycleRule) Reset() {
 	*x = LifecycleRule{}
-	mi := &file_ompb_om_proto_msgTypes[31]
+	mi := &file_ompb_om_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5753,7 +5951,7 @@ func (x *LifecycleRule) String() string {
 func (*LifecycleRule) ProtoMessage() {}
 
 func (x *LifecycleRule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[31]
+	mi := &file_ompb_om_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5766,7 +5964,7 @@ func (x *LifecycleRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LifecycleRule.ProtoReflect.Descriptor instead.
 func (*LifecycleRule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{31}
+	return file_ompb_om_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LifecycleRule) GetId() string {
@@ -5898,7 +6096,7 @@ type Notification struct {
 
 func (x *Notification) Reset() {
 	*x = Notification{}
-	mi := &file_ompb_om_proto_msgTypes[32]
+	mi := &file_ompb_om_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5910,7 +6108,7 @@ func (x *Notification) String() string {
 func (*Notification) ProtoMessage() {}
 
 func (x *Notification) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[32]
+	mi := &file_ompb_om_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5923,7 +6121,7 @@ func (x *Notification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notification.ProtoReflect.Descriptor instead.
 func (*Notification) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{32}
+	return file_ompb_om_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Notification) GetTargets() []*NotificationTarget {
@@ -5949,7 +6147,7 @@ type NotificationTarget struct {
 
 func (x *NotificationTarget) Reset() {
 	*x = NotificationTarget{}
-	mi := &file_ompb_om_proto_msgTypes[33]
+	mi := &file_ompb_om_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5961,7 +6159,7 @@ func (x *NotificationTarget) String() string {
 func (*NotificationTarget) ProtoMessage() {}
 
 func (x *NotificationTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[33]
+	mi := &file_ompb_om_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5974,7 +6172,7 @@ func (x *NotificationTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotificationTarget.ProtoReflect.Descriptor instead.
 func (*NotificationTarget) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{33}
+	return file_ompb_om_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *NotificationTarget) GetId() string {
@@ -6036,7 +6234,7 @@ type BucketList struct {
 
 func (x *BucketList) Reset() {
 	*x = BucketList{}
-	mi := &file_ompb_om_proto_msgTypes[34]
+	mi := &file_ompb_om_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6048,7 +6246,7 @@ func (x *BucketList) String() string {
 func (*BucketList) ProtoMessage() {}
 
 func (x *BucketList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[34]
+	mi := &file_ompb_om_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6061,7 +6259,7 @@ func (x *BucketList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketList.ProtoReflect.Descriptor instead.
 func (*BucketList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{34}
+	return file_ompb_om_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BucketList) GetBuckets() []*BucketInfo {
@@ -6091,7 +6289,7 @@ type KeyMeta struct {
 
 func (x *KeyMeta) Reset() {
 	*x = KeyMeta{}
-	mi := &file_ompb_om_proto_msgTypes[35]
+	mi := &file_ompb_om_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6103,7 +6301,7 @@ func (x *KeyMeta) String() string {
 func (*KeyMeta) ProtoMessage() {}
 
 func (x *KeyMeta) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[35]
+	mi := &file_ompb_om_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6116,7 +6314,7 @@ func (x *KeyMeta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyMeta.ProtoReflect.Descriptor instead.
 func (*KeyMeta) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{35}
+	return file_ompb_om_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KeyMeta) GetMetadata() map[string]string {
@@ -6160,7 +6358,7 @@ type Checksum struct {
 
 func (x *Checksum) Reset() {
 	*x = Checksum{}
-	mi := &file_ompb_om_proto_msgTypes[36]
+	mi := &file_ompb_om_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6370,7 @@ func (x *Checksum) String() string {
 func (*Checksum) ProtoMessage() {}
 
 func (x *Checksum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[36]
+	mi := &file_ompb_om_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6383,7 @@ func (x *Checksum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checksum.ProtoReflect.Descriptor instead.
 func (*Checksum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{36}
+	return file_ompb_om_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Checksum) GetAlgorithm() string {
@@ -6224,7 +6422,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_ompb_om_proto_msgTypes[37]
+	mi := &file_ompb_om_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6236,7 +6434,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[37]
+	mi := &file_ompb_om_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6249,7 +6447,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{37}
+	return file_ompb_om_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Part) GetNumber() uint32 {
@@ -6355,7 +6553,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_ompb_om_proto_msgTypes[38]
+	mi := &file_ompb_om_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6367,7 +6565,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[38]
+	mi := &file_ompb_om_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6380,7 +6578,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{38}
+	return file_ompb_om_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeyInfo) GetKey() string {
@@ -6676,7 +6874,7 @@ type Appends struct {
 
 func (x *Appends) Reset() {
 	*x = Appends{}
-	mi := &file_ompb_om_proto_msgTypes[39]
+	mi := &file_ompb_om_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6688,7 +6886,7 @@ func (x *Appends) String() string {
 func (*Appends) ProtoMessage() {}
 
 func (x *Appends) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[39]
+	mi := &file_ompb_om_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6701,7 +6899,7 @@ func (x *Appends) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Appends.ProtoReflect.Descriptor instead.
 func (*Appends) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{39}
+	return file_ompb_om_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Appends) GetParts() uint32 {
@@ -6736,7 +6934,7 @@ type Retention struct {
 
 func (x *Retention) Reset() {
 	*x = Retention{}
-	mi := &file_ompb_om_proto_msgTypes[40]
+	mi := &file_ompb_om_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6748,7 +6946,7 @@ func (x *Retention) String() string {
 func (*Retention) ProtoMessage() {}
 
 func (x *Retention) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[40]
+	mi := &file_ompb_om_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6761,7 +6959,7 @@ func (x *Retention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retention.ProtoReflect.Descriptor instead.
 func (*Retention) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{40}
+	return file_ompb_om_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Retention) GetMode() string {
@@ -6801,7 +6999,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_ompb_om_proto_msgTypes[41]
+	mi := &file_ompb_om_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6813,7 +7011,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[41]
+	mi := &file_ompb_om_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6826,7 +7024,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{41}
+	return file_ompb_om_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Encryption) GetKind() string {
@@ -6926,7 +7124,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_ompb_om_proto_msgTypes[42]
+	mi := &file_ompb_om_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6938,7 +7136,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[42]
+	mi := &file_ompb_om_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6951,7 +7149,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{42}
+	return file_ompb_om_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Condition) GetIfMatch() []string {
@@ -7038,7 +7236,7 @@ type CommitKey struct {
 
 func (x *CommitKey) Reset() {
 	*x = CommitKey{}
-	mi := &file_ompb_om_proto_msgTypes[43]
+	mi := &file_ompb_om_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7050,7 +7248,7 @@ func (x *CommitKey) String() string {
 func (*CommitKey) ProtoMessage() {}
 
 func (x *CommitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[43]
+	mi := &file_ompb_om_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7063,7 +7261,7 @@ func (x *CommitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKey.ProtoReflect.Descriptor instead.
 func (*CommitKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{43}
+	return file_ompb_om_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CommitKey) GetRef() *BucketRef {
@@ -7209,7 +7407,7 @@ type GetKey struct {
 
 func (x *GetKey) Reset() {
 	*x = GetKey{}
-	mi := &file_ompb_om_proto_msgTypes[44]
+	mi := &file_ompb_om_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7221,7 +7419,7 @@ func (x *GetKey) String() string {
 func (*GetKey) ProtoMessage() {}
 
 func (x *GetKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[44]
+	mi := &file_ompb_om_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7234,7 +7432,7 @@ func (x *GetKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKey.ProtoReflect.Descriptor instead.
 func (*GetKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{44}
+	return file_ompb_om_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetKey) GetRef() *BucketRef {
@@ -7302,7 +7500,7 @@ type KeyResult struct {
 
 func (x *KeyResult) Reset() {
 	*x = KeyResult{}
-	mi := &file_ompb_om_proto_msgTypes[45]
+	mi := &file_ompb_om_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7314,7 +7512,7 @@ func (x *KeyResult) String() string {
 func (*KeyResult) ProtoMessage() {}
 
 func (x *KeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[45]
+	mi := &file_ompb_om_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7327,7 +7525,7 @@ func (x *KeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyResult.ProtoReflect.Descriptor instead.
 func (*KeyResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{45}
+	return file_ompb_om_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KeyResult) GetKey() *KeyInfo {
@@ -7382,7 +7580,7 @@ type Replicas struct {
 
 func (x *Replicas) Reset() {
 	*x = Replicas{}
-	mi := &file_ompb_om_proto_msgTypes[46]
+	mi := &file_ompb_om_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7394,7 +7592,7 @@ func (x *Replicas) String() string {
 func (*Replicas) ProtoMessage() {}
 
 func (x *Replicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[46]
+	mi := &file_ompb_om_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7407,7 +7605,7 @@ func (x *Replicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replicas.ProtoReflect.Descriptor instead.
 func (*Replicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{46}
+	return file_ompb_om_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Replicas) GetNodes() []*commonpb.Node {
@@ -7441,7 +7639,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7453,7 +7651,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[47]
+	mi := &file_ompb_om_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7466,7 +7664,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{47}
+	return file_ompb_om_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Layout) GetIndex() uint64 {
@@ -7531,7 +7729,7 @@ type GetLayoutBlocks struct {
 
 func (x *GetLayoutBlocks) Reset() {
 	*x = GetLayoutBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7543,7 +7741,7 @@ func (x *GetLayoutBlocks) String() string {
 func (*GetLayoutBlocks) ProtoMessage() {}
 
 func (x *GetLayoutBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[48]
+	mi := &file_ompb_om_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7556,7 +7754,7 @@ func (x *GetLayoutBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLayoutBlocks.ProtoReflect.Descriptor instead.
 func (*GetLayoutBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{48}
+	return file_ompb_om_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetLayoutBlocks) GetLayout() *Layout {
@@ -7597,7 +7795,7 @@ type LayoutRow struct {
 
 func (x *LayoutRow) Reset() {
 	*x = LayoutRow{}
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7609,7 +7807,7 @@ func (x *LayoutRow) String() string {
 func (*LayoutRow) ProtoMessage() {}
 
 func (x *LayoutRow) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[49]
+	mi := &file_ompb_om_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7622,7 +7820,7 @@ func (x *LayoutRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayoutRow.ProtoReflect.Descriptor instead.
 func (*LayoutRow) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{49}
+	return file_ompb_om_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LayoutRow) GetRow() uint64 {
@@ -7651,7 +7849,7 @@ type BlockPage struct {
 
 func (x *BlockPage) Reset() {
 	*x = BlockPage{}
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7663,7 +7861,7 @@ func (x *BlockPage) String() string {
 func (*BlockPage) ProtoMessage() {}
 
 func (x *BlockPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[50]
+	mi := &file_ompb_om_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7676,7 +7874,7 @@ func (x *BlockPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockPage.ProtoReflect.Descriptor instead.
 func (*BlockPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{50}
+	return file_ompb_om_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *BlockPage) GetBlocks() []*commonpb.Block {
@@ -7722,7 +7920,7 @@ type GetLayoutParts struct {
 
 func (x *GetLayoutParts) Reset() {
 	*x = GetLayoutParts{}
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7734,7 +7932,7 @@ func (x *GetLayoutParts) String() string {
 func (*GetLayoutParts) ProtoMessage() {}
 
 func (x *GetLayoutParts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[51]
+	mi := &file_ompb_om_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7747,7 +7945,7 @@ func (x *GetLayoutParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLayoutParts.ProtoReflect.Descriptor instead.
 func (*GetLayoutParts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{51}
+	return file_ompb_om_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetLayoutParts) GetLayout() *Layout {
@@ -7804,7 +8002,7 @@ type PartPage struct {
 
 func (x *PartPage) Reset() {
 	*x = PartPage{}
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7816,7 +8014,7 @@ func (x *PartPage) String() string {
 func (*PartPage) ProtoMessage() {}
 
 func (x *PartPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[52]
+	mi := &file_ompb_om_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7829,7 +8027,7 @@ func (x *PartPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartPage.ProtoReflect.Descriptor instead.
 func (*PartPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{52}
+	return file_ompb_om_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PartPage) GetParts() []*Part {
@@ -7871,7 +8069,7 @@ type FreedLayout struct {
 
 func (x *FreedLayout) Reset() {
 	*x = FreedLayout{}
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7883,7 +8081,7 @@ func (x *FreedLayout) String() string {
 func (*FreedLayout) ProtoMessage() {}
 
 func (x *FreedLayout) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[53]
+	mi := &file_ompb_om_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7896,7 +8094,7 @@ func (x *FreedLayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedLayout.ProtoReflect.Descriptor instead.
 func (*FreedLayout) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{53}
+	return file_ompb_om_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *FreedLayout) GetLayout() *Layout {
@@ -7923,7 +8121,7 @@ type ForgetLayouts struct {
 
 func (x *ForgetLayouts) Reset() {
 	*x = ForgetLayouts{}
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7935,7 +8133,7 @@ func (x *ForgetLayouts) String() string {
 func (*ForgetLayouts) ProtoMessage() {}
 
 func (x *ForgetLayouts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[54]
+	mi := &file_ompb_om_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7948,7 +8146,7 @@ func (x *ForgetLayouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetLayouts.ProtoReflect.Descriptor instead.
 func (*ForgetLayouts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{54}
+	return file_ompb_om_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ForgetLayouts) GetLayouts() []*Layout {
@@ -7974,7 +8172,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7986,7 +8184,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[55]
+	mi := &file_ompb_om_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7999,7 +8197,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{55}
+	return file_ompb_om_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListKeys) GetRef() *BucketRef {
@@ -8072,7 +8270,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8084,7 +8282,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[56]
+	mi := &file_ompb_om_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8097,7 +8295,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{56}
+	return file_ompb_om_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *KeyList) GetKeys() []*KeyInfo {
@@ -8145,7 +8343,7 @@ type ListVersions struct {
 
 func (x *ListVersions) Reset() {
 	*x = ListVersions{}
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8157,7 +8355,7 @@ func (x *ListVersions) String() string {
 func (*ListVersions) ProtoMessage() {}
 
 func (x *ListVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[57]
+	mi := &file_ompb_om_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8170,7 +8368,7 @@ func (x *ListVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersions.ProtoReflect.Descriptor instead.
 func (*ListVersions) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{57}
+	return file_ompb_om_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListVersions) GetRef() *BucketRef {
@@ -8242,7 +8440,7 @@ type VersionList struct {
 
 func (x *VersionList) Reset() {
 	*x = VersionList{}
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8254,7 +8452,7 @@ func (x *VersionList) String() string {
 func (*VersionList) ProtoMessage() {}
 
 func (x *VersionList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[58]
+	mi := &file_ompb_om_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8267,7 +8465,7 @@ func (x *VersionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionList.ProtoReflect.Descriptor instead.
 func (*VersionList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{58}
+	return file_ompb_om_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *VersionList) GetVersions() []*KeyInfo {
@@ -8317,7 +8515,7 @@ type DeleteKeys struct {
 
 func (x *DeleteKeys) Reset() {
 	*x = DeleteKeys{}
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8329,7 +8527,7 @@ func (x *DeleteKeys) String() string {
 func (*DeleteKeys) ProtoMessage() {}
 
 func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[59]
+	mi := &file_ompb_om_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8342,7 +8540,7 @@ func (x *DeleteKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeys.ProtoReflect.Descriptor instead.
 func (*DeleteKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{59}
+	return file_ompb_om_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeleteKeys) GetRef() *BucketRef {
@@ -8393,7 +8591,7 @@ type KeyToDelete struct {
 
 func (x *KeyToDelete) Reset() {
 	*x = KeyToDelete{}
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8405,7 +8603,7 @@ func (x *KeyToDelete) String() string {
 func (*KeyToDelete) ProtoMessage() {}
 
 func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[60]
+	mi := &file_ompb_om_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8418,7 +8616,7 @@ func (x *KeyToDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToDelete.ProtoReflect.Descriptor instead.
 func (*KeyToDelete) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{60}
+	return file_ompb_om_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *KeyToDelete) GetKey() string {
@@ -8500,7 +8698,7 @@ type DeleteResults struct {
 
 func (x *DeleteResults) Reset() {
 	*x = DeleteResults{}
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8512,7 +8710,7 @@ func (x *DeleteResults) String() string {
 func (*DeleteResults) ProtoMessage() {}
 
 func (x *DeleteResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[61]
+	mi := &file_ompb_om_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8525,7 +8723,7 @@ func (x *DeleteResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResults.ProtoReflect.Descriptor instead.
 func (*DeleteResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{61}
+	return file_ompb_om_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeleteResults) GetResults() []*DeleteResult {
@@ -8548,7 +8746,7 @@ type DeleteResult struct {
 
 func (x *DeleteResult) Reset() {
 	*x = DeleteResult{}
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8560,7 +8758,7 @@ func (x *DeleteResult) String() string {
 func (*DeleteResult) ProtoMessage() {}
 
 func (x *DeleteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[62]
+	mi := &file_ompb_om_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8573,7 +8771,7 @@ func (x *DeleteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResult.ProtoReflect.Descriptor instead.
 func (*DeleteResult) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{62}
+	return file_ompb_om_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeleteResult) GetError() *commonpb.Error {
@@ -8640,7 +8838,7 @@ type CopyKey struct {
 
 func (x *CopyKey) Reset() {
 	*x = CopyKey{}
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8652,7 +8850,7 @@ func (x *CopyKey) String() string {
 func (*CopyKey) ProtoMessage() {}
 
 func (x *CopyKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[63]
+	mi := &file_ompb_om_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8665,7 +8863,7 @@ func (x *CopyKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyKey.ProtoReflect.Descriptor instead.
 func (*CopyKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{63}
+	return file_ompb_om_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CopyKey) GetSource() *BucketRef {
@@ -8812,7 +9010,7 @@ type RenameKey struct {
 
 func (x *RenameKey) Reset() {
 	*x = RenameKey{}
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8824,7 +9022,7 @@ func (x *RenameKey) String() string {
 func (*RenameKey) ProtoMessage() {}
 
 func (x *RenameKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[64]
+	mi := &file_ompb_om_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8837,7 +9035,7 @@ func (x *RenameKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameKey.ProtoReflect.Descriptor instead.
 func (*RenameKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{64}
+	return file_ompb_om_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RenameKey) GetRef() *BucketRef {
@@ -8910,7 +9108,7 @@ type SetKeyTags struct {
 
 func (x *SetKeyTags) Reset() {
 	*x = SetKeyTags{}
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8922,7 +9120,7 @@ func (x *SetKeyTags) String() string {
 func (*SetKeyTags) ProtoMessage() {}
 
 func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[65]
+	mi := &file_ompb_om_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8935,7 +9133,7 @@ func (x *SetKeyTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyTags.ProtoReflect.Descriptor instead.
 func (*SetKeyTags) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{65}
+	return file_ompb_om_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetKeyTags) GetRef() *BucketRef {
@@ -8994,7 +9192,7 @@ type SetKeyACL struct {
 
 func (x *SetKeyACL) Reset() {
 	*x = SetKeyACL{}
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9006,7 +9204,7 @@ func (x *SetKeyACL) String() string {
 func (*SetKeyACL) ProtoMessage() {}
 
 func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[66]
+	mi := &file_ompb_om_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9019,7 +9217,7 @@ func (x *SetKeyACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyACL.ProtoReflect.Descriptor instead.
 func (*SetKeyACL) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{66}
+	return file_ompb_om_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SetKeyACL) GetRef() *BucketRef {
@@ -9083,7 +9281,7 @@ type SetKeyLock struct {
 
 func (x *SetKeyLock) Reset() {
 	*x = SetKeyLock{}
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9095,7 +9293,7 @@ func (x *SetKeyLock) String() string {
 func (*SetKeyLock) ProtoMessage() {}
 
 func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[67]
+	mi := &file_ompb_om_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9108,7 +9306,7 @@ func (x *SetKeyLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKeyLock.ProtoReflect.Descriptor instead.
 func (*SetKeyLock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{67}
+	return file_ompb_om_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SetKeyLock) GetRef() *BucketRef {
@@ -9209,7 +9407,7 @@ type CreateUpload struct {
 
 func (x *CreateUpload) Reset() {
 	*x = CreateUpload{}
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9221,7 +9419,7 @@ func (x *CreateUpload) String() string {
 func (*CreateUpload) ProtoMessage() {}
 
 func (x *CreateUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[68]
+	mi := &file_ompb_om_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9234,7 +9432,7 @@ func (x *CreateUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUpload.ProtoReflect.Descriptor instead.
 func (*CreateUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{68}
+	return file_ompb_om_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CreateUpload) GetRef() *BucketRef {
@@ -9357,7 +9555,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9369,7 +9567,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[69]
+	mi := &file_ompb_om_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9382,7 +9580,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{69}
+	return file_ompb_om_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *UploadInfo) GetUploadId() string {
@@ -9537,7 +9735,7 @@ type GetUpload struct {
 
 func (x *GetUpload) Reset() {
 	*x = GetUpload{}
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9549,7 +9747,7 @@ func (x *GetUpload) String() string {
 func (*GetUpload) ProtoMessage() {}
 
 func (x *GetUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[70]
+	mi := &file_ompb_om_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9562,7 +9760,7 @@ func (x *GetUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpload.ProtoReflect.Descriptor instead.
 func (*GetUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{70}
+	return file_ompb_om_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GetUpload) GetRef() *BucketRef {
@@ -9612,7 +9810,7 @@ type CommitPart struct {
 
 func (x *CommitPart) Reset() {
 	*x = CommitPart{}
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9624,7 +9822,7 @@ func (x *CommitPart) String() string {
 func (*CommitPart) ProtoMessage() {}
 
 func (x *CommitPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[71]
+	mi := &file_ompb_om_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9637,7 +9835,7 @@ func (x *CommitPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitPart.ProtoReflect.Descriptor instead.
 func (*CommitPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{71}
+	return file_ompb_om_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CommitPart) GetRef() *BucketRef {
@@ -9733,7 +9931,7 @@ type PartInfo struct {
 
 func (x *PartInfo) Reset() {
 	*x = PartInfo{}
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9745,7 +9943,7 @@ func (x *PartInfo) String() string {
 func (*PartInfo) ProtoMessage() {}
 
 func (x *PartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[72]
+	mi := &file_ompb_om_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9758,7 +9956,7 @@ func (x *PartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartInfo.ProtoReflect.Descriptor instead.
 func (*PartInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{72}
+	return file_ompb_om_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PartInfo) GetNumber() uint32 {
@@ -9831,7 +10029,7 @@ type ListParts struct {
 
 func (x *ListParts) Reset() {
 	*x = ListParts{}
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9843,7 +10041,7 @@ func (x *ListParts) String() string {
 func (*ListParts) ProtoMessage() {}
 
 func (x *ListParts) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[73]
+	mi := &file_ompb_om_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9856,7 +10054,7 @@ func (x *ListParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParts.ProtoReflect.Descriptor instead.
 func (*ListParts) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{73}
+	return file_ompb_om_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListParts) GetRef() *BucketRef {
@@ -9912,7 +10110,7 @@ type PartList struct {
 
 func (x *PartList) Reset() {
 	*x = PartList{}
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9924,7 +10122,7 @@ func (x *PartList) String() string {
 func (*PartList) ProtoMessage() {}
 
 func (x *PartList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[74]
+	mi := &file_ompb_om_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9937,7 +10135,7 @@ func (x *PartList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartList.ProtoReflect.Descriptor instead.
 func (*PartList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{74}
+	return file_ompb_om_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PartList) GetParts() []*PartInfo {
@@ -9980,7 +10178,7 @@ type CompleteUpload struct {
 
 func (x *CompleteUpload) Reset() {
 	*x = CompleteUpload{}
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9992,7 +10190,7 @@ func (x *CompleteUpload) String() string {
 func (*CompleteUpload) ProtoMessage() {}
 
 func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[75]
+	mi := &file_ompb_om_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10005,7 +10203,7 @@ func (x *CompleteUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteUpload.ProtoReflect.Descriptor instead.
 func (*CompleteUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{75}
+	return file_ompb_om_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CompleteUpload) GetRef() *BucketRef {
@@ -10097,7 +10295,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10109,7 +10307,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[76]
+	mi := &file_ompb_om_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10122,7 +10320,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{76}
+	return file_ompb_om_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AbortUpload) GetRef() *BucketRef {
@@ -10168,7 +10366,7 @@ type ListUploads struct {
 
 func (x *ListUploads) Reset() {
 	*x = ListUploads{}
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10180,7 +10378,7 @@ func (x *ListUploads) String() string {
 func (*ListUploads) ProtoMessage() {}
 
 func (x *ListUploads) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[77]
+	mi := &file_ompb_om_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10193,7 +10391,7 @@ func (x *ListUploads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUploads.ProtoReflect.Descriptor instead.
 func (*ListUploads) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{77}
+	return file_ompb_om_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListUploads) GetRef() *BucketRef {
@@ -10258,7 +10456,7 @@ type UploadList struct {
 
 func (x *UploadList) Reset() {
 	*x = UploadList{}
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10270,7 +10468,7 @@ func (x *UploadList) String() string {
 func (*UploadList) ProtoMessage() {}
 
 func (x *UploadList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[78]
+	mi := &file_ompb_om_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10283,7 +10481,7 @@ func (x *UploadList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadList.ProtoReflect.Descriptor instead.
 func (*UploadList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{78}
+	return file_ompb_om_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *UploadList) GetUploads() []*UploadInfo {
@@ -10346,7 +10544,7 @@ type AllocateBlocks struct {
 
 func (x *AllocateBlocks) Reset() {
 	*x = AllocateBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10358,7 +10556,7 @@ func (x *AllocateBlocks) String() string {
 func (*AllocateBlocks) ProtoMessage() {}
 
 func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[79]
+	mi := &file_ompb_om_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10371,7 +10569,7 @@ func (x *AllocateBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateBlocks.ProtoReflect.Descriptor instead.
 func (*AllocateBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{79}
+	return file_ompb_om_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AllocateBlocks) GetCount() uint32 {
@@ -10464,7 +10662,7 @@ type BlockLeases struct {
 
 func (x *BlockLeases) Reset() {
 	*x = BlockLeases{}
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10476,7 +10674,7 @@ func (x *BlockLeases) String() string {
 func (*BlockLeases) ProtoMessage() {}
 
 func (x *BlockLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[80]
+	mi := &file_ompb_om_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10489,7 +10687,7 @@ func (x *BlockLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLeases.ProtoReflect.Descriptor instead.
 func (*BlockLeases) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{80}
+	return file_ompb_om_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *BlockLeases) GetLeases() []*BlockLease {
@@ -10540,7 +10738,7 @@ type BlockLease struct {
 
 func (x *BlockLease) Reset() {
 	*x = BlockLease{}
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10552,7 +10750,7 @@ func (x *BlockLease) String() string {
 func (*BlockLease) ProtoMessage() {}
 
 func (x *BlockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[81]
+	mi := &file_ompb_om_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10565,7 +10763,7 @@ func (x *BlockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLease.ProtoReflect.Descriptor instead.
 func (*BlockLease) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{81}
+	return file_ompb_om_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *BlockLease) GetId() *commonpb.BlockID {
@@ -10616,7 +10814,7 @@ type ReportBadReplica struct {
 
 func (x *ReportBadReplica) Reset() {
 	*x = ReportBadReplica{}
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10628,7 +10826,7 @@ func (x *ReportBadReplica) String() string {
 func (*ReportBadReplica) ProtoMessage() {}
 
 func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[82]
+	mi := &file_ompb_om_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10641,7 +10839,7 @@ func (x *ReportBadReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBadReplica.ProtoReflect.Descriptor instead.
 func (*ReportBadReplica) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{82}
+	return file_ompb_om_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ReportBadReplica) GetBlock() *commonpb.BlockID {
@@ -10684,7 +10882,7 @@ type KeepBlocks struct {
 
 func (x *KeepBlocks) Reset() {
 	*x = KeepBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10696,7 +10894,7 @@ func (x *KeepBlocks) String() string {
 func (*KeepBlocks) ProtoMessage() {}
 
 func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[83]
+	mi := &file_ompb_om_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10709,7 +10907,7 @@ func (x *KeepBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepBlocks.ProtoReflect.Descriptor instead.
 func (*KeepBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{83}
+	return file_ompb_om_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *KeepBlocks) GetBlocks() []*commonpb.BlockID {
@@ -10737,7 +10935,7 @@ type ReleaseBlocks struct {
 
 func (x *ReleaseBlocks) Reset() {
 	*x = ReleaseBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10749,7 +10947,7 @@ func (x *ReleaseBlocks) String() string {
 func (*ReleaseBlocks) ProtoMessage() {}
 
 func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[84]
+	mi := &file_ompb_om_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10762,7 +10960,7 @@ func (x *ReleaseBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBlocks.ProtoReflect.Descriptor instead.
 func (*ReleaseBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{84}
+	return file_ompb_om_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ReleaseBlocks) GetBlocks() []*commonpb.Block {
@@ -10805,7 +11003,7 @@ type ContainerInfo struct {
 
 func (x *ContainerInfo) Reset() {
 	*x = ContainerInfo{}
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10817,7 +11015,7 @@ func (x *ContainerInfo) String() string {
 func (*ContainerInfo) ProtoMessage() {}
 
 func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[85]
+	mi := &file_ompb_om_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10830,7 +11028,7 @@ func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{85}
+	return file_ompb_om_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ContainerInfo) GetId() uint64 {
@@ -10970,7 +11168,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10982,7 +11180,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[86]
+	mi := &file_ompb_om_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10995,7 +11193,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{86}
+	return file_ompb_om_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReplicaInfo) GetNode() string {
@@ -11070,7 +11268,7 @@ type GetContainer struct {
 
 func (x *GetContainer) Reset() {
 	*x = GetContainer{}
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11082,7 +11280,7 @@ func (x *GetContainer) String() string {
 func (*GetContainer) ProtoMessage() {}
 
 func (x *GetContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[87]
+	mi := &file_ompb_om_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11095,7 +11293,7 @@ func (x *GetContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContainer.ProtoReflect.Descriptor instead.
 func (*GetContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{87}
+	return file_ompb_om_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GetContainer) GetContainer() uint64 {
@@ -11114,7 +11312,7 @@ type CloseContainerNow struct {
 
 func (x *CloseContainerNow) Reset() {
 	*x = CloseContainerNow{}
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11126,7 +11324,7 @@ func (x *CloseContainerNow) String() string {
 func (*CloseContainerNow) ProtoMessage() {}
 
 func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[88]
+	mi := &file_ompb_om_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11139,7 +11337,7 @@ func (x *CloseContainerNow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseContainerNow.ProtoReflect.Descriptor instead.
 func (*CloseContainerNow) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{88}
+	return file_ompb_om_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CloseContainerNow) GetContainer() uint64 {
@@ -11162,7 +11360,7 @@ type ListContainerBlocks struct {
 
 func (x *ListContainerBlocks) Reset() {
 	*x = ListContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11174,7 +11372,7 @@ func (x *ListContainerBlocks) String() string {
 func (*ListContainerBlocks) ProtoMessage() {}
 
 func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[89]
+	mi := &file_ompb_om_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11187,7 +11385,7 @@ func (x *ListContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ListContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{89}
+	return file_ompb_om_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListContainerBlocks) GetContainer() uint64 {
@@ -11224,7 +11422,7 @@ type ContainerBlocks struct {
 
 func (x *ContainerBlocks) Reset() {
 	*x = ContainerBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11236,7 +11434,7 @@ func (x *ContainerBlocks) String() string {
 func (*ContainerBlocks) ProtoMessage() {}
 
 func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[90]
+	mi := &file_ompb_om_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11249,7 +11447,7 @@ func (x *ContainerBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlocks.ProtoReflect.Descriptor instead.
 func (*ContainerBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{90}
+	return file_ompb_om_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ContainerBlocks) GetContainer() *ContainerInfo {
@@ -11300,7 +11498,7 @@ type ContainerBlock struct {
 
 func (x *ContainerBlock) Reset() {
 	*x = ContainerBlock{}
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11312,7 +11510,7 @@ func (x *ContainerBlock) String() string {
 func (*ContainerBlock) ProtoMessage() {}
 
 func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[91]
+	mi := &file_ompb_om_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11325,7 +11523,7 @@ func (x *ContainerBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerBlock.ProtoReflect.Descriptor instead.
 func (*ContainerBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{91}
+	return file_ompb_om_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ContainerBlock) GetLocal() uint64 {
@@ -11373,7 +11571,7 @@ type GetReplication struct {
 
 func (x *GetReplication) Reset() {
 	*x = GetReplication{}
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11385,7 +11583,7 @@ func (x *GetReplication) String() string {
 func (*GetReplication) ProtoMessage() {}
 
 func (x *GetReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[92]
+	mi := &file_ompb_om_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11398,7 +11596,7 @@ func (x *GetReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReplication.ProtoReflect.Descriptor instead.
 func (*GetReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{92}
+	return file_ompb_om_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *GetReplication) GetPlan() *Plan {
@@ -11419,7 +11617,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11431,7 +11629,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[93]
+	mi := &file_ompb_om_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11444,7 +11642,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{93}
+	return file_ompb_om_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Plan) GetNodeStates() map[string]string {
@@ -11479,7 +11677,7 @@ type PlannedStep struct {
 
 func (x *PlannedStep) Reset() {
 	*x = PlannedStep{}
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11491,7 +11689,7 @@ func (x *PlannedStep) String() string {
 func (*PlannedStep) ProtoMessage() {}
 
 func (x *PlannedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[94]
+	mi := &file_ompb_om_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11504,7 +11702,7 @@ func (x *PlannedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedStep.ProtoReflect.Descriptor instead.
 func (*PlannedStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{94}
+	return file_ompb_om_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PlannedStep) GetWhat() string {
@@ -11589,7 +11787,7 @@ type ReplicationReport struct {
 
 func (x *ReplicationReport) Reset() {
 	*x = ReplicationReport{}
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11601,7 +11799,7 @@ func (x *ReplicationReport) String() string {
 func (*ReplicationReport) ProtoMessage() {}
 
 func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[95]
+	mi := &file_ompb_om_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11614,7 +11812,7 @@ func (x *ReplicationReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationReport.ProtoReflect.Descriptor instead.
 func (*ReplicationReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{95}
+	return file_ompb_om_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ReplicationReport) GetRunning() bool {
@@ -11721,7 +11919,7 @@ type EncodingReport struct {
 
 func (x *EncodingReport) Reset() {
 	*x = EncodingReport{}
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11733,7 +11931,7 @@ func (x *EncodingReport) String() string {
 func (*EncodingReport) ProtoMessage() {}
 
 func (x *EncodingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[96]
+	mi := &file_ompb_om_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11746,7 +11944,7 @@ func (x *EncodingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodingReport.ProtoReflect.Descriptor instead.
 func (*EncodingReport) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{96}
+	return file_ompb_om_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *EncodingReport) GetDefaultScheme() string {
@@ -11851,7 +12049,7 @@ type Shortfall struct {
 
 func (x *Shortfall) Reset() {
 	*x = Shortfall{}
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11863,7 +12061,7 @@ func (x *Shortfall) String() string {
 func (*Shortfall) ProtoMessage() {}
 
 func (x *Shortfall) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[97]
+	mi := &file_ompb_om_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11876,7 +12074,7 @@ func (x *Shortfall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortfall.ProtoReflect.Descriptor instead.
 func (*Shortfall) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{97}
+	return file_ompb_om_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Shortfall) GetNode() string {
@@ -11905,7 +12103,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11917,7 +12115,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[98]
+	mi := &file_ompb_om_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11930,7 +12128,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{98}
+	return file_ompb_om_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Stored) GetContainers() uint64 {
@@ -11968,7 +12166,7 @@ type ListMissingObjects struct {
 
 func (x *ListMissingObjects) Reset() {
 	*x = ListMissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11980,7 +12178,7 @@ func (x *ListMissingObjects) String() string {
 func (*ListMissingObjects) ProtoMessage() {}
 
 func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[99]
+	mi := &file_ompb_om_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11993,7 +12191,7 @@ func (x *ListMissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMissingObjects.ProtoReflect.Descriptor instead.
 func (*ListMissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{99}
+	return file_ompb_om_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListMissingObjects) GetAfter() []byte {
@@ -12027,7 +12225,7 @@ type MissingObjects struct {
 
 func (x *MissingObjects) Reset() {
 	*x = MissingObjects{}
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12039,7 +12237,7 @@ func (x *MissingObjects) String() string {
 func (*MissingObjects) ProtoMessage() {}
 
 func (x *MissingObjects) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[100]
+	mi := &file_ompb_om_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12052,7 +12250,7 @@ func (x *MissingObjects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObjects.ProtoReflect.Descriptor instead.
 func (*MissingObjects) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{100}
+	return file_ompb_om_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MissingObjects) GetObjects() []*MissingObject {
@@ -12087,7 +12285,7 @@ type MissingObject struct {
 
 func (x *MissingObject) Reset() {
 	*x = MissingObject{}
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12099,7 +12297,7 @@ func (x *MissingObject) String() string {
 func (*MissingObject) ProtoMessage() {}
 
 func (x *MissingObject) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[101]
+	mi := &file_ompb_om_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12112,7 +12310,7 @@ func (x *MissingObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingObject.ProtoReflect.Descriptor instead.
 func (*MissingObject) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{101}
+	return file_ompb_om_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *MissingObject) GetVolume() string {
@@ -12187,7 +12385,7 @@ type SampleIDs struct {
 
 func (x *SampleIDs) Reset() {
 	*x = SampleIDs{}
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12199,7 +12397,7 @@ func (x *SampleIDs) String() string {
 func (*SampleIDs) ProtoMessage() {}
 
 func (x *SampleIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[102]
+	mi := &file_ompb_om_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12212,7 +12410,7 @@ func (x *SampleIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleIDs.ProtoReflect.Descriptor instead.
 func (*SampleIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{102}
+	return file_ompb_om_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SampleIDs) GetIds() []uint64 {
@@ -12237,7 +12435,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12249,7 +12447,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[103]
+	mi := &file_ompb_om_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12262,7 +12460,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{103}
+	return file_ompb_om_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Balancer) GetRunning() bool {
@@ -12324,7 +12522,7 @@ type ControlReplication struct {
 
 func (x *ControlReplication) Reset() {
 	*x = ControlReplication{}
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12336,7 +12534,7 @@ func (x *ControlReplication) String() string {
 func (*ControlReplication) ProtoMessage() {}
 
 func (x *ControlReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[104]
+	mi := &file_ompb_om_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12349,7 +12547,7 @@ func (x *ControlReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlReplication.ProtoReflect.Descriptor instead.
 func (*ControlReplication) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{104}
+	return file_ompb_om_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ControlReplication) GetAction() ControlReplication_Action {
@@ -12376,7 +12574,7 @@ type ListContainers struct {
 
 func (x *ListContainers) Reset() {
 	*x = ListContainers{}
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12388,7 +12586,7 @@ func (x *ListContainers) String() string {
 func (*ListContainers) ProtoMessage() {}
 
 func (x *ListContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[105]
+	mi := &file_ompb_om_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12401,7 +12599,7 @@ func (x *ListContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContainers.ProtoReflect.Descriptor instead.
 func (*ListContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{105}
+	return file_ompb_om_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListContainers) GetAfter() uint64 {
@@ -12428,7 +12626,7 @@ type ContainerList struct {
 
 func (x *ContainerList) Reset() {
 	*x = ContainerList{}
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12440,7 +12638,7 @@ func (x *ContainerList) String() string {
 func (*ContainerList) ProtoMessage() {}
 
 func (x *ContainerList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[106]
+	mi := &file_ompb_om_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12453,7 +12651,7 @@ func (x *ContainerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerList.ProtoReflect.Descriptor instead.
 func (*ContainerList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{106}
+	return file_ompb_om_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ContainerList) GetContainers() []*ContainerInfo {
@@ -12494,7 +12692,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12506,7 +12704,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[107]
+	mi := &file_ompb_om_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12519,7 +12717,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{107}
+	return file_ompb_om_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *NodeInfo) GetNode() *commonpb.Node {
@@ -12627,7 +12825,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12639,7 +12837,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[108]
+	mi := &file_ompb_om_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12652,7 +12850,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{108}
+	return file_ompb_om_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *NodeDisk) GetPath() string {
@@ -12705,7 +12903,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12717,7 +12915,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[109]
+	mi := &file_ompb_om_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12730,7 +12928,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{109}
+	return file_ompb_om_proto_rawDescGZIP(), []int{112}
 }
 
 type NodeList struct {
@@ -12742,7 +12940,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12754,7 +12952,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[110]
+	mi := &file_ompb_om_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12767,7 +12965,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{110}
+	return file_ompb_om_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *NodeList) GetNodes() []*NodeInfo {
@@ -12790,7 +12988,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12802,7 +13000,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[111]
+	mi := &file_ompb_om_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12815,7 +13013,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{111}
+	return file_ompb_om_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *GetStatus) GetRoomFor() *ReplicationConfig {
@@ -12864,7 +13062,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12876,7 +13074,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[112]
+	mi := &file_ompb_om_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12889,7 +13087,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{112}
+	return file_ompb_om_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ClusterStatus) GetSafety() *Safety {
@@ -13075,7 +13273,7 @@ type SpaceUse struct {
 
 func (x *SpaceUse) Reset() {
 	*x = SpaceUse{}
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13087,7 +13285,7 @@ func (x *SpaceUse) String() string {
 func (*SpaceUse) ProtoMessage() {}
 
 func (x *SpaceUse) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[113]
+	mi := &file_ompb_om_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13100,7 +13298,7 @@ func (x *SpaceUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceUse.ProtoReflect.Descriptor instead.
 func (*SpaceUse) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{113}
+	return file_ompb_om_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SpaceUse) GetObjects() uint64 {
@@ -13159,7 +13357,7 @@ type BucketSpace struct {
 
 func (x *BucketSpace) Reset() {
 	*x = BucketSpace{}
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13171,7 +13369,7 @@ func (x *BucketSpace) String() string {
 func (*BucketSpace) ProtoMessage() {}
 
 func (x *BucketSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[114]
+	mi := &file_ompb_om_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13184,7 +13382,7 @@ func (x *BucketSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketSpace.ProtoReflect.Descriptor instead.
 func (*BucketSpace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{114}
+	return file_ompb_om_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *BucketSpace) GetPath() string {
@@ -13233,7 +13431,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13245,7 +13443,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[115]
+	mi := &file_ompb_om_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13258,7 +13456,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{115}
+	return file_ompb_om_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Note) GetKind() string {
@@ -13292,7 +13490,7 @@ type StoreDisk struct {
 
 func (x *StoreDisk) Reset() {
 	*x = StoreDisk{}
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13304,7 +13502,7 @@ func (x *StoreDisk) String() string {
 func (*StoreDisk) ProtoMessage() {}
 
 func (x *StoreDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[116]
+	mi := &file_ompb_om_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13317,7 +13515,7 @@ func (x *StoreDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreDisk.ProtoReflect.Descriptor instead.
 func (*StoreDisk) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{116}
+	return file_ompb_om_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *StoreDisk) GetPath() string {
@@ -13388,7 +13586,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13400,7 +13598,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[117]
+	mi := &file_ompb_om_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13413,7 +13611,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{117}
+	return file_ompb_om_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ChangeDisks) GetAdd() string {
@@ -13447,7 +13645,7 @@ type SpaceSample struct {
 
 func (x *SpaceSample) Reset() {
 	*x = SpaceSample{}
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13459,7 +13657,7 @@ func (x *SpaceSample) String() string {
 func (*SpaceSample) ProtoMessage() {}
 
 func (x *SpaceSample) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[118]
+	mi := &file_ompb_om_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13472,7 +13670,7 @@ func (x *SpaceSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceSample.ProtoReflect.Descriptor instead.
 func (*SpaceSample) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{118}
+	return file_ompb_om_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SpaceSample) GetTimeNs() int64 {
@@ -13506,7 +13704,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13518,7 +13716,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[119]
+	mi := &file_ompb_om_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13531,7 +13729,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{119}
+	return file_ompb_om_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Problem) GetSeverity() Problem_Severity {
@@ -13610,7 +13808,7 @@ type ReportProblems struct {
 
 func (x *ReportProblems) Reset() {
 	*x = ReportProblems{}
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13622,7 +13820,7 @@ func (x *ReportProblems) String() string {
 func (*ReportProblems) ProtoMessage() {}
 
 func (x *ReportProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[120]
+	mi := &file_ompb_om_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13635,7 +13833,7 @@ func (x *ReportProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblems.ProtoReflect.Descriptor instead.
 func (*ReportProblems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{120}
+	return file_ompb_om_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ReportProblems) GetSource() string {
@@ -13663,7 +13861,7 @@ type GetGroup struct {
 
 func (x *GetGroup) Reset() {
 	*x = GetGroup{}
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13675,7 +13873,7 @@ func (x *GetGroup) String() string {
 func (*GetGroup) ProtoMessage() {}
 
 func (x *GetGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[121]
+	mi := &file_ompb_om_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13688,7 +13886,7 @@ func (x *GetGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroup.ProtoReflect.Descriptor instead.
 func (*GetGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{121}
+	return file_ompb_om_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *GetGroup) GetScrub() bool {
@@ -13736,7 +13934,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13748,7 +13946,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[122]
+	mi := &file_ompb_om_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13761,7 +13959,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{122}
+	return file_ompb_om_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *GroupInfo) GetId() string {
@@ -13966,7 +14164,7 @@ type RowSum struct {
 
 func (x *RowSum) Reset() {
 	*x = RowSum{}
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13978,7 +14176,7 @@ func (x *RowSum) String() string {
 func (*RowSum) ProtoMessage() {}
 
 func (x *RowSum) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[123]
+	mi := &file_ompb_om_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13991,7 +14189,7 @@ func (x *RowSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowSum.ProtoReflect.Descriptor instead.
 func (*RowSum) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{123}
+	return file_ompb_om_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *RowSum) GetIndex() uint64 {
@@ -14038,7 +14236,7 @@ type JoinGroup struct {
 
 func (x *JoinGroup) Reset() {
 	*x = JoinGroup{}
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14050,7 +14248,7 @@ func (x *JoinGroup) String() string {
 func (*JoinGroup) ProtoMessage() {}
 
 func (x *JoinGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[124]
+	mi := &file_ompb_om_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14063,7 +14261,7 @@ func (x *JoinGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroup.ProtoReflect.Descriptor instead.
 func (*JoinGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{124}
+	return file_ompb_om_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *JoinGroup) GetId() string {
@@ -14114,7 +14312,7 @@ type ChangeGroup struct {
 
 func (x *ChangeGroup) Reset() {
 	*x = ChangeGroup{}
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14126,7 +14324,7 @@ func (x *ChangeGroup) String() string {
 func (*ChangeGroup) ProtoMessage() {}
 
 func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[125]
+	mi := &file_ompb_om_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14139,7 +14337,7 @@ func (x *ChangeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeGroup.ProtoReflect.Descriptor instead.
 func (*ChangeGroup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{125}
+	return file_ompb_om_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ChangeGroup) GetAction() ChangeGroup_Action {
@@ -14178,7 +14376,7 @@ type GetRoles struct {
 
 func (x *GetRoles) Reset() {
 	*x = GetRoles{}
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14190,7 +14388,7 @@ func (x *GetRoles) String() string {
 func (*GetRoles) ProtoMessage() {}
 
 func (x *GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[126]
+	mi := &file_ompb_om_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14203,7 +14401,7 @@ func (x *GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoles.ProtoReflect.Descriptor instead.
 func (*GetRoles) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{126}
+	return file_ompb_om_proto_rawDescGZIP(), []int{129}
 }
 
 type RoleList struct {
@@ -14219,7 +14417,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14231,7 +14429,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[127]
+	mi := &file_ompb_om_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14244,7 +14442,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{127}
+	return file_ompb_om_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RoleList) GetRoles() []*Role {
@@ -14296,7 +14494,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14308,7 +14506,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[128]
+	mi := &file_ompb_om_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14321,7 +14519,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{128}
+	return file_ompb_om_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Role) GetId() string {
@@ -14395,7 +14593,7 @@ type GetBackup struct {
 
 func (x *GetBackup) Reset() {
 	*x = GetBackup{}
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14407,7 +14605,7 @@ func (x *GetBackup) String() string {
 func (*GetBackup) ProtoMessage() {}
 
 func (x *GetBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[129]
+	mi := &file_ompb_om_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14420,7 +14618,7 @@ func (x *GetBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackup.ProtoReflect.Descriptor instead.
 func (*GetBackup) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{129}
+	return file_ompb_om_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *GetBackup) GetId() string {
@@ -14512,7 +14710,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14524,7 +14722,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[130]
+	mi := &file_ompb_om_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14537,7 +14735,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{130}
+	return file_ompb_om_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *BackupPart) GetId() string {
@@ -14582,7 +14780,7 @@ type ResumeFromCopy struct {
 
 func (x *ResumeFromCopy) Reset() {
 	*x = ResumeFromCopy{}
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14594,7 +14792,7 @@ func (x *ResumeFromCopy) String() string {
 func (*ResumeFromCopy) ProtoMessage() {}
 
 func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[131]
+	mi := &file_ompb_om_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14607,7 +14805,7 @@ func (x *ResumeFromCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeFromCopy.ProtoReflect.Descriptor instead.
 func (*ResumeFromCopy) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{131}
+	return file_ompb_om_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ResumeFromCopy) GetId() uint64 {
@@ -14628,7 +14826,7 @@ type AdoptDatanodes struct {
 
 func (x *AdoptDatanodes) Reset() {
 	*x = AdoptDatanodes{}
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14640,7 +14838,7 @@ func (x *AdoptDatanodes) String() string {
 func (*AdoptDatanodes) ProtoMessage() {}
 
 func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[132]
+	mi := &file_ompb_om_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14653,7 +14851,7 @@ func (x *AdoptDatanodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptDatanodes.ProtoReflect.Descriptor instead.
 func (*AdoptDatanodes) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{132}
+	return file_ompb_om_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *AdoptDatanodes) GetWithoutDatanodes() bool {
@@ -14681,7 +14879,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14693,7 +14891,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[133]
+	mi := &file_ompb_om_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14706,7 +14904,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{133}
+	return file_ompb_om_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Adoption) GetAdopted() []string {
@@ -14741,7 +14939,7 @@ type ReserveIDs struct {
 
 func (x *ReserveIDs) Reset() {
 	*x = ReserveIDs{}
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14753,7 +14951,7 @@ func (x *ReserveIDs) String() string {
 func (*ReserveIDs) ProtoMessage() {}
 
 func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[134]
+	mi := &file_ompb_om_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14766,7 +14964,7 @@ func (x *ReserveIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveIDs.ProtoReflect.Descriptor instead.
 func (*ReserveIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{134}
+	return file_ompb_om_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ReserveIDs) GetKind() string {
@@ -14800,7 +14998,7 @@ type IDRange struct {
 
 func (x *IDRange) Reset() {
 	*x = IDRange{}
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14812,7 +15010,7 @@ func (x *IDRange) String() string {
 func (*IDRange) ProtoMessage() {}
 
 func (x *IDRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[135]
+	mi := &file_ompb_om_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14825,7 +15023,7 @@ func (x *IDRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IDRange.ProtoReflect.Descriptor instead.
 func (*IDRange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{135}
+	return file_ompb_om_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *IDRange) GetFirst() uint64 {
@@ -14853,7 +15051,7 @@ type SkipIDs struct {
 
 func (x *SkipIDs) Reset() {
 	*x = SkipIDs{}
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14865,7 +15063,7 @@ func (x *SkipIDs) String() string {
 func (*SkipIDs) ProtoMessage() {}
 
 func (x *SkipIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[136]
+	mi := &file_ompb_om_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14878,7 +15076,7 @@ func (x *SkipIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipIDs.ProtoReflect.Descriptor instead.
 func (*SkipIDs) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{136}
+	return file_ompb_om_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SkipIDs) GetTo() uint64 {
@@ -14901,7 +15099,7 @@ type CreateContainer struct {
 
 func (x *CreateContainer) Reset() {
 	*x = CreateContainer{}
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14913,7 +15111,7 @@ func (x *CreateContainer) String() string {
 func (*CreateContainer) ProtoMessage() {}
 
 func (x *CreateContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[137]
+	mi := &file_ompb_om_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14926,7 +15124,7 @@ func (x *CreateContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateContainer.ProtoReflect.Descriptor instead.
 func (*CreateContainer) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{137}
+	return file_ompb_om_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *CreateContainer) GetReplication() string {
@@ -14974,7 +15172,7 @@ type SetContainerState struct {
 
 func (x *SetContainerState) Reset() {
 	*x = SetContainerState{}
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14986,7 +15184,7 @@ func (x *SetContainerState) String() string {
 func (*SetContainerState) ProtoMessage() {}
 
 func (x *SetContainerState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[138]
+	mi := &file_ompb_om_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14999,7 +15197,7 @@ func (x *SetContainerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerState.ProtoReflect.Descriptor instead.
 func (*SetContainerState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{138}
+	return file_ompb_om_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SetContainerState) GetContainer() uint64 {
@@ -15025,7 +15223,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15037,7 +15235,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[139]
+	mi := &file_ompb_om_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15050,7 +15248,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{139}
+	return file_ompb_om_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RegisterNode) GetNode() *commonpb.Node {
@@ -15073,7 +15271,7 @@ type SetContainerReplicas struct {
 
 func (x *SetContainerReplicas) Reset() {
 	*x = SetContainerReplicas{}
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15085,7 +15283,7 @@ func (x *SetContainerReplicas) String() string {
 func (*SetContainerReplicas) ProtoMessage() {}
 
 func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[140]
+	mi := &file_ompb_om_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15098,7 +15296,7 @@ func (x *SetContainerReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerReplicas.ProtoReflect.Descriptor instead.
 func (*SetContainerReplicas) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{140}
+	return file_ompb_om_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SetContainerReplicas) GetContainer() uint64 {
@@ -15136,7 +15334,7 @@ type SetContainerShards struct {
 
 func (x *SetContainerShards) Reset() {
 	*x = SetContainerShards{}
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15148,7 +15346,7 @@ func (x *SetContainerShards) String() string {
 func (*SetContainerShards) ProtoMessage() {}
 
 func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[141]
+	mi := &file_ompb_om_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15161,7 +15359,7 @@ func (x *SetContainerShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetContainerShards.ProtoReflect.Descriptor instead.
 func (*SetContainerShards) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{141}
+	return file_ompb_om_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SetContainerShards) GetContainer() uint64 {
@@ -15204,7 +15402,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15216,7 +15414,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[142]
+	mi := &file_ompb_om_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15229,7 +15427,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{142}
+	return file_ompb_om_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *SetNodeState) GetNode() string {
@@ -15263,7 +15461,7 @@ type ForgetNode struct {
 
 func (x *ForgetNode) Reset() {
 	*x = ForgetNode{}
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15275,7 +15473,7 @@ func (x *ForgetNode) String() string {
 func (*ForgetNode) ProtoMessage() {}
 
 func (x *ForgetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[143]
+	mi := &file_ompb_om_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15288,7 +15486,7 @@ func (x *ForgetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetNode.ProtoReflect.Descriptor instead.
 func (*ForgetNode) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{143}
+	return file_ompb_om_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ForgetNode) GetNode() string {
@@ -15308,7 +15506,7 @@ type FenceContainers struct {
 
 func (x *FenceContainers) Reset() {
 	*x = FenceContainers{}
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15320,7 +15518,7 @@ func (x *FenceContainers) String() string {
 func (*FenceContainers) ProtoMessage() {}
 
 func (x *FenceContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[144]
+	mi := &file_ompb_om_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15333,7 +15531,7 @@ func (x *FenceContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceContainers.ProtoReflect.Descriptor instead.
 func (*FenceContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{144}
+	return file_ompb_om_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *FenceContainers) GetContainers() []uint64 {
@@ -15353,7 +15551,7 @@ type ForgetContainers struct {
 
 func (x *ForgetContainers) Reset() {
 	*x = ForgetContainers{}
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15365,7 +15563,7 @@ func (x *ForgetContainers) String() string {
 func (*ForgetContainers) ProtoMessage() {}
 
 func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[145]
+	mi := &file_ompb_om_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15378,7 +15576,7 @@ func (x *ForgetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContainers.ProtoReflect.Descriptor instead.
 func (*ForgetContainers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{145}
+	return file_ompb_om_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ForgetContainers) GetContainers() []uint64 {
@@ -15399,7 +15597,7 @@ type SetMissingBlocks struct {
 
 func (x *SetMissingBlocks) Reset() {
 	*x = SetMissingBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15411,7 +15609,7 @@ func (x *SetMissingBlocks) String() string {
 func (*SetMissingBlocks) ProtoMessage() {}
 
 func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[146]
+	mi := &file_ompb_om_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15424,7 +15622,7 @@ func (x *SetMissingBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMissingBlocks.ProtoReflect.Descriptor instead.
 func (*SetMissingBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{146}
+	return file_ompb_om_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SetMissingBlocks) GetContainer() uint64 {
@@ -15453,7 +15651,7 @@ type SetBadBlocks struct {
 
 func (x *SetBadBlocks) Reset() {
 	*x = SetBadBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15465,7 +15663,7 @@ func (x *SetBadBlocks) String() string {
 func (*SetBadBlocks) ProtoMessage() {}
 
 func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[147]
+	mi := &file_ompb_om_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15478,7 +15676,7 @@ func (x *SetBadBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBadBlocks.ProtoReflect.Descriptor instead.
 func (*SetBadBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{147}
+	return file_ompb_om_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SetBadBlocks) GetContainer() uint64 {
@@ -15512,7 +15710,7 @@ type SetTokenKeys struct {
 
 func (x *SetTokenKeys) Reset() {
 	*x = SetTokenKeys{}
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15524,7 +15722,7 @@ func (x *SetTokenKeys) String() string {
 func (*SetTokenKeys) ProtoMessage() {}
 
 func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[148]
+	mi := &file_ompb_om_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15537,7 +15735,7 @@ func (x *SetTokenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokenKeys.ProtoReflect.Descriptor instead.
 func (*SetTokenKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{148}
+	return file_ompb_om_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SetTokenKeys) GetKeys() []*SealedTokenKey {
@@ -15559,7 +15757,7 @@ type SealedTokenKey struct {
 
 func (x *SealedTokenKey) Reset() {
 	*x = SealedTokenKey{}
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15571,7 +15769,7 @@ func (x *SealedTokenKey) String() string {
 func (*SealedTokenKey) ProtoMessage() {}
 
 func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[149]
+	mi := &file_ompb_om_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15584,7 +15782,7 @@ func (x *SealedTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedTokenKey.ProtoReflect.Descriptor instead.
 func (*SealedTokenKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{149}
+	return file_ompb_om_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *SealedTokenKey) GetId() uint64 {
@@ -15629,7 +15827,7 @@ type DeletedBlock struct {
 
 func (x *DeletedBlock) Reset() {
 	*x = DeletedBlock{}
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15641,7 +15839,7 @@ func (x *DeletedBlock) String() string {
 func (*DeletedBlock) ProtoMessage() {}
 
 func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[150]
+	mi := &file_ompb_om_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15654,7 +15852,7 @@ func (x *DeletedBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBlock.ProtoReflect.Descriptor instead.
 func (*DeletedBlock) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{150}
+	return file_ompb_om_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *DeletedBlock) GetIndex() uint64 {
@@ -15701,7 +15899,7 @@ type ForgetDeletedBlocks struct {
 
 func (x *ForgetDeletedBlocks) Reset() {
 	*x = ForgetDeletedBlocks{}
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15713,7 +15911,7 @@ func (x *ForgetDeletedBlocks) String() string {
 func (*ForgetDeletedBlocks) ProtoMessage() {}
 
 func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[151]
+	mi := &file_ompb_om_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15726,7 +15924,7 @@ func (x *ForgetDeletedBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetDeletedBlocks.ProtoReflect.Descriptor instead.
 func (*ForgetDeletedBlocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{151}
+	return file_ompb_om_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ForgetDeletedBlocks) GetBlocks() []*DeletedBlock {
@@ -15745,7 +15943,7 @@ type PruneResults struct {
 
 func (x *PruneResults) Reset() {
 	*x = PruneResults{}
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15757,7 +15955,7 @@ func (x *PruneResults) String() string {
 func (*PruneResults) ProtoMessage() {}
 
 func (x *PruneResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[152]
+	mi := &file_ompb_om_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15770,7 +15968,7 @@ func (x *PruneResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneResults.ProtoReflect.Descriptor instead.
 func (*PruneResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{152}
+	return file_ompb_om_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *PruneResults) GetBeforeNs() int64 {
@@ -15790,7 +15988,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15802,7 +16000,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[153]
+	mi := &file_ompb_om_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15815,7 +16013,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{153}
+	return file_ompb_om_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -15842,7 +16040,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15854,7 +16052,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[154]
+	mi := &file_ompb_om_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15867,7 +16065,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{154}
+	return file_ompb_om_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -15896,7 +16094,7 @@ type UserInfo struct {
 
 func (x *UserInfo) Reset() {
 	*x = UserInfo{}
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15908,7 +16106,7 @@ func (x *UserInfo) String() string {
 func (*UserInfo) ProtoMessage() {}
 
 func (x *UserInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[155]
+	mi := &file_ompb_om_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15921,7 +16119,7 @@ func (x *UserInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserInfo.ProtoReflect.Descriptor instead.
 func (*UserInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{155}
+	return file_ompb_om_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *UserInfo) GetName() string {
@@ -16010,7 +16208,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16022,7 +16220,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[156]
+	mi := &file_ompb_om_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16035,7 +16233,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{156}
+	return file_ompb_om_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *SetUser) GetName() string {
@@ -16096,7 +16294,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16108,7 +16306,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[157]
+	mi := &file_ompb_om_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16121,7 +16319,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{157}
+	return file_ompb_om_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -16143,7 +16341,7 @@ type FindUser struct {
 
 func (x *FindUser) Reset() {
 	*x = FindUser{}
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16155,7 +16353,7 @@ func (x *FindUser) String() string {
 func (*FindUser) ProtoMessage() {}
 
 func (x *FindUser) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[158]
+	mi := &file_ompb_om_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16168,7 +16366,7 @@ func (x *FindUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUser.ProtoReflect.Descriptor instead.
 func (*FindUser) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{158}
+	return file_ompb_om_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *FindUser) GetName() string {
@@ -16203,7 +16401,7 @@ type ListUsers struct {
 
 func (x *ListUsers) Reset() {
 	*x = ListUsers{}
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16215,7 +16413,7 @@ func (x *ListUsers) String() string {
 func (*ListUsers) ProtoMessage() {}
 
 func (x *ListUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[159]
+	mi := &file_ompb_om_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16228,7 +16426,7 @@ func (x *ListUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsers.ProtoReflect.Descriptor instead.
 func (*ListUsers) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{159}
+	return file_ompb_om_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListUsers) GetPrefix() string {
@@ -16262,7 +16460,7 @@ type UserList struct {
 
 func (x *UserList) Reset() {
 	*x = UserList{}
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16274,7 +16472,7 @@ func (x *UserList) String() string {
 func (*UserList) ProtoMessage() {}
 
 func (x *UserList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[160]
+	mi := &file_ompb_om_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16287,7 +16485,7 @@ func (x *UserList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserList.ProtoReflect.Descriptor instead.
 func (*UserList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{160}
+	return file_ompb_om_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *UserList) GetUsers() []*UserInfo {
@@ -16317,7 +16515,7 @@ type GetSecret struct {
 
 func (x *GetSecret) Reset() {
 	*x = GetSecret{}
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16329,7 +16527,7 @@ func (x *GetSecret) String() string {
 func (*GetSecret) ProtoMessage() {}
 
 func (x *GetSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[161]
+	mi := &file_ompb_om_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16342,7 +16540,7 @@ func (x *GetSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSecret.ProtoReflect.Descriptor instead.
 func (*GetSecret) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{161}
+	return file_ompb_om_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *GetSecret) GetName() string {
@@ -16395,7 +16593,7 @@ type IAMDocument struct {
 
 func (x *IAMDocument) Reset() {
 	*x = IAMDocument{}
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16407,7 +16605,7 @@ func (x *IAMDocument) String() string {
 func (*IAMDocument) ProtoMessage() {}
 
 func (x *IAMDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[162]
+	mi := &file_ompb_om_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16420,7 +16618,7 @@ func (x *IAMDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDocument.ProtoReflect.Descriptor instead.
 func (*IAMDocument) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{162}
+	return file_ompb_om_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *IAMDocument) GetName() string {
@@ -16464,7 +16662,7 @@ type AccessKey struct {
 
 func (x *AccessKey) Reset() {
 	*x = AccessKey{}
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16476,7 +16674,7 @@ func (x *AccessKey) String() string {
 func (*AccessKey) ProtoMessage() {}
 
 func (x *AccessKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[163]
+	mi := &file_ompb_om_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16489,7 +16687,7 @@ func (x *AccessKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
 func (*AccessKey) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{163}
+	return file_ompb_om_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *AccessKey) GetId() string {
@@ -16539,7 +16737,7 @@ type ChangeIAM struct {
 
 func (x *ChangeIAM) Reset() {
 	*x = ChangeIAM{}
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16551,7 +16749,7 @@ func (x *ChangeIAM) String() string {
 func (*ChangeIAM) ProtoMessage() {}
 
 func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[164]
+	mi := &file_ompb_om_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16564,7 +16762,7 @@ func (x *ChangeIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeIAM.ProtoReflect.Descriptor instead.
 func (*ChangeIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{164}
+	return file_ompb_om_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ChangeIAM) GetIfVersion() uint64 {
@@ -16593,7 +16791,7 @@ type GetIAM struct {
 
 func (x *GetIAM) Reset() {
 	*x = GetIAM{}
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16605,7 +16803,7 @@ func (x *GetIAM) String() string {
 func (*GetIAM) ProtoMessage() {}
 
 func (x *GetIAM) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[165]
+	mi := &file_ompb_om_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16618,7 +16816,7 @@ func (x *GetIAM) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIAM.ProtoReflect.Descriptor instead.
 func (*GetIAM) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{165}
+	return file_ompb_om_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *GetIAM) GetAfter() uint64 {
@@ -16651,7 +16849,7 @@ type IAMState struct {
 
 func (x *IAMState) Reset() {
 	*x = IAMState{}
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16663,7 +16861,7 @@ func (x *IAMState) String() string {
 func (*IAMState) ProtoMessage() {}
 
 func (x *IAMState) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[166]
+	mi := &file_ompb_om_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16676,7 +16874,7 @@ func (x *IAMState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMState.ProtoReflect.Descriptor instead.
 func (*IAMState) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{166}
+	return file_ompb_om_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *IAMState) GetVersion() uint64 {
@@ -16733,7 +16931,7 @@ type IAMHead struct {
 
 func (x *IAMHead) Reset() {
 	*x = IAMHead{}
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16745,7 +16943,7 @@ func (x *IAMHead) String() string {
 func (*IAMHead) ProtoMessage() {}
 
 func (x *IAMHead) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[167]
+	mi := &file_ompb_om_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16758,7 +16956,7 @@ func (x *IAMHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHead.ProtoReflect.Descriptor instead.
 func (*IAMHead) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{167}
+	return file_ompb_om_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *IAMHead) GetVersion() uint64 {
@@ -16792,7 +16990,7 @@ type IAMDeletion struct {
 
 func (x *IAMDeletion) Reset() {
 	*x = IAMDeletion{}
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16804,7 +17002,7 @@ func (x *IAMDeletion) String() string {
 func (*IAMDeletion) ProtoMessage() {}
 
 func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[168]
+	mi := &file_ompb_om_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16817,7 +17015,7 @@ func (x *IAMDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMDeletion.ProtoReflect.Descriptor instead.
 func (*IAMDeletion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{168}
+	return file_ompb_om_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *IAMDeletion) GetName() string {
@@ -16863,7 +17061,7 @@ type EventInfo struct {
 
 func (x *EventInfo) Reset() {
 	*x = EventInfo{}
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16875,7 +17073,7 @@ func (x *EventInfo) String() string {
 func (*EventInfo) ProtoMessage() {}
 
 func (x *EventInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[169]
+	mi := &file_ompb_om_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16888,7 +17086,7 @@ func (x *EventInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventInfo.ProtoReflect.Descriptor instead.
 func (*EventInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{169}
+	return file_ompb_om_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *EventInfo) GetIndex() uint64 {
@@ -17039,7 +17237,7 @@ type ListenEvents struct {
 
 func (x *ListenEvents) Reset() {
 	*x = ListenEvents{}
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17051,7 +17249,7 @@ func (x *ListenEvents) String() string {
 func (*ListenEvents) ProtoMessage() {}
 
 func (x *ListenEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[170]
+	mi := &file_ompb_om_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17064,7 +17262,7 @@ func (x *ListenEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenEvents.ProtoReflect.Descriptor instead.
 func (*ListenEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{170}
+	return file_ompb_om_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListenEvents) GetRef() *BucketRef {
@@ -17121,7 +17319,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17133,7 +17331,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[171]
+	mi := &file_ompb_om_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17146,7 +17344,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{171}
+	return file_ompb_om_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *EventPage) GetRecords() [][]byte {
@@ -17172,7 +17370,7 @@ type ForgetEvents struct {
 
 func (x *ForgetEvents) Reset() {
 	*x = ForgetEvents{}
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17184,7 +17382,7 @@ func (x *ForgetEvents) String() string {
 func (*ForgetEvents) ProtoMessage() {}
 
 func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[172]
+	mi := &file_ompb_om_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17197,7 +17395,7 @@ func (x *ForgetEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEvents.ProtoReflect.Descriptor instead.
 func (*ForgetEvents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{172}
+	return file_ompb_om_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ForgetEvents) GetEvents() []*EventInfo {
@@ -17225,7 +17423,7 @@ type At struct {
 
 func (x *At) Reset() {
 	*x = At{}
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17237,7 +17435,7 @@ func (x *At) String() string {
 func (*At) ProtoMessage() {}
 
 func (x *At) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[173]
+	mi := &file_ompb_om_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17250,7 +17448,7 @@ func (x *At) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use At.ProtoReflect.Descriptor instead.
 func (*At) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{173}
+	return file_ompb_om_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *At) GetPoint() isAt_Point {
@@ -17335,7 +17533,7 @@ type HistoryInfo struct {
 
 func (x *HistoryInfo) Reset() {
 	*x = HistoryInfo{}
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17347,7 +17545,7 @@ func (x *HistoryInfo) String() string {
 func (*HistoryInfo) ProtoMessage() {}
 
 func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[174]
+	mi := &file_ompb_om_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17360,7 +17558,7 @@ func (x *HistoryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryInfo.ProtoReflect.Descriptor instead.
 func (*HistoryInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{174}
+	return file_ompb_om_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *HistoryInfo) GetWindowNs() int64 {
@@ -17465,7 +17663,7 @@ type ListAccidents struct {
 
 func (x *ListAccidents) Reset() {
 	*x = ListAccidents{}
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17477,7 +17675,7 @@ func (x *ListAccidents) String() string {
 func (*ListAccidents) ProtoMessage() {}
 
 func (x *ListAccidents) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[175]
+	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17490,7 +17688,7 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
 func (*ListAccidents) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{175}
+	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ListAccidents) GetRef() *BucketRef {
@@ -17562,7 +17760,7 @@ type AccidentList struct {
 
 func (x *AccidentList) Reset() {
 	*x = AccidentList{}
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17574,7 +17772,7 @@ func (x *AccidentList) String() string {
 func (*AccidentList) ProtoMessage() {}
 
 func (x *AccidentList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[176]
+	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17587,7 +17785,7 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
 func (*AccidentList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{176}
+	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *AccidentList) GetAccidents() []*Accident {
@@ -17633,7 +17831,7 @@ type Series struct {
 
 func (x *Series) Reset() {
 	*x = Series{}
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17645,7 +17843,7 @@ func (x *Series) String() string {
 func (*Series) ProtoMessage() {}
 
 func (x *Series) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[177]
+	mi := &file_ompb_om_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17658,7 +17856,7 @@ func (x *Series) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Series.ProtoReflect.Descriptor instead.
 func (*Series) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{177}
+	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *Series) GetWhole() *Accident {
@@ -17716,7 +17914,7 @@ type Accident struct {
 
 func (x *Accident) Reset() {
 	*x = Accident{}
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17728,7 +17926,7 @@ func (x *Accident) String() string {
 func (*Accident) ProtoMessage() {}
 
 func (x *Accident) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[178]
+	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17741,7 +17939,7 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accident.ProtoReflect.Descriptor instead.
 func (*Accident) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{178}
+	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *Accident) GetUser() string {
@@ -17837,7 +18035,7 @@ type FindUndoPlace struct {
 
 func (x *FindUndoPlace) Reset() {
 	*x = FindUndoPlace{}
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17849,7 +18047,7 @@ func (x *FindUndoPlace) String() string {
 func (*FindUndoPlace) ProtoMessage() {}
 
 func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[179]
+	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17862,7 +18060,7 @@ func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindUndoPlace.ProtoReflect.Descriptor instead.
 func (*FindUndoPlace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{179}
+	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *FindUndoPlace) GetRef() *BucketRef {
@@ -17925,7 +18123,7 @@ type UndoPlace struct {
 
 func (x *UndoPlace) Reset() {
 	*x = UndoPlace{}
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17937,7 +18135,7 @@ func (x *UndoPlace) String() string {
 func (*UndoPlace) ProtoMessage() {}
 
 func (x *UndoPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[180]
+	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17950,7 +18148,7 @@ func (x *UndoPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlace.ProtoReflect.Descriptor instead.
 func (*UndoPlace) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{180}
+	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *UndoPlace) GetExists() bool {
@@ -18015,7 +18213,7 @@ type PlanUndo struct {
 
 func (x *PlanUndo) Reset() {
 	*x = PlanUndo{}
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18027,7 +18225,7 @@ func (x *PlanUndo) String() string {
 func (*PlanUndo) ProtoMessage() {}
 
 func (x *PlanUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[181]
+	mi := &file_ompb_om_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18040,7 +18238,7 @@ func (x *PlanUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndo.ProtoReflect.Descriptor instead.
 func (*PlanUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{181}
+	return file_ompb_om_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *PlanUndo) GetRef() *BucketRef {
@@ -18174,7 +18372,7 @@ type UndoPlan struct {
 
 func (x *UndoPlan) Reset() {
 	*x = UndoPlan{}
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18186,7 +18384,7 @@ func (x *UndoPlan) String() string {
 func (*UndoPlan) ProtoMessage() {}
 
 func (x *UndoPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[182]
+	mi := &file_ompb_om_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18199,7 +18397,7 @@ func (x *UndoPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoPlan.ProtoReflect.Descriptor instead.
 func (*UndoPlan) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{182}
+	return file_ompb_om_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *UndoPlan) GetSteps() []*UndoStep {
@@ -18291,7 +18489,7 @@ type UndoWarning struct {
 
 func (x *UndoWarning) Reset() {
 	*x = UndoWarning{}
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18303,7 +18501,7 @@ func (x *UndoWarning) String() string {
 func (*UndoWarning) ProtoMessage() {}
 
 func (x *UndoWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[183]
+	mi := &file_ompb_om_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18316,7 +18514,7 @@ func (x *UndoWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoWarning.ProtoReflect.Descriptor instead.
 func (*UndoWarning) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{183}
+	return file_ompb_om_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *UndoWarning) GetKind() string {
@@ -18355,7 +18553,7 @@ type UndoStep struct {
 
 func (x *UndoStep) Reset() {
 	*x = UndoStep{}
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18367,7 +18565,7 @@ func (x *UndoStep) String() string {
 func (*UndoStep) ProtoMessage() {}
 
 func (x *UndoStep) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[184]
+	mi := &file_ompb_om_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18380,7 +18578,7 @@ func (x *UndoStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoStep.ProtoReflect.Descriptor instead.
 func (*UndoStep) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{184}
+	return file_ompb_om_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *UndoStep) GetRestore() *KeyToRestore {
@@ -18452,7 +18650,7 @@ type KeyToRestore struct {
 
 func (x *KeyToRestore) Reset() {
 	*x = KeyToRestore{}
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18464,7 +18662,7 @@ func (x *KeyToRestore) String() string {
 func (*KeyToRestore) ProtoMessage() {}
 
 func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[185]
+	mi := &file_ompb_om_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18477,7 +18675,7 @@ func (x *KeyToRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyToRestore.ProtoReflect.Descriptor instead.
 func (*KeyToRestore) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{185}
+	return file_ompb_om_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *KeyToRestore) GetKey() string {
@@ -18573,7 +18771,7 @@ type RestoreKeys struct {
 
 func (x *RestoreKeys) Reset() {
 	*x = RestoreKeys{}
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18585,7 +18783,7 @@ func (x *RestoreKeys) String() string {
 func (*RestoreKeys) ProtoMessage() {}
 
 func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[186]
+	mi := &file_ompb_om_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18598,7 +18796,7 @@ func (x *RestoreKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreKeys.ProtoReflect.Descriptor instead.
 func (*RestoreKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{186}
+	return file_ompb_om_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *RestoreKeys) GetRef() *BucketRef {
@@ -18644,7 +18842,7 @@ type RestoreResults struct {
 
 func (x *RestoreResults) Reset() {
 	*x = RestoreResults{}
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18656,7 +18854,7 @@ func (x *RestoreResults) String() string {
 func (*RestoreResults) ProtoMessage() {}
 
 func (x *RestoreResults) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[187]
+	mi := &file_ompb_om_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18669,7 +18867,7 @@ func (x *RestoreResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResults.ProtoReflect.Descriptor instead.
 func (*RestoreResults) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{187}
+	return file_ompb_om_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *RestoreResults) GetErrors() []*commonpb.Error {
@@ -18711,7 +18909,7 @@ type PurgeHistory struct {
 
 func (x *PurgeHistory) Reset() {
 	*x = PurgeHistory{}
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18723,7 +18921,7 @@ func (x *PurgeHistory) String() string {
 func (*PurgeHistory) ProtoMessage() {}
 
 func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[188]
+	mi := &file_ompb_om_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18736,7 +18934,7 @@ func (x *PurgeHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeHistory.ProtoReflect.Descriptor instead.
 func (*PurgeHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{188}
+	return file_ompb_om_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *PurgeHistory) GetRef() *BucketRef {
@@ -18798,7 +18996,7 @@ type Dropped struct {
 
 func (x *Dropped) Reset() {
 	*x = Dropped{}
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18810,7 +19008,7 @@ func (x *Dropped) String() string {
 func (*Dropped) ProtoMessage() {}
 
 func (x *Dropped) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[189]
+	mi := &file_ompb_om_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18823,7 +19021,7 @@ func (x *Dropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dropped.ProtoReflect.Descriptor instead.
 func (*Dropped) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{189}
+	return file_ompb_om_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *Dropped) GetObjects() uint64 {
@@ -18898,7 +19096,7 @@ type ListDeletedBuckets struct {
 
 func (x *ListDeletedBuckets) Reset() {
 	*x = ListDeletedBuckets{}
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18910,7 +19108,7 @@ func (x *ListDeletedBuckets) String() string {
 func (*ListDeletedBuckets) ProtoMessage() {}
 
 func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[190]
+	mi := &file_ompb_om_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18923,7 +19121,7 @@ func (x *ListDeletedBuckets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedBuckets.ProtoReflect.Descriptor instead.
 func (*ListDeletedBuckets) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{190}
+	return file_ompb_om_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ListDeletedBuckets) GetVolume() string {
@@ -18975,7 +19173,7 @@ type UndeleteBucket struct {
 
 func (x *UndeleteBucket) Reset() {
 	*x = UndeleteBucket{}
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18987,7 +19185,7 @@ func (x *UndeleteBucket) String() string {
 func (*UndeleteBucket) ProtoMessage() {}
 
 func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[191]
+	mi := &file_ompb_om_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19000,7 +19198,7 @@ func (x *UndeleteBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteBucket.ProtoReflect.Descriptor instead.
 func (*UndeleteBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{191}
+	return file_ompb_om_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *UndeleteBucket) GetId() uint64 {
@@ -19034,7 +19232,7 @@ type CreateSnapshot struct {
 
 func (x *CreateSnapshot) Reset() {
 	*x = CreateSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19046,7 +19244,7 @@ func (x *CreateSnapshot) String() string {
 func (*CreateSnapshot) ProtoMessage() {}
 
 func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[192]
+	mi := &file_ompb_om_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19059,7 +19257,7 @@ func (x *CreateSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshot.ProtoReflect.Descriptor instead.
 func (*CreateSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{192}
+	return file_ompb_om_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *CreateSnapshot) GetRef() *BucketRef {
@@ -19111,7 +19309,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19123,7 +19321,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[193]
+	mi := &file_ompb_om_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19136,7 +19334,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{193}
+	return file_ompb_om_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *DeleteSnapshot) GetRef() *BucketRef {
@@ -19180,7 +19378,7 @@ type RenameSnapshot struct {
 
 func (x *RenameSnapshot) Reset() {
 	*x = RenameSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19192,7 +19390,7 @@ func (x *RenameSnapshot) String() string {
 func (*RenameSnapshot) ProtoMessage() {}
 
 func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[194]
+	mi := &file_ompb_om_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19205,7 +19403,7 @@ func (x *RenameSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSnapshot.ProtoReflect.Descriptor instead.
 func (*RenameSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{194}
+	return file_ompb_om_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RenameSnapshot) GetRef() *BucketRef {
@@ -19249,7 +19447,7 @@ type LockSnapshot struct {
 
 func (x *LockSnapshot) Reset() {
 	*x = LockSnapshot{}
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19261,7 +19459,7 @@ func (x *LockSnapshot) String() string {
 func (*LockSnapshot) ProtoMessage() {}
 
 func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[195]
+	mi := &file_ompb_om_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19274,7 +19472,7 @@ func (x *LockSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockSnapshot.ProtoReflect.Descriptor instead.
 func (*LockSnapshot) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{195}
+	return file_ompb_om_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *LockSnapshot) GetRef() *BucketRef {
@@ -19319,7 +19517,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19331,7 +19529,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[196]
+	mi := &file_ompb_om_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19344,7 +19542,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{196}
+	return file_ompb_om_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ListSnapshots) GetRef() *BucketRef {
@@ -19384,7 +19582,7 @@ type SnapshotList struct {
 
 func (x *SnapshotList) Reset() {
 	*x = SnapshotList{}
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19396,7 +19594,7 @@ func (x *SnapshotList) String() string {
 func (*SnapshotList) ProtoMessage() {}
 
 func (x *SnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[197]
+	mi := &file_ompb_om_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19409,7 +19607,7 @@ func (x *SnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotList.ProtoReflect.Descriptor instead.
 func (*SnapshotList) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{197}
+	return file_ompb_om_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *SnapshotList) GetSnapshots() []*SnapshotInfo {
@@ -19438,7 +19636,7 @@ type SnapshotInfo struct {
 
 func (x *SnapshotInfo) Reset() {
 	*x = SnapshotInfo{}
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19450,7 +19648,7 @@ func (x *SnapshotInfo) String() string {
 func (*SnapshotInfo) ProtoMessage() {}
 
 func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[198]
+	mi := &file_ompb_om_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19463,7 +19661,7 @@ func (x *SnapshotInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInfo.ProtoReflect.Descriptor instead.
 func (*SnapshotInfo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{198}
+	return file_ompb_om_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *SnapshotInfo) GetName() string {
@@ -19556,7 +19754,7 @@ type SnapshotSchedule struct {
 
 func (x *SnapshotSchedule) Reset() {
 	*x = SnapshotSchedule{}
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19568,7 +19766,7 @@ func (x *SnapshotSchedule) String() string {
 func (*SnapshotSchedule) ProtoMessage() {}
 
 func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[199]
+	mi := &file_ompb_om_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19581,7 +19779,7 @@ func (x *SnapshotSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSchedule.ProtoReflect.Descriptor instead.
 func (*SnapshotSchedule) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{199}
+	return file_ompb_om_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *SnapshotSchedule) GetHourly() uint32 {
@@ -19615,7 +19813,7 @@ type DiffKeys struct {
 
 func (x *DiffKeys) Reset() {
 	*x = DiffKeys{}
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19627,7 +19825,7 @@ func (x *DiffKeys) String() string {
 func (*DiffKeys) ProtoMessage() {}
 
 func (x *DiffKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[200]
+	mi := &file_ompb_om_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19640,7 +19838,7 @@ func (x *DiffKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffKeys.ProtoReflect.Descriptor instead.
 func (*DiffKeys) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{200}
+	return file_ompb_om_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *DiffKeys) GetRef() *BucketRef {
@@ -19702,7 +19900,7 @@ type KeyDiff struct {
 
 func (x *KeyDiff) Reset() {
 	*x = KeyDiff{}
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19714,7 +19912,7 @@ func (x *KeyDiff) String() string {
 func (*KeyDiff) ProtoMessage() {}
 
 func (x *KeyDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[201]
+	mi := &file_ompb_om_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19727,7 +19925,7 @@ func (x *KeyDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyDiff.ProtoReflect.Descriptor instead.
 func (*KeyDiff) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{201}
+	return file_ompb_om_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *KeyDiff) GetChanges() []*KeyChange {
@@ -19755,7 +19953,7 @@ type KeyChange struct {
 
 func (x *KeyChange) Reset() {
 	*x = KeyChange{}
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19767,7 +19965,7 @@ func (x *KeyChange) String() string {
 func (*KeyChange) ProtoMessage() {}
 
 func (x *KeyChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[202]
+	mi := &file_ompb_om_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19780,7 +19978,7 @@ func (x *KeyChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
 func (*KeyChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{202}
+	return file_ompb_om_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *KeyChange) GetFrom() *KeyInfo {
@@ -19816,7 +20014,7 @@ type ForkBucket struct {
 
 func (x *ForkBucket) Reset() {
 	*x = ForkBucket{}
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19828,7 +20026,7 @@ func (x *ForkBucket) String() string {
 func (*ForkBucket) ProtoMessage() {}
 
 func (x *ForkBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[203]
+	mi := &file_ompb_om_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19841,7 +20039,7 @@ func (x *ForkBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkBucket.ProtoReflect.Descriptor instead.
 func (*ForkBucket) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{203}
+	return file_ompb_om_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ForkBucket) GetSource() *BucketRef {
@@ -19897,7 +20095,7 @@ type ForkFilter struct {
 
 func (x *ForkFilter) Reset() {
 	*x = ForkFilter{}
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19909,7 +20107,7 @@ func (x *ForkFilter) String() string {
 func (*ForkFilter) ProtoMessage() {}
 
 func (x *ForkFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[204]
+	mi := &file_ompb_om_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19922,7 +20120,7 @@ func (x *ForkFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkFilter.ProtoReflect.Descriptor instead.
 func (*ForkFilter) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{204}
+	return file_ompb_om_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ForkFilter) GetNoTags() bool {
@@ -19952,7 +20150,7 @@ type Fork struct {
 
 func (x *Fork) Reset() {
 	*x = Fork{}
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19964,7 +20162,7 @@ func (x *Fork) String() string {
 func (*Fork) ProtoMessage() {}
 
 func (x *Fork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[205]
+	mi := &file_ompb_om_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19977,7 +20175,7 @@ func (x *Fork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fork.ProtoReflect.Descriptor instead.
 func (*Fork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{205}
+	return file_ompb_om_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *Fork) GetSourceId() uint64 {
@@ -20026,7 +20224,7 @@ type ConfigureHistory struct {
 
 func (x *ConfigureHistory) Reset() {
 	*x = ConfigureHistory{}
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20038,7 +20236,7 @@ func (x *ConfigureHistory) String() string {
 func (*ConfigureHistory) ProtoMessage() {}
 
 func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[206]
+	mi := &file_ompb_om_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20051,7 +20249,7 @@ func (x *ConfigureHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureHistory.ProtoReflect.Descriptor instead.
 func (*ConfigureHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{206}
+	return file_ompb_om_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *ConfigureHistory) GetDefaultWindowNs() int64 {
@@ -20080,7 +20278,7 @@ type ExpireHistory struct {
 
 func (x *ExpireHistory) Reset() {
 	*x = ExpireHistory{}
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20092,7 +20290,7 @@ func (x *ExpireHistory) String() string {
 func (*ExpireHistory) ProtoMessage() {}
 
 func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[207]
+	mi := &file_ompb_om_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20105,7 +20303,7 @@ func (x *ExpireHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireHistory.ProtoReflect.Descriptor instead.
 func (*ExpireHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{207}
+	return file_ompb_om_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ExpireHistory) GetBucketId() uint64 {
@@ -20175,7 +20373,7 @@ type ExpireMoments struct {
 
 func (x *ExpireMoments) Reset() {
 	*x = ExpireMoments{}
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20187,7 +20385,7 @@ func (x *ExpireMoments) String() string {
 func (*ExpireMoments) ProtoMessage() {}
 
 func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[208]
+	mi := &file_ompb_om_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20200,7 +20398,7 @@ func (x *ExpireMoments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireMoments.ProtoReflect.Descriptor instead.
 func (*ExpireMoments) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{208}
+	return file_ompb_om_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ExpireMoments) GetBeforeNs() int64 {
@@ -20231,7 +20429,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20243,7 +20441,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[209]
+	mi := &file_ompb_om_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20256,7 +20454,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{209}
+	return file_ompb_om_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *Author) GetUser() string {
@@ -20310,7 +20508,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20322,7 +20520,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[210]
+	mi := &file_ompb_om_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20335,7 +20533,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{210}
+	return file_ompb_om_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *Setting) GetValue() isSetting_Value {
@@ -20422,7 +20620,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20434,7 +20632,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[211]
+	mi := &file_ompb_om_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20447,7 +20645,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{211}
+	return file_ompb_om_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *SettingChange) GetBy() *Author {
@@ -20495,7 +20693,7 @@ type UndoSettings struct {
 
 func (x *UndoSettings) Reset() {
 	*x = UndoSettings{}
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20507,7 +20705,7 @@ func (x *UndoSettings) String() string {
 func (*UndoSettings) ProtoMessage() {}
 
 func (x *UndoSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[212]
+	mi := &file_ompb_om_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20520,7 +20718,7 @@ func (x *UndoSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSettings.ProtoReflect.Descriptor instead.
 func (*UndoSettings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{212}
+	return file_ompb_om_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *UndoSettings) GetRef() *BucketRef {
@@ -20587,7 +20785,7 @@ type SettingsUndo struct {
 
 func (x *SettingsUndo) Reset() {
 	*x = SettingsUndo{}
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20599,7 +20797,7 @@ func (x *SettingsUndo) String() string {
 func (*SettingsUndo) ProtoMessage() {}
 
 func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[213]
+	mi := &file_ompb_om_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20612,7 +20810,7 @@ func (x *SettingsUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo.ProtoReflect.Descriptor instead.
 func (*SettingsUndo) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *SettingsUndo) GetSteps() []*SettingsUndo_Step {
@@ -20677,7 +20875,7 @@ type LockChange struct {
 
 func (x *LockChange) Reset() {
 	*x = LockChange{}
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20689,7 +20887,7 @@ func (x *LockChange) String() string {
 func (*LockChange) ProtoMessage() {}
 
 func (x *LockChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[214]
+	mi := &file_ompb_om_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20702,7 +20900,7 @@ func (x *LockChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockChange.ProtoReflect.Descriptor instead.
 func (*LockChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{214}
+	return file_ompb_om_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *LockChange) GetBy() *Author {
@@ -20751,7 +20949,7 @@ type ReleaseLocks struct {
 
 func (x *ReleaseLocks) Reset() {
 	*x = ReleaseLocks{}
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20763,7 +20961,7 @@ func (x *ReleaseLocks) String() string {
 func (*ReleaseLocks) ProtoMessage() {}
 
 func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[215]
+	mi := &file_ompb_om_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20776,7 +20974,7 @@ func (x *ReleaseLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLocks.ProtoReflect.Descriptor instead.
 func (*ReleaseLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{215}
+	return file_ompb_om_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ReleaseLocks) GetRef() *BucketRef {
@@ -20847,7 +21045,7 @@ type ReleasedLocks struct {
 
 func (x *ReleasedLocks) Reset() {
 	*x = ReleasedLocks{}
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20859,7 +21057,7 @@ func (x *ReleasedLocks) String() string {
 func (*ReleasedLocks) ProtoMessage() {}
 
 func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[216]
+	mi := &file_ompb_om_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20872,7 +21070,7 @@ func (x *ReleasedLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216}
+	return file_ompb_om_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ReleasedLocks) GetCounts() []*ReleasedLocks_Count {
@@ -20915,7 +21113,7 @@ type ReplaceLocks struct {
 
 func (x *ReplaceLocks) Reset() {
 	*x = ReplaceLocks{}
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20927,7 +21125,7 @@ func (x *ReplaceLocks) String() string {
 func (*ReplaceLocks) ProtoMessage() {}
 
 func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[217]
+	mi := &file_ompb_om_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20940,7 +21138,7 @@ func (x *ReplaceLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217}
+	return file_ompb_om_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *ReplaceLocks) GetRef() *BucketRef {
@@ -20970,7 +21168,7 @@ type IAMChange struct {
 
 func (x *IAMChange) Reset() {
 	*x = IAMChange{}
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20982,7 +21180,7 @@ func (x *IAMChange) String() string {
 func (*IAMChange) ProtoMessage() {}
 
 func (x *IAMChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[218]
+	mi := &file_ompb_om_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20995,7 +21193,7 @@ func (x *IAMChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMChange.ProtoReflect.Descriptor instead.
 func (*IAMChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{218}
+	return file_ompb_om_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *IAMChange) GetBefore() *IAMDocument {
@@ -21037,7 +21235,7 @@ type ListIAMChanges struct {
 
 func (x *ListIAMChanges) Reset() {
 	*x = ListIAMChanges{}
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21049,7 +21247,7 @@ func (x *ListIAMChanges) String() string {
 func (*ListIAMChanges) ProtoMessage() {}
 
 func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[219]
+	mi := &file_ompb_om_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21062,7 +21260,7 @@ func (x *ListIAMChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIAMChanges.ProtoReflect.Descriptor instead.
 func (*ListIAMChanges) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{219}
+	return file_ompb_om_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ListIAMChanges) GetSinceNs() int64 {
@@ -21090,7 +21288,7 @@ type IAMHistory struct {
 
 func (x *IAMHistory) Reset() {
 	*x = IAMHistory{}
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21102,7 +21300,7 @@ func (x *IAMHistory) String() string {
 func (*IAMHistory) ProtoMessage() {}
 
 func (x *IAMHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[220]
+	mi := &file_ompb_om_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21115,7 +21313,7 @@ func (x *IAMHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAMHistory.ProtoReflect.Descriptor instead.
 func (*IAMHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{220}
+	return file_ompb_om_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *IAMHistory) GetChanges() []*SettingChange {
@@ -21150,7 +21348,7 @@ type Labels struct {
 
 func (x *Labels) Reset() {
 	*x = Labels{}
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21162,7 +21360,7 @@ func (x *Labels) String() string {
 func (*Labels) ProtoMessage() {}
 
 func (x *Labels) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[221]
+	mi := &file_ompb_om_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21175,7 +21373,7 @@ func (x *Labels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Labels.ProtoReflect.Descriptor instead.
 func (*Labels) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{221}
+	return file_ompb_om_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *Labels) GetAcl() *ACL {
@@ -21204,7 +21402,7 @@ type LabelChange struct {
 
 func (x *LabelChange) Reset() {
 	*x = LabelChange{}
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21216,7 +21414,7 @@ func (x *LabelChange) String() string {
 func (*LabelChange) ProtoMessage() {}
 
 func (x *LabelChange) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[222]
+	mi := &file_ompb_om_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21229,7 +21427,7 @@ func (x *LabelChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelChange.ProtoReflect.Descriptor instead.
 func (*LabelChange) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{222}
+	return file_ompb_om_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *LabelChange) GetBy() []*Author {
@@ -21266,7 +21464,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21278,7 +21476,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[223]
+	mi := &file_ompb_om_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21291,7 +21489,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{223}
+	return file_ompb_om_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *Suspect) GetAccessKey() string {
@@ -21338,7 +21536,7 @@ type ListOpenings struct {
 
 func (x *ListOpenings) Reset() {
 	*x = ListOpenings{}
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21350,7 +21548,7 @@ func (x *ListOpenings) String() string {
 func (*ListOpenings) ProtoMessage() {}
 
 func (x *ListOpenings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[224]
+	mi := &file_ompb_om_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21363,7 +21561,7 @@ func (x *ListOpenings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenings.ProtoReflect.Descriptor instead.
 func (*ListOpenings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{224}
+	return file_ompb_om_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ListOpenings) GetRef() *BucketRef {
@@ -21424,7 +21622,7 @@ type Openings struct {
 
 func (x *Openings) Reset() {
 	*x = Openings{}
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21436,7 +21634,7 @@ func (x *Openings) String() string {
 func (*Openings) ProtoMessage() {}
 
 func (x *Openings) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[225]
+	mi := &file_ompb_om_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21449,7 +21647,7 @@ func (x *Openings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Openings.ProtoReflect.Descriptor instead.
 func (*Openings) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{225}
+	return file_ompb_om_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *Openings) GetCreated() bool {
@@ -21520,7 +21718,7 @@ type ChangedItems struct {
 
 func (x *ChangedItems) Reset() {
 	*x = ChangedItems{}
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21532,7 +21730,7 @@ func (x *ChangedItems) String() string {
 func (*ChangedItems) ProtoMessage() {}
 
 func (x *ChangedItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[226]
+	mi := &file_ompb_om_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21545,7 +21743,7 @@ func (x *ChangedItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedItems.ProtoReflect.Descriptor instead.
 func (*ChangedItems) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{226}
+	return file_ompb_om_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ChangedItems) GetAdded() []string {
@@ -21581,7 +21779,7 @@ type OpenSetting struct {
 
 func (x *OpenSetting) Reset() {
 	*x = OpenSetting{}
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21593,7 +21791,7 @@ func (x *OpenSetting) String() string {
 func (*OpenSetting) ProtoMessage() {}
 
 func (x *OpenSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[227]
+	mi := &file_ompb_om_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21606,7 +21804,7 @@ func (x *OpenSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSetting.ProtoReflect.Descriptor instead.
 func (*OpenSetting) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{227}
+	return file_ompb_om_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *OpenSetting) GetName() string {
@@ -21650,7 +21848,7 @@ type OpenVersion struct {
 
 func (x *OpenVersion) Reset() {
 	*x = OpenVersion{}
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21662,7 +21860,7 @@ func (x *OpenVersion) String() string {
 func (*OpenVersion) ProtoMessage() {}
 
 func (x *OpenVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[228]
+	mi := &file_ompb_om_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21675,7 +21873,7 @@ func (x *OpenVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVersion.ProtoReflect.Descriptor instead.
 func (*OpenVersion) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{228}
+	return file_ompb_om_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *OpenVersion) GetKey() string {
@@ -21724,7 +21922,7 @@ type CopyFork struct {
 
 func (x *CopyFork) Reset() {
 	*x = CopyFork{}
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21736,7 +21934,7 @@ func (x *CopyFork) String() string {
 func (*CopyFork) ProtoMessage() {}
 
 func (x *CopyFork) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[229]
+	mi := &file_ompb_om_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21749,7 +21947,7 @@ func (x *CopyFork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFork.ProtoReflect.Descriptor instead.
 func (*CopyFork) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{229}
+	return file_ompb_om_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *CopyFork) GetRef() *BucketRef {
@@ -21780,7 +21978,7 @@ type ClusterHistory struct {
 
 func (x *ClusterHistory) Reset() {
 	*x = ClusterHistory{}
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21792,7 +21990,7 @@ func (x *ClusterHistory) String() string {
 func (*ClusterHistory) ProtoMessage() {}
 
 func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[230]
+	mi := &file_ompb_om_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21805,7 +22003,7 @@ func (x *ClusterHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterHistory.ProtoReflect.Descriptor instead.
 func (*ClusterHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{230}
+	return file_ompb_om_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *ClusterHistory) GetDefaultWindowNs() int64 {
@@ -21875,7 +22073,7 @@ type BucketHistory struct {
 
 func (x *BucketHistory) Reset() {
 	*x = BucketHistory{}
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21887,7 +22085,7 @@ func (x *BucketHistory) String() string {
 func (*BucketHistory) ProtoMessage() {}
 
 func (x *BucketHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[231]
+	mi := &file_ompb_om_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21900,7 +22098,7 @@ func (x *BucketHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketHistory.ProtoReflect.Descriptor instead.
 func (*BucketHistory) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{231}
+	return file_ompb_om_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *BucketHistory) GetVolume() string {
@@ -22115,7 +22313,7 @@ type Routine struct {
 
 func (x *Routine) Reset() {
 	*x = Routine{}
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22127,7 +22325,7 @@ func (x *Routine) String() string {
 func (*Routine) ProtoMessage() {}
 
 func (x *Routine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[232]
+	mi := &file_ompb_om_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22140,7 +22338,7 @@ func (x *Routine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routine.ProtoReflect.Descriptor instead.
 func (*Routine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{232}
+	return file_ompb_om_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *Routine) GetUser() string {
@@ -22196,7 +22394,7 @@ type NoteRoutine struct {
 
 func (x *NoteRoutine) Reset() {
 	*x = NoteRoutine{}
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22208,7 +22406,7 @@ func (x *NoteRoutine) String() string {
 func (*NoteRoutine) ProtoMessage() {}
 
 func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[233]
+	mi := &file_ompb_om_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22221,7 +22419,7 @@ func (x *NoteRoutine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRoutine.ProtoReflect.Descriptor instead.
 func (*NoteRoutine) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{233}
+	return file_ompb_om_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *NoteRoutine) GetBucketId() uint64 {
@@ -22260,7 +22458,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22272,7 +22470,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[234]
+	mi := &file_ompb_om_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22285,7 +22483,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{234}
+	return file_ompb_om_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *Removal) GetKey() string {
@@ -22388,7 +22586,7 @@ type BeforeAppend struct {
 
 func (x *BeforeAppend) Reset() {
 	*x = BeforeAppend{}
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22400,7 +22598,7 @@ func (x *BeforeAppend) String() string {
 func (*BeforeAppend) ProtoMessage() {}
 
 func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[235]
+	mi := &file_ompb_om_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22413,7 +22611,7 @@ func (x *BeforeAppend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeforeAppend.ProtoReflect.Descriptor instead.
 func (*BeforeAppend) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{235}
+	return file_ompb_om_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *BeforeAppend) GetIndex() uint64 {
@@ -22475,7 +22673,7 @@ type ChangeTargets_Rules struct {
 
 func (x *ChangeTargets_Rules) Reset() {
 	*x = ChangeTargets_Rules{}
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22487,7 +22685,7 @@ func (x *ChangeTargets_Rules) String() string {
 func (*ChangeTargets_Rules) ProtoMessage() {}
 
 func (x *ChangeTargets_Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[237]
+	mi := &file_ompb_om_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22530,7 +22728,7 @@ type SettingsUndo_Step struct {
 
 func (x *SettingsUndo_Step) Reset() {
 	*x = SettingsUndo_Step{}
-	mi := &file_ompb_om_proto_msgTypes[254]
+	mi := &file_ompb_om_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22542,7 +22740,7 @@ func (x *SettingsUndo_Step) String() string {
 func (*SettingsUndo_Step) ProtoMessage() {}
 
 func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[254]
+	mi := &file_ompb_om_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22555,7 +22753,7 @@ func (x *SettingsUndo_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_Step.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_Step) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216, 0}
 }
 
 func (x *SettingsUndo_Step) GetSetting() string {
@@ -22603,7 +22801,7 @@ type SettingsUndo_User struct {
 
 func (x *SettingsUndo_User) Reset() {
 	*x = SettingsUndo_User{}
-	mi := &file_ompb_om_proto_msgTypes[255]
+	mi := &file_ompb_om_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22615,7 +22813,7 @@ func (x *SettingsUndo_User) String() string {
 func (*SettingsUndo_User) ProtoMessage() {}
 
 func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[255]
+	mi := &file_ompb_om_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22628,7 +22826,7 @@ func (x *SettingsUndo_User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsUndo_User.ProtoReflect.Descriptor instead.
 func (*SettingsUndo_User) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{213, 1}
+	return file_ompb_om_proto_rawDescGZIP(), []int{216, 1}
 }
 
 func (x *SettingsUndo_User) GetFirst() *Author {
@@ -22658,7 +22856,7 @@ type ReleasedLocks_Count struct {
 
 func (x *ReleasedLocks_Count) Reset() {
 	*x = ReleasedLocks_Count{}
-	mi := &file_ompb_om_proto_msgTypes[256]
+	mi := &file_ompb_om_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22670,7 +22868,7 @@ func (x *ReleasedLocks_Count) String() string {
 func (*ReleasedLocks_Count) ProtoMessage() {}
 
 func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[256]
+	mi := &file_ompb_om_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22683,7 +22881,7 @@ func (x *ReleasedLocks_Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasedLocks_Count.ProtoReflect.Descriptor instead.
 func (*ReleasedLocks_Count) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{216, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{219, 0}
 }
 
 func (x *ReleasedLocks_Count) GetUser() string {
@@ -22734,7 +22932,7 @@ type ReplaceLocks_Version struct {
 
 func (x *ReplaceLocks_Version) Reset() {
 	*x = ReplaceLocks_Version{}
-	mi := &file_ompb_om_proto_msgTypes[257]
+	mi := &file_ompb_om_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22746,7 +22944,7 @@ func (x *ReplaceLocks_Version) String() string {
 func (*ReplaceLocks_Version) ProtoMessage() {}
 
 func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
-	mi := &file_ompb_om_proto_msgTypes[257]
+	mi := &file_ompb_om_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22759,7 +22957,7 @@ func (x *ReplaceLocks_Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceLocks_Version.ProtoReflect.Descriptor instead.
 func (*ReplaceLocks_Version) Descriptor() ([]byte, []int) {
-	return file_ompb_om_proto_rawDescGZIP(), []int{217, 0}
+	return file_ompb_om_proto_rawDescGZIP(), []int{220, 0}
 }
 
 func (x *ReplaceLocks_Version) GetKey() string {
@@ -22832,7 +23030,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\x9eI\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xf2I\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -22964,7 +23162,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"check_stop\x18\x84\a \x01(\v2\x13.ozone.om.CheckStopB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\tcheckStop\x12Q\n" +
 	"\x10announce_gateway\x18\x85\a \x01(\v2\x19.ozone.om.AnnounceGatewayB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0fannounceGateway\x12<\n" +
-	"\tlease_job\x18\xc8\x01 \x01(\v2\x12.ozone.om.LeaseJobB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\bleaseJob\x12C\n" +
+	"\tlease_job\x18\xc8\x01 \x01(\v2\x12.ozone.om.LeaseJobB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\bleaseJob\x12R\n" +
+	"\x11relay_target_test\x18\xfe\r \x01(\v2\x19.ozone.om.RelayTargetTestB\b\x82\xb5\x18\x04\b\x04\x18\x01H\x00R\x0frelayTargetTest\x12C\n" +
 	"\fchange_disks\x18\xc2\x03 \x01(\v2\x15.ozone.om.ChangeDisksB\x06\x82\xb5\x18\x02\b\x04H\x00R\vchangeDisks\x12M\n" +
 	"\x10resume_from_copy\x18\x82\x01 \x01(\v2\x18.ozone.om.ResumeFromCopyB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0eresumeFromCopy\x12P\n" +
 	"\x11set_feature_level\x18\xb4\x01 \x01(\v2\x19.ozone.om.SetFeatureLevelB\x06\x82\xb5\x18\x02\b\x03H\x00R\x0fsetFeatureLevel\x12=\n" +
@@ -23028,7 +23227,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xb6\x16\n" +
+	"\x05LOCAL\x10\x05\"\xf3\x16\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -23073,7 +23272,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tkey_trial\x18\x85\a \x01(\v2\x12.ozone.om.KeyTrialH\x00R\bkeyTrial\x12/\n" +
 	"\bkey_uses\x18\xd5\f \x01(\v2\x11.ozone.om.KeyUsesH\x00R\akeyUses\x12G\n" +
 	"\x10resealed_secrets\x18\xd7\f \x01(\v2\x19.ozone.om.ResealedSecretsH\x00R\x0fresealedSecrets\x122\n" +
-	"\tjob_lease\x18\xc8\x01 \x01(\v2\x12.ozone.om.JobLeaseH\x00R\bjobLease\x129\n" +
+	"\tjob_lease\x18\xc8\x01 \x01(\v2\x12.ozone.om.JobLeaseH\x00R\bjobLease\x12;\n" +
+	"\ftarget_tests\x18\xfe\r \x01(\v2\x15.ozone.om.TargetTestsH\x00R\vtargetTests\x129\n" +
 	"\atargets\x18\xc9\x01 \x01(\v2\x1c.ozone.om.ReplicationTargetsH\x00R\atargets\x12/\n" +
 	"\x06unsent\x18\xca\x01 \x01(\v2\x14.ozone.om.UnsentListH\x00R\x06unsent\x121\n" +
 	"\badoption\x18\xe8\x02 \x01(\v2\x12.ozone.om.AdoptionH\x00R\badoption\x122\n" +
@@ -23275,7 +23475,18 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05rules\x18\x02 \x03(\v2\x19.ozone.om.ReplicationRuleR\x05rulesB\b\n" +
 	"\x06change\"4\n" +
 	"\vListTargets\x12%\n" +
-	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\"\xdd\x01\n" +
+	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\";\n" +
+	"\x0fRelayTargetTest\x12(\n" +
+	"\x04test\x18\x01 \x01(\v2\x14.ozone.om.TargetTestR\x04test\"9\n" +
+	"\vTargetTests\x12*\n" +
+	"\x05tests\x18\x01 \x03(\v2\x14.ozone.om.TargetTestR\x05tests\"\xaa\x01\n" +
+	"\n" +
+	"TargetTest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12+\n" +
+	"\x06source\x18\x02 \x01(\v2\x13.ozone.om.BucketRefR\x06source\x121\n" +
+	"\aaddress\x18\x03 \x01(\v2\x17.ozone.om.TargetAddressR\aaddress\x12\x12\n" +
+	"\x04done\x18\x04 \x01(\bR\x04done\x12\x18\n" +
+	"\afailure\x18\x05 \x01(\tR\afailure\"\xdd\x01\n" +
 	"\x0eBucketDocument\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\fR\acontent\x12\x14\n" +
@@ -24971,7 +25182,7 @@ func file_ompb_om_proto_rawDescGZIP() []byte {
 }
 
 var file_ompb_om_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 259)
+var file_ompb_om_proto_msgTypes = make([]protoimpl.MessageInfo, 262)
 var file_ompb_om_proto_goTypes = []any{
 	(Operation_Kind)(0),               // 0: ozone.om.Operation.Kind
 	(ControlReplication_Action)(0),    // 1: ozone.om.ControlReplication.Action
@@ -25006,275 +25217,278 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ReplicationConfig)(nil),         // 30: ozone.om.ReplicationConfig
 	(*ChangeTargets)(nil),             // 31: ozone.om.ChangeTargets
 	(*ListTargets)(nil),               // 32: ozone.om.ListTargets
-	(*BucketDocument)(nil),            // 33: ozone.om.BucketDocument
-	(*GetBucketDocument)(nil),         // 34: ozone.om.GetBucketDocument
-	(*Lifecycle)(nil),                 // 35: ozone.om.Lifecycle
-	(*LifecycleRule)(nil),             // 36: ozone.om.LifecycleRule
-	(*Notification)(nil),              // 37: ozone.om.Notification
-	(*NotificationTarget)(nil),        // 38: ozone.om.NotificationTarget
-	(*BucketList)(nil),                // 39: ozone.om.BucketList
-	(*KeyMeta)(nil),                   // 40: ozone.om.KeyMeta
-	(*Checksum)(nil),                  // 41: ozone.om.Checksum
-	(*Part)(nil),                      // 42: ozone.om.Part
-	(*KeyInfo)(nil),                   // 43: ozone.om.KeyInfo
-	(*Appends)(nil),                   // 44: ozone.om.Appends
-	(*Retention)(nil),                 // 45: ozone.om.Retention
-	(*Encryption)(nil),                // 46: ozone.om.Encryption
-	(*Condition)(nil),                 // 47: ozone.om.Condition
-	(*CommitKey)(nil),                 // 48: ozone.om.CommitKey
-	(*GetKey)(nil),                    // 49: ozone.om.GetKey
-	(*KeyResult)(nil),                 // 50: ozone.om.KeyResult
-	(*Replicas)(nil),                  // 51: ozone.om.Replicas
-	(*Layout)(nil),                    // 52: ozone.om.Layout
-	(*GetLayoutBlocks)(nil),           // 53: ozone.om.GetLayoutBlocks
-	(*LayoutRow)(nil),                 // 54: ozone.om.LayoutRow
-	(*BlockPage)(nil),                 // 55: ozone.om.BlockPage
-	(*GetLayoutParts)(nil),            // 56: ozone.om.GetLayoutParts
-	(*PartPage)(nil),                  // 57: ozone.om.PartPage
-	(*FreedLayout)(nil),               // 58: ozone.om.FreedLayout
-	(*ForgetLayouts)(nil),             // 59: ozone.om.ForgetLayouts
-	(*ListKeys)(nil),                  // 60: ozone.om.ListKeys
-	(*KeyList)(nil),                   // 61: ozone.om.KeyList
-	(*ListVersions)(nil),              // 62: ozone.om.ListVersions
-	(*VersionList)(nil),               // 63: ozone.om.VersionList
-	(*DeleteKeys)(nil),                // 64: ozone.om.DeleteKeys
-	(*KeyToDelete)(nil),               // 65: ozone.om.KeyToDelete
-	(*DeleteResults)(nil),             // 66: ozone.om.DeleteResults
-	(*DeleteResult)(nil),              // 67: ozone.om.DeleteResult
-	(*CopyKey)(nil),                   // 68: ozone.om.CopyKey
-	(*RenameKey)(nil),                 // 69: ozone.om.RenameKey
-	(*SetKeyTags)(nil),                // 70: ozone.om.SetKeyTags
-	(*SetKeyACL)(nil),                 // 71: ozone.om.SetKeyACL
-	(*SetKeyLock)(nil),                // 72: ozone.om.SetKeyLock
-	(*CreateUpload)(nil),              // 73: ozone.om.CreateUpload
-	(*UploadInfo)(nil),                // 74: ozone.om.UploadInfo
-	(*GetUpload)(nil),                 // 75: ozone.om.GetUpload
-	(*CommitPart)(nil),                // 76: ozone.om.CommitPart
-	(*PartInfo)(nil),                  // 77: ozone.om.PartInfo
-	(*ListParts)(nil),                 // 78: ozone.om.ListParts
-	(*PartList)(nil),                  // 79: ozone.om.PartList
-	(*CompleteUpload)(nil),            // 80: ozone.om.CompleteUpload
-	(*AbortUpload)(nil),               // 81: ozone.om.AbortUpload
-	(*ListUploads)(nil),               // 82: ozone.om.ListUploads
-	(*UploadList)(nil),                // 83: ozone.om.UploadList
-	(*AllocateBlocks)(nil),            // 84: ozone.om.AllocateBlocks
-	(*BlockLeases)(nil),               // 85: ozone.om.BlockLeases
-	(*BlockLease)(nil),                // 86: ozone.om.BlockLease
-	(*ReportBadReplica)(nil),          // 87: ozone.om.ReportBadReplica
-	(*KeepBlocks)(nil),                // 88: ozone.om.KeepBlocks
-	(*ReleaseBlocks)(nil),             // 89: ozone.om.ReleaseBlocks
-	(*ContainerInfo)(nil),             // 90: ozone.om.ContainerInfo
-	(*ReplicaInfo)(nil),               // 91: ozone.om.ReplicaInfo
-	(*GetContainer)(nil),              // 92: ozone.om.GetContainer
-	(*CloseContainerNow)(nil),         // 93: ozone.om.CloseContainerNow
-	(*ListContainerBlocks)(nil),       // 94: ozone.om.ListContainerBlocks
-	(*ContainerBlocks)(nil),           // 95: ozone.om.ContainerBlocks
-	(*ContainerBlock)(nil),            // 96: ozone.om.ContainerBlock
-	(*GetReplication)(nil),            // 97: ozone.om.GetReplication
-	(*Plan)(nil),                      // 98: ozone.om.Plan
-	(*PlannedStep)(nil),               // 99: ozone.om.PlannedStep
-	(*ReplicationReport)(nil),         // 100: ozone.om.ReplicationReport
-	(*EncodingReport)(nil),            // 101: ozone.om.EncodingReport
-	(*Shortfall)(nil),                 // 102: ozone.om.Shortfall
-	(*Stored)(nil),                    // 103: ozone.om.Stored
-	(*ListMissingObjects)(nil),        // 104: ozone.om.ListMissingObjects
-	(*MissingObjects)(nil),            // 105: ozone.om.MissingObjects
-	(*MissingObject)(nil),             // 106: ozone.om.MissingObject
-	(*SampleIDs)(nil),                 // 107: ozone.om.SampleIDs
-	(*Balancer)(nil),                  // 108: ozone.om.Balancer
-	(*ControlReplication)(nil),        // 109: ozone.om.ControlReplication
-	(*ListContainers)(nil),            // 110: ozone.om.ListContainers
-	(*ContainerList)(nil),             // 111: ozone.om.ContainerList
-	(*NodeInfo)(nil),                  // 112: ozone.om.NodeInfo
-	(*NodeDisk)(nil),                  // 113: ozone.om.NodeDisk
-	(*ListNodes)(nil),                 // 114: ozone.om.ListNodes
-	(*NodeList)(nil),                  // 115: ozone.om.NodeList
-	(*GetStatus)(nil),                 // 116: ozone.om.GetStatus
-	(*ClusterStatus)(nil),             // 117: ozone.om.ClusterStatus
-	(*SpaceUse)(nil),                  // 118: ozone.om.SpaceUse
-	(*BucketSpace)(nil),               // 119: ozone.om.BucketSpace
-	(*Note)(nil),                      // 120: ozone.om.Note
-	(*StoreDisk)(nil),                 // 121: ozone.om.StoreDisk
-	(*ChangeDisks)(nil),               // 122: ozone.om.ChangeDisks
-	(*SpaceSample)(nil),               // 123: ozone.om.SpaceSample
-	(*Problem)(nil),                   // 124: ozone.om.Problem
-	(*ReportProblems)(nil),            // 125: ozone.om.ReportProblems
-	(*GetGroup)(nil),                  // 126: ozone.om.GetGroup
-	(*GroupInfo)(nil),                 // 127: ozone.om.GroupInfo
-	(*RowSum)(nil),                    // 128: ozone.om.RowSum
-	(*JoinGroup)(nil),                 // 129: ozone.om.JoinGroup
-	(*ChangeGroup)(nil),               // 130: ozone.om.ChangeGroup
-	(*GetRoles)(nil),                  // 131: ozone.om.GetRoles
-	(*RoleList)(nil),                  // 132: ozone.om.RoleList
-	(*Role)(nil),                      // 133: ozone.om.Role
-	(*GetBackup)(nil),                 // 134: ozone.om.GetBackup
-	(*BackupPart)(nil),                // 135: ozone.om.BackupPart
-	(*ResumeFromCopy)(nil),            // 136: ozone.om.ResumeFromCopy
-	(*AdoptDatanodes)(nil),            // 137: ozone.om.AdoptDatanodes
-	(*Adoption)(nil),                  // 138: ozone.om.Adoption
-	(*ReserveIDs)(nil),                // 139: ozone.om.ReserveIDs
-	(*IDRange)(nil),                   // 140: ozone.om.IDRange
-	(*SkipIDs)(nil),                   // 141: ozone.om.SkipIDs
-	(*CreateContainer)(nil),           // 142: ozone.om.CreateContainer
-	(*SetContainerState)(nil),         // 143: ozone.om.SetContainerState
-	(*RegisterNode)(nil),              // 144: ozone.om.RegisterNode
-	(*SetContainerReplicas)(nil),      // 145: ozone.om.SetContainerReplicas
-	(*SetContainerShards)(nil),        // 146: ozone.om.SetContainerShards
-	(*SetNodeState)(nil),              // 147: ozone.om.SetNodeState
-	(*ForgetNode)(nil),                // 148: ozone.om.ForgetNode
-	(*FenceContainers)(nil),           // 149: ozone.om.FenceContainers
-	(*ForgetContainers)(nil),          // 150: ozone.om.ForgetContainers
-	(*SetMissingBlocks)(nil),          // 151: ozone.om.SetMissingBlocks
-	(*SetBadBlocks)(nil),              // 152: ozone.om.SetBadBlocks
-	(*SetTokenKeys)(nil),              // 153: ozone.om.SetTokenKeys
-	(*SealedTokenKey)(nil),            // 154: ozone.om.SealedTokenKey
-	(*DeletedBlock)(nil),              // 155: ozone.om.DeletedBlock
-	(*ForgetDeletedBlocks)(nil),       // 156: ozone.om.ForgetDeletedBlocks
-	(*PruneResults)(nil),              // 157: ozone.om.PruneResults
-	(*InitCluster)(nil),               // 158: ozone.om.InitCluster
-	(*SetFeatureLevel)(nil),           // 159: ozone.om.SetFeatureLevel
-	(*UserInfo)(nil),                  // 160: ozone.om.UserInfo
-	(*SetUser)(nil),                   // 161: ozone.om.SetUser
-	(*DeleteUser)(nil),                // 162: ozone.om.DeleteUser
-	(*FindUser)(nil),                  // 163: ozone.om.FindUser
-	(*ListUsers)(nil),                 // 164: ozone.om.ListUsers
-	(*UserList)(nil),                  // 165: ozone.om.UserList
-	(*GetSecret)(nil),                 // 166: ozone.om.GetSecret
-	(*IAMDocument)(nil),               // 167: ozone.om.IAMDocument
-	(*AccessKey)(nil),                 // 168: ozone.om.AccessKey
-	(*ChangeIAM)(nil),                 // 169: ozone.om.ChangeIAM
-	(*GetIAM)(nil),                    // 170: ozone.om.GetIAM
-	(*IAMState)(nil),                  // 171: ozone.om.IAMState
-	(*IAMHead)(nil),                   // 172: ozone.om.IAMHead
-	(*IAMDeletion)(nil),               // 173: ozone.om.IAMDeletion
-	(*EventInfo)(nil),                 // 174: ozone.om.EventInfo
-	(*ListenEvents)(nil),              // 175: ozone.om.ListenEvents
-	(*EventPage)(nil),                 // 176: ozone.om.EventPage
-	(*ForgetEvents)(nil),              // 177: ozone.om.ForgetEvents
-	(*At)(nil),                        // 178: ozone.om.At
-	(*HistoryInfo)(nil),               // 179: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 180: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 181: ozone.om.AccidentList
-	(*Series)(nil),                    // 182: ozone.om.Series
-	(*Accident)(nil),                  // 183: ozone.om.Accident
-	(*FindUndoPlace)(nil),             // 184: ozone.om.FindUndoPlace
-	(*UndoPlace)(nil),                 // 185: ozone.om.UndoPlace
-	(*PlanUndo)(nil),                  // 186: ozone.om.PlanUndo
-	(*UndoPlan)(nil),                  // 187: ozone.om.UndoPlan
-	(*UndoWarning)(nil),               // 188: ozone.om.UndoWarning
-	(*UndoStep)(nil),                  // 189: ozone.om.UndoStep
-	(*KeyToRestore)(nil),              // 190: ozone.om.KeyToRestore
-	(*RestoreKeys)(nil),               // 191: ozone.om.RestoreKeys
-	(*RestoreResults)(nil),            // 192: ozone.om.RestoreResults
-	(*PurgeHistory)(nil),              // 193: ozone.om.PurgeHistory
-	(*Dropped)(nil),                   // 194: ozone.om.Dropped
-	(*ListDeletedBuckets)(nil),        // 195: ozone.om.ListDeletedBuckets
-	(*UndeleteBucket)(nil),            // 196: ozone.om.UndeleteBucket
-	(*CreateSnapshot)(nil),            // 197: ozone.om.CreateSnapshot
-	(*DeleteSnapshot)(nil),            // 198: ozone.om.DeleteSnapshot
-	(*RenameSnapshot)(nil),            // 199: ozone.om.RenameSnapshot
-	(*LockSnapshot)(nil),              // 200: ozone.om.LockSnapshot
-	(*ListSnapshots)(nil),             // 201: ozone.om.ListSnapshots
-	(*SnapshotList)(nil),              // 202: ozone.om.SnapshotList
-	(*SnapshotInfo)(nil),              // 203: ozone.om.SnapshotInfo
-	(*SnapshotSchedule)(nil),          // 204: ozone.om.SnapshotSchedule
-	(*DiffKeys)(nil),                  // 205: ozone.om.DiffKeys
-	(*KeyDiff)(nil),                   // 206: ozone.om.KeyDiff
-	(*KeyChange)(nil),                 // 207: ozone.om.KeyChange
-	(*ForkBucket)(nil),                // 208: ozone.om.ForkBucket
-	(*ForkFilter)(nil),                // 209: ozone.om.ForkFilter
-	(*Fork)(nil),                      // 210: ozone.om.Fork
-	(*ConfigureHistory)(nil),          // 211: ozone.om.ConfigureHistory
-	(*ExpireHistory)(nil),             // 212: ozone.om.ExpireHistory
-	(*ExpireMoments)(nil),             // 213: ozone.om.ExpireMoments
-	(*Author)(nil),                    // 214: ozone.om.Author
-	(*Setting)(nil),                   // 215: ozone.om.Setting
-	(*SettingChange)(nil),             // 216: ozone.om.SettingChange
-	(*UndoSettings)(nil),              // 217: ozone.om.UndoSettings
-	(*SettingsUndo)(nil),              // 218: ozone.om.SettingsUndo
-	(*LockChange)(nil),                // 219: ozone.om.LockChange
-	(*ReleaseLocks)(nil),              // 220: ozone.om.ReleaseLocks
-	(*ReleasedLocks)(nil),             // 221: ozone.om.ReleasedLocks
-	(*ReplaceLocks)(nil),              // 222: ozone.om.ReplaceLocks
-	(*IAMChange)(nil),                 // 223: ozone.om.IAMChange
-	(*ListIAMChanges)(nil),            // 224: ozone.om.ListIAMChanges
-	(*IAMHistory)(nil),                // 225: ozone.om.IAMHistory
-	(*Labels)(nil),                    // 226: ozone.om.Labels
-	(*LabelChange)(nil),               // 227: ozone.om.LabelChange
-	(*Suspect)(nil),                   // 228: ozone.om.Suspect
-	(*ListOpenings)(nil),              // 229: ozone.om.ListOpenings
-	(*Openings)(nil),                  // 230: ozone.om.Openings
-	(*ChangedItems)(nil),              // 231: ozone.om.ChangedItems
-	(*OpenSetting)(nil),               // 232: ozone.om.OpenSetting
-	(*OpenVersion)(nil),               // 233: ozone.om.OpenVersion
-	(*CopyFork)(nil),                  // 234: ozone.om.CopyFork
-	(*ClusterHistory)(nil),            // 235: ozone.om.ClusterHistory
-	(*BucketHistory)(nil),             // 236: ozone.om.BucketHistory
-	(*Routine)(nil),                   // 237: ozone.om.Routine
-	(*NoteRoutine)(nil),               // 238: ozone.om.NoteRoutine
-	(*Removal)(nil),                   // 239: ozone.om.Removal
-	(*BeforeAppend)(nil),              // 240: ozone.om.BeforeAppend
-	nil,                               // 241: ozone.om.BucketInfo.DocumentsEntry
-	(*ChangeTargets_Rules)(nil),       // 242: ozone.om.ChangeTargets.Rules
-	nil,                               // 243: ozone.om.BucketDocument.PrincipalsEntry
-	nil,                               // 244: ozone.om.LifecycleRule.TagsEntry
-	nil,                               // 245: ozone.om.KeyMeta.MetadataEntry
-	nil,                               // 246: ozone.om.KeyMeta.HeadersEntry
-	nil,                               // 247: ozone.om.KeyMeta.TagsEntry
-	nil,                               // 248: ozone.om.KeyResult.LocationsEntry
-	nil,                               // 249: ozone.om.BlockPage.LocationsEntry
-	nil,                               // 250: ozone.om.SetKeyTags.TagsEntry
-	nil,                               // 251: ozone.om.AllocateBlocks.FailedAgoNsEntry
-	nil,                               // 252: ozone.om.Plan.NodeStatesEntry
-	nil,                               // 253: ozone.om.ReplicationReport.ByStateEntry
-	nil,                               // 254: ozone.om.ReplicationReport.ByHealthEntry
-	nil,                               // 255: ozone.om.ReplicationReport.SamplesEntry
-	nil,                               // 256: ozone.om.EncodingReport.WaitingForEntry
-	nil,                               // 257: ozone.om.EncodingReport.BySchemeEntry
-	nil,                               // 258: ozone.om.GroupInfo.JoinedEntry
-	(*SettingsUndo_Step)(nil),         // 259: ozone.om.SettingsUndo.Step
-	(*SettingsUndo_User)(nil),         // 260: ozone.om.SettingsUndo.User
-	(*ReleasedLocks_Count)(nil),       // 261: ozone.om.ReleasedLocks.Count
-	(*ReplaceLocks_Version)(nil),      // 262: ozone.om.ReplaceLocks.Version
-	nil,                               // 263: ozone.om.Labels.TagsEntry
-	(*ListUnsent)(nil),                // 264: ozone.om.ListUnsent
-	(*FinishUnsent)(nil),              // 265: ozone.om.FinishUnsent
-	(*CheckStop)(nil),                 // 266: ozone.om.CheckStop
-	(*AnnounceGateway)(nil),           // 267: ozone.om.AnnounceGateway
-	(*LeaseJob)(nil),                  // 268: ozone.om.LeaseJob
-	(*GetBackupState)(nil),            // 269: ozone.om.GetBackupState
-	(*ResumeAfterRestore)(nil),        // 270: ozone.om.ResumeAfterRestore
-	(*ExpectBackup)(nil),              // 271: ozone.om.ExpectBackup
-	(*CheckStore)(nil),                // 272: ozone.om.CheckStore
-	(*RecordCheck)(nil),               // 273: ozone.om.RecordCheck
-	(*Mend)(nil),                      // 274: ozone.om.Mend
-	(*ReplaceDataKeys)(nil),           // 275: ozone.om.ReplaceDataKeys
-	(*CountKeyUses)(nil),              // 276: ozone.om.CountKeyUses
-	(*RecordKeyUses)(nil),             // 277: ozone.om.RecordKeyUses
-	(*ResealSecrets)(nil),             // 278: ozone.om.ResealSecrets
-	(*ReplaceSecrets)(nil),            // 279: ozone.om.ReplaceSecrets
-	(*commonpb.Error)(nil),            // 280: ozone.common.Error
-	(*BackupState)(nil),               // 281: ozone.om.BackupState
-	(*StopAnswer)(nil),                // 282: ozone.om.StopAnswer
-	(*KeyTrial)(nil),                  // 283: ozone.om.KeyTrial
-	(*KeyUses)(nil),                   // 284: ozone.om.KeyUses
-	(*ResealedSecrets)(nil),           // 285: ozone.om.ResealedSecrets
-	(*JobLease)(nil),                  // 286: ozone.om.JobLease
-	(*ReplicationTargets)(nil),        // 287: ozone.om.ReplicationTargets
-	(*UnsentList)(nil),                // 288: ozone.om.UnsentList
-	(*CheckReport)(nil),               // 289: ozone.om.CheckReport
-	(*TargetAddress)(nil),             // 290: ozone.om.TargetAddress
-	(*commonpb.Block)(nil),            // 291: ozone.common.Block
-	(*commonpb.Node)(nil),             // 292: ozone.common.Node
-	(*commonpb.Encoding)(nil),         // 293: ozone.common.Encoding
-	(*commonpb.BlockID)(nil),          // 294: ozone.common.BlockID
-	(dnpb.ContainerState)(0),          // 295: ozone.datanode.ContainerState
-	(*Safety)(nil),                    // 296: ozone.om.Safety
-	(*JobStatus)(nil),                 // 297: ozone.om.JobStatus
-	(*Finding)(nil),                   // 298: ozone.om.Finding
-	(*Place)(nil),                     // 299: ozone.om.Place
-	(*ReplicationRule)(nil),           // 300: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 301: google.protobuf.FieldOptions
+	(*RelayTargetTest)(nil),           // 33: ozone.om.RelayTargetTest
+	(*TargetTests)(nil),               // 34: ozone.om.TargetTests
+	(*TargetTest)(nil),                // 35: ozone.om.TargetTest
+	(*BucketDocument)(nil),            // 36: ozone.om.BucketDocument
+	(*GetBucketDocument)(nil),         // 37: ozone.om.GetBucketDocument
+	(*Lifecycle)(nil),                 // 38: ozone.om.Lifecycle
+	(*LifecycleRule)(nil),             // 39: ozone.om.LifecycleRule
+	(*Notification)(nil),              // 40: ozone.om.Notification
+	(*NotificationTarget)(nil),        // 41: ozone.om.NotificationTarget
+	(*BucketList)(nil),                // 42: ozone.om.BucketList
+	(*KeyMeta)(nil),                   // 43: ozone.om.KeyMeta
+	(*Checksum)(nil),                  // 44: ozone.om.Checksum
+	(*Part)(nil),                      // 45: ozone.om.Part
+	(*KeyInfo)(nil),                   // 46: ozone.om.KeyInfo
+	(*Appends)(nil),                   // 47: ozone.om.Appends
+	(*Retention)(nil),                 // 48: ozone.om.Retention
+	(*Encryption)(nil),                // 49: ozone.om.Encryption
+	(*Condition)(nil),                 // 50: ozone.om.Condition
+	(*CommitKey)(nil),                 // 51: ozone.om.CommitKey
+	(*GetKey)(nil),                    // 52: ozone.om.GetKey
+	(*KeyResult)(nil),                 // 53: ozone.om.KeyResult
+	(*Replicas)(nil),                  // 54: ozone.om.Replicas
+	(*Layout)(nil),                    // 55: ozone.om.Layout
+	(*GetLayoutBlocks)(nil),           // 56: ozone.om.GetLayoutBlocks
+	(*LayoutRow)(nil),                 // 57: ozone.om.LayoutRow
+	(*BlockPage)(nil),                 // 58: ozone.om.BlockPage
+	(*GetLayoutParts)(nil),            // 59: ozone.om.GetLayoutParts
+	(*PartPage)(nil),                  // 60: ozone.om.PartPage
+	(*FreedLayout)(nil),               // 61: ozone.om.FreedLayout
+	(*ForgetLayouts)(nil),             // 62: ozone.om.ForgetLayouts
+	(*ListKeys)(nil),                  // 63: ozone.om.ListKeys
+	(*KeyList)(nil),                   // 64: ozone.om.KeyList
+	(*ListVersions)(nil),              // 65: ozone.om.ListVersions
+	(*VersionList)(nil),               // 66: ozone.om.VersionList
+	(*DeleteKeys)(nil),                // 67: ozone.om.DeleteKeys
+	(*KeyToDelete)(nil),               // 68: ozone.om.KeyToDelete
+	(*DeleteResults)(nil),             // 69: ozone.om.DeleteResults
+	(*DeleteResult)(nil),              // 70: ozone.om.DeleteResult
+	(*CopyKey)(nil),                   // 71: ozone.om.CopyKey
+	(*RenameKey)(nil),                 // 72: ozone.om.RenameKey
+	(*SetKeyTags)(nil),                // 73: ozone.om.SetKeyTags
+	(*SetKeyACL)(nil),                 // 74: ozone.om.SetKeyACL
+	(*SetKeyLock)(nil),                // 75: ozone.om.SetKeyLock
+	(*CreateUpload)(nil),              // 76: ozone.om.CreateUpload
+	(*UploadInfo)(nil),                // 77: ozone.om.UploadInfo
+	(*GetUpload)(nil),                 // 78: ozone.om.GetUpload
+	(*CommitPart)(nil),                // 79: ozone.om.CommitPart
+	(*PartInfo)(nil),                  // 80: ozone.om.PartInfo
+	(*ListParts)(nil),                 // 81: ozone.om.ListParts
+	(*PartList)(nil),                  // 82: ozone.om.PartList
+	(*CompleteUpload)(nil),            // 83: ozone.om.CompleteUpload
+	(*AbortUpload)(nil),               // 84: ozone.om.AbortUpload
+	(*ListUploads)(nil),               // 85: ozone.om.ListUploads
+	(*UploadList)(nil),                // 86: ozone.om.UploadList
+	(*AllocateBlocks)(nil),            // 87: ozone.om.AllocateBlocks
+	(*BlockLeases)(nil),               // 88: ozone.om.BlockLeases
+	(*BlockLease)(nil),                // 89: ozone.om.BlockLease
+	(*ReportBadReplica)(nil),          // 90: ozone.om.ReportBadReplica
+	(*KeepBlocks)(nil),                // 91: ozone.om.KeepBlocks
+	(*ReleaseBlocks)(nil),             // 92: ozone.om.ReleaseBlocks
+	(*ContainerInfo)(nil),             // 93: ozone.om.ContainerInfo
+	(*ReplicaInfo)(nil),               // 94: ozone.om.ReplicaInfo
+	(*GetContainer)(nil),              // 95: ozone.om.GetContainer
+	(*CloseContainerNow)(nil),         // 96: ozone.om.CloseContainerNow
+	(*ListContainerBlocks)(nil),       // 97: ozone.om.ListContainerBlocks
+	(*ContainerBlocks)(nil),           // 98: ozone.om.ContainerBlocks
+	(*ContainerBlock)(nil),            // 99: ozone.om.ContainerBlock
+	(*GetReplication)(nil),            // 100: ozone.om.GetReplication
+	(*Plan)(nil),                      // 101: ozone.om.Plan
+	(*PlannedStep)(nil),               // 102: ozone.om.PlannedStep
+	(*ReplicationReport)(nil),         // 103: ozone.om.ReplicationReport
+	(*EncodingReport)(nil),            // 104: ozone.om.EncodingReport
+	(*Shortfall)(nil),                 // 105: ozone.om.Shortfall
+	(*Stored)(nil),                    // 106: ozone.om.Stored
+	(*ListMissingObjects)(nil),        // 107: ozone.om.ListMissingObjects
+	(*MissingObjects)(nil),            // 108: ozone.om.MissingObjects
+	(*MissingObject)(nil),             // 109: ozone.om.MissingObject
+	(*SampleIDs)(nil),                 // 110: ozone.om.SampleIDs
+	(*Balancer)(nil),                  // 111: ozone.om.Balancer
+	(*ControlReplication)(nil),        // 112: ozone.om.ControlReplication
+	(*ListContainers)(nil),            // 113: ozone.om.ListContainers
+	(*ContainerList)(nil),             // 114: ozone.om.ContainerList
+	(*NodeInfo)(nil),                  // 115: ozone.om.NodeInfo
+	(*NodeDisk)(nil),                  // 116: ozone.om.NodeDisk
+	(*ListNodes)(nil),                 // 117: ozone.om.ListNodes
+	(*NodeList)(nil),                  // 118: ozone.om.NodeList
+	(*GetStatus)(nil),                 // 119: ozone.om.GetStatus
+	(*ClusterStatus)(nil),             // 120: ozone.om.ClusterStatus
+	(*SpaceUse)(nil),                  // 121: ozone.om.SpaceUse
+	(*BucketSpace)(nil),               // 122: ozone.om.BucketSpace
+	(*Note)(nil),                      // 123: ozone.om.Note
+	(*StoreDisk)(nil),                 // 124: ozone.om.StoreDisk
+	(*ChangeDisks)(nil),               // 125: ozone.om.ChangeDisks
+	(*SpaceSample)(nil),               // 126: ozone.om.SpaceSample
+	(*Problem)(nil),                   // 127: ozone.om.Problem
+	(*ReportProblems)(nil),            // 128: ozone.om.ReportProblems
+	(*GetGroup)(nil),                  // 129: ozone.om.GetGroup
+	(*GroupInfo)(nil),                 // 130: ozone.om.GroupInfo
+	(*RowSum)(nil),                    // 131: ozone.om.RowSum
+	(*JoinGroup)(nil),                 // 132: ozone.om.JoinGroup
+	(*ChangeGroup)(nil),               // 133: ozone.om.ChangeGroup
+	(*GetRoles)(nil),                  // 134: ozone.om.GetRoles
+	(*RoleList)(nil),                  // 135: ozone.om.RoleList
+	(*Role)(nil),                      // 136: ozone.om.Role
+	(*GetBackup)(nil),                 // 137: ozone.om.GetBackup
+	(*BackupPart)(nil),                // 138: ozone.om.BackupPart
+	(*ResumeFromCopy)(nil),            // 139: ozone.om.ResumeFromCopy
+	(*AdoptDatanodes)(nil),            // 140: ozone.om.AdoptDatanodes
+	(*Adoption)(nil),                  // 141: ozone.om.Adoption
+	(*ReserveIDs)(nil),                // 142: ozone.om.ReserveIDs
+	(*IDRange)(nil),                   // 143: ozone.om.IDRange
+	(*SkipIDs)(nil),                   // 144: ozone.om.SkipIDs
+	(*CreateContainer)(nil),           // 145: ozone.om.CreateContainer
+	(*SetContainerState)(nil),         // 146: ozone.om.SetContainerState
+	(*RegisterNode)(nil),              // 147: ozone.om.RegisterNode
+	(*SetContainerReplicas)(nil),      // 148: ozone.om.SetContainerReplicas
+	(*SetContainerShards)(nil),        // 149: ozone.om.SetContainerShards
+	(*SetNodeState)(nil),              // 150: ozone.om.SetNodeState
+	(*ForgetNode)(nil),                // 151: ozone.om.ForgetNode
+	(*FenceContainers)(nil),           // 152: ozone.om.FenceContainers
+	(*ForgetContainers)(nil),          // 153: ozone.om.ForgetContainers
+	(*SetMissingBlocks)(nil),          // 154: ozone.om.SetMissingBlocks
+	(*SetBadBlocks)(nil),              // 155: ozone.om.SetBadBlocks
+	(*SetTokenKeys)(nil),              // 156: ozone.om.SetTokenKeys
+	(*SealedTokenKey)(nil),            // 157: ozone.om.SealedTokenKey
+	(*DeletedBlock)(nil),              // 158: ozone.om.DeletedBlock
+	(*ForgetDeletedBlocks)(nil),       // 159: ozone.om.ForgetDeletedBlocks
+	(*PruneResults)(nil),              // 160: ozone.om.PruneResults
+	(*InitCluster)(nil),               // 161: ozone.om.InitCluster
+	(*SetFeatureLevel)(nil),           // 162: ozone.om.SetFeatureLevel
+	(*UserInfo)(nil),                  // 163: ozone.om.UserInfo
+	(*SetUser)(nil),                   // 164: ozone.om.SetUser
+	(*DeleteUser)(nil),                // 165: ozone.om.DeleteUser
+	(*FindUser)(nil),                  // 166: ozone.om.FindUser
+	(*ListUsers)(nil),                 // 167: ozone.om.ListUsers
+	(*UserList)(nil),                  // 168: ozone.om.UserList
+	(*GetSecret)(nil),                 // 169: ozone.om.GetSecret
+	(*IAMDocument)(nil),               // 170: ozone.om.IAMDocument
+	(*AccessKey)(nil),                 // 171: ozone.om.AccessKey
+	(*ChangeIAM)(nil),                 // 172: ozone.om.ChangeIAM
+	(*GetIAM)(nil),                    // 173: ozone.om.GetIAM
+	(*IAMState)(nil),                  // 174: ozone.om.IAMState
+	(*IAMHead)(nil),                   // 175: ozone.om.IAMHead
+	(*IAMDeletion)(nil),               // 176: ozone.om.IAMDeletion
+	(*EventInfo)(nil),                 // 177: ozone.om.EventInfo
+	(*ListenEvents)(nil),              // 178: ozone.om.ListenEvents
+	(*EventPage)(nil),                 // 179: ozone.om.EventPage
+	(*ForgetEvents)(nil),              // 180: ozone.om.ForgetEvents
+	(*At)(nil),                        // 181: ozone.om.At
+	(*HistoryInfo)(nil),               // 182: ozone.om.HistoryInfo
+	(*ListAccidents)(nil),             // 183: ozone.om.ListAccidents
+	(*AccidentList)(nil),              // 184: ozone.om.AccidentList
+	(*Series)(nil),                    // 185: ozone.om.Series
+	(*Accident)(nil),                  // 186: ozone.om.Accident
+	(*FindUndoPlace)(nil),             // 187: ozone.om.FindUndoPlace
+	(*UndoPlace)(nil),                 // 188: ozone.om.UndoPlace
+	(*PlanUndo)(nil),                  // 189: ozone.om.PlanUndo
+	(*UndoPlan)(nil),                  // 190: ozone.om.UndoPlan
+	(*UndoWarning)(nil),               // 191: ozone.om.UndoWarning
+	(*UndoStep)(nil),                  // 192: ozone.om.UndoStep
+	(*KeyToRestore)(nil),              // 193: ozone.om.KeyToRestore
+	(*RestoreKeys)(nil),               // 194: ozone.om.RestoreKeys
+	(*RestoreResults)(nil),            // 195: ozone.om.RestoreResults
+	(*PurgeHistory)(nil),              // 196: ozone.om.PurgeHistory
+	(*Dropped)(nil),                   // 197: ozone.om.Dropped
+	(*ListDeletedBuckets)(nil),        // 198: ozone.om.ListDeletedBuckets
+	(*UndeleteBucket)(nil),            // 199: ozone.om.UndeleteBucket
+	(*CreateSnapshot)(nil),            // 200: ozone.om.CreateSnapshot
+	(*DeleteSnapshot)(nil),            // 201: ozone.om.DeleteSnapshot
+	(*RenameSnapshot)(nil),            // 202: ozone.om.RenameSnapshot
+	(*LockSnapshot)(nil),              // 203: ozone.om.LockSnapshot
+	(*ListSnapshots)(nil),             // 204: ozone.om.ListSnapshots
+	(*SnapshotList)(nil),              // 205: ozone.om.SnapshotList
+	(*SnapshotInfo)(nil),              // 206: ozone.om.SnapshotInfo
+	(*SnapshotSchedule)(nil),          // 207: ozone.om.SnapshotSchedule
+	(*DiffKeys)(nil),                  // 208: ozone.om.DiffKeys
+	(*KeyDiff)(nil),                   // 209: ozone.om.KeyDiff
+	(*KeyChange)(nil),                 // 210: ozone.om.KeyChange
+	(*ForkBucket)(nil),                // 211: ozone.om.ForkBucket
+	(*ForkFilter)(nil),                // 212: ozone.om.ForkFilter
+	(*Fork)(nil),                      // 213: ozone.om.Fork
+	(*ConfigureHistory)(nil),          // 214: ozone.om.ConfigureHistory
+	(*ExpireHistory)(nil),             // 215: ozone.om.ExpireHistory
+	(*ExpireMoments)(nil),             // 216: ozone.om.ExpireMoments
+	(*Author)(nil),                    // 217: ozone.om.Author
+	(*Setting)(nil),                   // 218: ozone.om.Setting
+	(*SettingChange)(nil),             // 219: ozone.om.SettingChange
+	(*UndoSettings)(nil),              // 220: ozone.om.UndoSettings
+	(*SettingsUndo)(nil),              // 221: ozone.om.SettingsUndo
+	(*LockChange)(nil),                // 222: ozone.om.LockChange
+	(*ReleaseLocks)(nil),              // 223: ozone.om.ReleaseLocks
+	(*ReleasedLocks)(nil),             // 224: ozone.om.ReleasedLocks
+	(*ReplaceLocks)(nil),              // 225: ozone.om.ReplaceLocks
+	(*IAMChange)(nil),                 // 226: ozone.om.IAMChange
+	(*ListIAMChanges)(nil),            // 227: ozone.om.ListIAMChanges
+	(*IAMHistory)(nil),                // 228: ozone.om.IAMHistory
+	(*Labels)(nil),                    // 229: ozone.om.Labels
+	(*LabelChange)(nil),               // 230: ozone.om.LabelChange
+	(*Suspect)(nil),                   // 231: ozone.om.Suspect
+	(*ListOpenings)(nil),              // 232: ozone.om.ListOpenings
+	(*Openings)(nil),                  // 233: ozone.om.Openings
+	(*ChangedItems)(nil),              // 234: ozone.om.ChangedItems
+	(*OpenSetting)(nil),               // 235: ozone.om.OpenSetting
+	(*OpenVersion)(nil),               // 236: ozone.om.OpenVersion
+	(*CopyFork)(nil),                  // 237: ozone.om.CopyFork
+	(*ClusterHistory)(nil),            // 238: ozone.om.ClusterHistory
+	(*BucketHistory)(nil),             // 239: ozone.om.BucketHistory
+	(*Routine)(nil),                   // 240: ozone.om.Routine
+	(*NoteRoutine)(nil),               // 241: ozone.om.NoteRoutine
+	(*Removal)(nil),                   // 242: ozone.om.Removal
+	(*BeforeAppend)(nil),              // 243: ozone.om.BeforeAppend
+	nil,                               // 244: ozone.om.BucketInfo.DocumentsEntry
+	(*ChangeTargets_Rules)(nil),       // 245: ozone.om.ChangeTargets.Rules
+	nil,                               // 246: ozone.om.BucketDocument.PrincipalsEntry
+	nil,                               // 247: ozone.om.LifecycleRule.TagsEntry
+	nil,                               // 248: ozone.om.KeyMeta.MetadataEntry
+	nil,                               // 249: ozone.om.KeyMeta.HeadersEntry
+	nil,                               // 250: ozone.om.KeyMeta.TagsEntry
+	nil,                               // 251: ozone.om.KeyResult.LocationsEntry
+	nil,                               // 252: ozone.om.BlockPage.LocationsEntry
+	nil,                               // 253: ozone.om.SetKeyTags.TagsEntry
+	nil,                               // 254: ozone.om.AllocateBlocks.FailedAgoNsEntry
+	nil,                               // 255: ozone.om.Plan.NodeStatesEntry
+	nil,                               // 256: ozone.om.ReplicationReport.ByStateEntry
+	nil,                               // 257: ozone.om.ReplicationReport.ByHealthEntry
+	nil,                               // 258: ozone.om.ReplicationReport.SamplesEntry
+	nil,                               // 259: ozone.om.EncodingReport.WaitingForEntry
+	nil,                               // 260: ozone.om.EncodingReport.BySchemeEntry
+	nil,                               // 261: ozone.om.GroupInfo.JoinedEntry
+	(*SettingsUndo_Step)(nil),         // 262: ozone.om.SettingsUndo.Step
+	(*SettingsUndo_User)(nil),         // 263: ozone.om.SettingsUndo.User
+	(*ReleasedLocks_Count)(nil),       // 264: ozone.om.ReleasedLocks.Count
+	(*ReplaceLocks_Version)(nil),      // 265: ozone.om.ReplaceLocks.Version
+	nil,                               // 266: ozone.om.Labels.TagsEntry
+	(*ListUnsent)(nil),                // 267: ozone.om.ListUnsent
+	(*FinishUnsent)(nil),              // 268: ozone.om.FinishUnsent
+	(*CheckStop)(nil),                 // 269: ozone.om.CheckStop
+	(*AnnounceGateway)(nil),           // 270: ozone.om.AnnounceGateway
+	(*LeaseJob)(nil),                  // 271: ozone.om.LeaseJob
+	(*GetBackupState)(nil),            // 272: ozone.om.GetBackupState
+	(*ResumeAfterRestore)(nil),        // 273: ozone.om.ResumeAfterRestore
+	(*ExpectBackup)(nil),              // 274: ozone.om.ExpectBackup
+	(*CheckStore)(nil),                // 275: ozone.om.CheckStore
+	(*RecordCheck)(nil),               // 276: ozone.om.RecordCheck
+	(*Mend)(nil),                      // 277: ozone.om.Mend
+	(*ReplaceDataKeys)(nil),           // 278: ozone.om.ReplaceDataKeys
+	(*CountKeyUses)(nil),              // 279: ozone.om.CountKeyUses
+	(*RecordKeyUses)(nil),             // 280: ozone.om.RecordKeyUses
+	(*ResealSecrets)(nil),             // 281: ozone.om.ResealSecrets
+	(*ReplaceSecrets)(nil),            // 282: ozone.om.ReplaceSecrets
+	(*commonpb.Error)(nil),            // 283: ozone.common.Error
+	(*BackupState)(nil),               // 284: ozone.om.BackupState
+	(*StopAnswer)(nil),                // 285: ozone.om.StopAnswer
+	(*KeyTrial)(nil),                  // 286: ozone.om.KeyTrial
+	(*KeyUses)(nil),                   // 287: ozone.om.KeyUses
+	(*ResealedSecrets)(nil),           // 288: ozone.om.ResealedSecrets
+	(*JobLease)(nil),                  // 289: ozone.om.JobLease
+	(*ReplicationTargets)(nil),        // 290: ozone.om.ReplicationTargets
+	(*UnsentList)(nil),                // 291: ozone.om.UnsentList
+	(*CheckReport)(nil),               // 292: ozone.om.CheckReport
+	(*TargetAddress)(nil),             // 293: ozone.om.TargetAddress
+	(*commonpb.Block)(nil),            // 294: ozone.common.Block
+	(*commonpb.Node)(nil),             // 295: ozone.common.Node
+	(*commonpb.Encoding)(nil),         // 296: ozone.common.Encoding
+	(*commonpb.BlockID)(nil),          // 297: ozone.common.BlockID
+	(dnpb.ContainerState)(0),          // 298: ozone.datanode.ContainerState
+	(*Safety)(nil),                    // 299: ozone.om.Safety
+	(*JobStatus)(nil),                 // 300: ozone.om.JobStatus
+	(*Finding)(nil),                   // 301: ozone.om.Finding
+	(*Place)(nil),                     // 302: ozone.om.Place
+	(*ReplicationRule)(nil),           // 303: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 304: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -25286,484 +25500,490 @@ var file_ompb_om_proto_depIdxs = []int32{
 	17,  // 6: ozone.om.Request.get_bucket:type_name -> ozone.om.GetBucket
 	18,  // 7: ozone.om.Request.list_buckets:type_name -> ozone.om.ListBuckets
 	29,  // 8: ozone.om.Request.set_bucket:type_name -> ozone.om.SetBucket
-	34,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
+	37,  // 9: ozone.om.Request.get_bucket_document:type_name -> ozone.om.GetBucketDocument
 	31,  // 10: ozone.om.Request.change_targets:type_name -> ozone.om.ChangeTargets
 	32,  // 11: ozone.om.Request.list_targets:type_name -> ozone.om.ListTargets
-	264, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
-	265, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
-	48,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
-	49,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
-	53,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
-	56,  // 17: ozone.om.Request.get_layout_parts:type_name -> ozone.om.GetLayoutParts
-	60,  // 18: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
-	64,  // 19: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
-	68,  // 20: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
-	69,  // 21: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
-	70,  // 22: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
-	62,  // 23: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
-	71,  // 24: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
-	72,  // 25: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
-	73,  // 26: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
-	76,  // 27: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
-	78,  // 28: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
-	80,  // 29: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
-	81,  // 30: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
-	82,  // 31: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
-	75,  // 32: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
-	84,  // 33: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
-	87,  // 34: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
-	88,  // 35: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
-	89,  // 36: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
-	114, // 37: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
-	110, // 38: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
-	131, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
-	94,  // 40: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
-	92,  // 41: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
-	97,  // 42: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
-	109, // 43: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
-	93,  // 44: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
-	104, // 45: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
-	126, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
-	129, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
-	130, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
-	161, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
-	162, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
-	163, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
-	164, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
-	166, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
-	170, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
-	169, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
-	139, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
-	141, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
-	142, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
-	143, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
-	144, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
-	59,  // 61: ozone.om.Request.forget_layouts:type_name -> ozone.om.ForgetLayouts
-	156, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
-	157, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
-	158, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
-	175, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
-	177, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
-	145, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
-	147, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
-	148, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
-	149, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
-	150, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
-	146, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
-	153, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
+	267, // 12: ozone.om.Request.list_unsent:type_name -> ozone.om.ListUnsent
+	268, // 13: ozone.om.Request.finish_unsent:type_name -> ozone.om.FinishUnsent
+	51,  // 14: ozone.om.Request.commit_key:type_name -> ozone.om.CommitKey
+	52,  // 15: ozone.om.Request.get_key:type_name -> ozone.om.GetKey
+	56,  // 16: ozone.om.Request.get_layout_blocks:type_name -> ozone.om.GetLayoutBlocks
+	59,  // 17: ozone.om.Request.get_layout_parts:type_name -> ozone.om.GetLayoutParts
+	63,  // 18: ozone.om.Request.list_keys:type_name -> ozone.om.ListKeys
+	67,  // 19: ozone.om.Request.delete_keys:type_name -> ozone.om.DeleteKeys
+	71,  // 20: ozone.om.Request.copy_key:type_name -> ozone.om.CopyKey
+	72,  // 21: ozone.om.Request.rename_key:type_name -> ozone.om.RenameKey
+	73,  // 22: ozone.om.Request.set_key_tags:type_name -> ozone.om.SetKeyTags
+	65,  // 23: ozone.om.Request.list_versions:type_name -> ozone.om.ListVersions
+	74,  // 24: ozone.om.Request.set_key_acl:type_name -> ozone.om.SetKeyACL
+	75,  // 25: ozone.om.Request.set_key_lock:type_name -> ozone.om.SetKeyLock
+	76,  // 26: ozone.om.Request.create_upload:type_name -> ozone.om.CreateUpload
+	79,  // 27: ozone.om.Request.commit_part:type_name -> ozone.om.CommitPart
+	81,  // 28: ozone.om.Request.list_parts:type_name -> ozone.om.ListParts
+	83,  // 29: ozone.om.Request.complete_upload:type_name -> ozone.om.CompleteUpload
+	84,  // 30: ozone.om.Request.abort_upload:type_name -> ozone.om.AbortUpload
+	85,  // 31: ozone.om.Request.list_uploads:type_name -> ozone.om.ListUploads
+	78,  // 32: ozone.om.Request.get_upload:type_name -> ozone.om.GetUpload
+	87,  // 33: ozone.om.Request.allocate_blocks:type_name -> ozone.om.AllocateBlocks
+	90,  // 34: ozone.om.Request.report_bad_replica:type_name -> ozone.om.ReportBadReplica
+	91,  // 35: ozone.om.Request.keep_blocks:type_name -> ozone.om.KeepBlocks
+	92,  // 36: ozone.om.Request.release_blocks:type_name -> ozone.om.ReleaseBlocks
+	117, // 37: ozone.om.Request.list_nodes:type_name -> ozone.om.ListNodes
+	113, // 38: ozone.om.Request.list_containers:type_name -> ozone.om.ListContainers
+	134, // 39: ozone.om.Request.get_roles:type_name -> ozone.om.GetRoles
+	97,  // 40: ozone.om.Request.list_container_blocks:type_name -> ozone.om.ListContainerBlocks
+	95,  // 41: ozone.om.Request.get_container:type_name -> ozone.om.GetContainer
+	100, // 42: ozone.om.Request.get_replication:type_name -> ozone.om.GetReplication
+	112, // 43: ozone.om.Request.control_replication:type_name -> ozone.om.ControlReplication
+	96,  // 44: ozone.om.Request.close_container_now:type_name -> ozone.om.CloseContainerNow
+	107, // 45: ozone.om.Request.list_missing_objects:type_name -> ozone.om.ListMissingObjects
+	129, // 46: ozone.om.Request.get_group:type_name -> ozone.om.GetGroup
+	132, // 47: ozone.om.Request.join_group:type_name -> ozone.om.JoinGroup
+	133, // 48: ozone.om.Request.change_group:type_name -> ozone.om.ChangeGroup
+	164, // 49: ozone.om.Request.set_user:type_name -> ozone.om.SetUser
+	165, // 50: ozone.om.Request.delete_user:type_name -> ozone.om.DeleteUser
+	166, // 51: ozone.om.Request.find_user:type_name -> ozone.om.FindUser
+	167, // 52: ozone.om.Request.list_users:type_name -> ozone.om.ListUsers
+	169, // 53: ozone.om.Request.get_secret:type_name -> ozone.om.GetSecret
+	173, // 54: ozone.om.Request.get_iam:type_name -> ozone.om.GetIAM
+	172, // 55: ozone.om.Request.change_iam:type_name -> ozone.om.ChangeIAM
+	142, // 56: ozone.om.Request.reserve_ids:type_name -> ozone.om.ReserveIDs
+	144, // 57: ozone.om.Request.skip_ids:type_name -> ozone.om.SkipIDs
+	145, // 58: ozone.om.Request.create_container:type_name -> ozone.om.CreateContainer
+	146, // 59: ozone.om.Request.set_container_state:type_name -> ozone.om.SetContainerState
+	147, // 60: ozone.om.Request.register_node:type_name -> ozone.om.RegisterNode
+	62,  // 61: ozone.om.Request.forget_layouts:type_name -> ozone.om.ForgetLayouts
+	159, // 62: ozone.om.Request.forget_deleted_blocks:type_name -> ozone.om.ForgetDeletedBlocks
+	160, // 63: ozone.om.Request.prune_results:type_name -> ozone.om.PruneResults
+	161, // 64: ozone.om.Request.init_cluster:type_name -> ozone.om.InitCluster
+	178, // 65: ozone.om.Request.listen_events:type_name -> ozone.om.ListenEvents
+	180, // 66: ozone.om.Request.forget_events:type_name -> ozone.om.ForgetEvents
+	148, // 67: ozone.om.Request.set_container_replicas:type_name -> ozone.om.SetContainerReplicas
+	150, // 68: ozone.om.Request.set_node_state:type_name -> ozone.om.SetNodeState
+	151, // 69: ozone.om.Request.forget_node:type_name -> ozone.om.ForgetNode
+	152, // 70: ozone.om.Request.fence_containers:type_name -> ozone.om.FenceContainers
+	153, // 71: ozone.om.Request.forget_containers:type_name -> ozone.om.ForgetContainers
+	149, // 72: ozone.om.Request.set_container_shards:type_name -> ozone.om.SetContainerShards
+	156, // 73: ozone.om.Request.set_token_keys:type_name -> ozone.om.SetTokenKeys
 	23,  // 74: ozone.om.Request.set_quota:type_name -> ozone.om.SetQuota
 	22,  // 75: ozone.om.Request.get_usage:type_name -> ozone.om.GetUsage
-	137, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
-	116, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
-	125, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
-	266, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
-	267, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
-	268, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
-	122, // 82: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
-	136, // 83: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
-	159, // 84: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
-	134, // 85: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
-	269, // 86: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
-	270, // 87: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
-	151, // 88: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
-	152, // 89: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
-	271, // 90: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
-	272, // 91: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
-	273, // 92: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
-	274, // 93: ozone.om.Request.mend:type_name -> ozone.om.Mend
-	275, // 94: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
-	276, // 95: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
-	277, // 96: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
-	278, // 97: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
-	279, // 98: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
-	186, // 99: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	184, // 100: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
-	180, // 101: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
-	191, // 102: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
-	193, // 103: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
-	195, // 104: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
-	196, // 105: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
-	197, // 106: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
-	198, // 107: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
-	199, // 108: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
-	200, // 109: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
-	201, // 110: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
-	205, // 111: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
-	208, // 112: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
-	217, // 113: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
-	220, // 114: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
-	222, // 115: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
-	224, // 116: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
-	229, // 117: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
-	211, // 118: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
-	238, // 119: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
-	212, // 120: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
-	213, // 121: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
-	234, // 122: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
-	0,   // 123: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
-	280, // 124: ozone.om.Response.error:type_name -> ozone.common.Error
-	12,  // 125: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
-	13,  // 126: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
-	19,  // 127: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
-	39,  // 128: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
-	50,  // 129: ozone.om.Response.key:type_name -> ozone.om.KeyResult
-	61,  // 130: ozone.om.Response.keys:type_name -> ozone.om.KeyList
-	66,  // 131: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
-	63,  // 132: ozone.om.Response.versions:type_name -> ozone.om.VersionList
-	33,  // 133: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
-	74,  // 134: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
-	77,  // 135: ozone.om.Response.part:type_name -> ozone.om.PartInfo
-	79,  // 136: ozone.om.Response.parts:type_name -> ozone.om.PartList
-	83,  // 137: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
-	85,  // 138: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
-	115, // 139: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
-	111, // 140: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
-	132, // 141: ozone.om.Response.roles:type_name -> ozone.om.RoleList
-	160, // 142: ozone.om.Response.user:type_name -> ozone.om.UserInfo
-	165, // 143: ozone.om.Response.users:type_name -> ozone.om.UserList
-	140, // 144: ozone.om.Response.ids:type_name -> ozone.om.IDRange
-	90,  // 145: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
-	95,  // 146: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
-	55,  // 147: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
-	57,  // 148: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
-	100, // 149: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
-	127, // 150: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
-	135, // 151: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
-	281, // 152: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
-	176, // 153: ozone.om.Response.events:type_name -> ozone.om.EventPage
-	105, // 154: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
-	171, // 155: ozone.om.Response.iam:type_name -> ozone.om.IAMState
-	20,  // 156: ozone.om.Response.usage:type_name -> ozone.om.Usage
-	117, // 157: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
-	282, // 158: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
-	283, // 159: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
-	284, // 160: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
-	285, // 161: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
-	286, // 162: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
-	287, // 163: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
-	288, // 164: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
-	138, // 165: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
-	187, // 166: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	185, // 167: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
-	181, // 168: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
-	192, // 169: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
-	194, // 170: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
-	203, // 171: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
-	202, // 172: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
-	206, // 173: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
-	218, // 174: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
-	221, // 175: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
-	225, // 176: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
-	230, // 177: ozone.om.Response.openings:type_name -> ozone.om.Openings
-	289, // 178: ozone.om.Response.check:type_name -> ozone.om.CheckReport
-	20,  // 179: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
-	12,  // 180: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
-	27,  // 181: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
-	33,  // 182: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
-	14,  // 183: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
-	14,  // 184: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 185: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 186: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 187: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
-	26,  // 188: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
-	241, // 189: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
-	20,  // 190: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
-	179, // 191: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
-	210, // 192: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
-	14,  // 193: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
-	21,  // 194: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
-	21,  // 195: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
-	28,  // 196: ozone.om.ACL.grants:type_name -> ozone.om.Grant
-	14,  // 197: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
-	24,  // 198: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
-	25,  // 199: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
-	27,  // 200: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
-	26,  // 201: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
-	33,  // 202: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
-	30,  // 203: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
-	204, // 204: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 205: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
-	290, // 206: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
-	242, // 207: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
-	14,  // 208: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
-	243, // 209: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
-	14,  // 210: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
-	36,  // 211: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
-	244, // 212: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
-	38,  // 213: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
-	19,  // 214: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
-	245, // 215: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
-	246, // 216: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
-	247, // 217: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
-	41,  // 218: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
-	240, // 219: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
-	40,  // 220: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
-	41,  // 221: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
-	291, // 222: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
-	42,  // 223: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
-	27,  // 224: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
-	45,  // 225: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
-	46,  // 226: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
-	44,  // 227: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
-	52,  // 228: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
-	219, // 229: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
-	227, // 230: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
-	14,  // 231: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
-	40,  // 232: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
-	41,  // 233: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
-	291, // 234: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
-	47,  // 235: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
-	27,  // 236: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
-	45,  // 237: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
-	46,  // 238: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
-	14,  // 239: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
-	178, // 240: ozone.om.GetKey.at:type_name -> ozone.om.At
-	43,  // 241: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
-	19,  // 242: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
-	248, // 243: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
-	292, // 244: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
-	293, // 245: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
-	294, // 246: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
-	52,  // 247: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
-	54,  // 248: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
-	291, // 249: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
-	249, // 250: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
-	54,  // 251: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
-	52,  // 252: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
-	46,  // 253: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
-	42,  // 254: ozone.om.PartPage.parts:type_name -> ozone.om.Part
-	52,  // 255: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
-	52,  // 256: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
-	14,  // 257: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
-	178, // 258: ozone.om.ListKeys.at:type_name -> ozone.om.At
-	43,  // 259: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
-	14,  // 260: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
-	43,  // 261: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
-	14,  // 262: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
-	65,  // 263: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
-	47,  // 264: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
-	67,  // 265: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
-	280, // 266: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
-	14,  // 267: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
-	47,  // 268: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 269: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 270: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
-	40,  // 271: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
-	27,  // 272: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
-	45,  // 273: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
-	46,  // 274: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
-	41,  // 275: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
-	178, // 276: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
-	14,  // 277: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
-	47,  // 278: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
-	47,  // 279: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
-	14,  // 280: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
-	250, // 281: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
-	14,  // 282: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
-	27,  // 283: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
-	14,  // 284: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
-	45,  // 285: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
-	14,  // 286: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
-	40,  // 287: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
-	27,  // 288: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
-	45,  // 289: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
-	46,  // 290: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
-	40,  // 291: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
-	19,  // 292: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
-	43,  // 293: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
-	27,  // 294: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
-	45,  // 295: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
-	46,  // 296: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
-	214, // 297: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
-	14,  // 298: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 299: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
-	41,  // 300: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
-	291, // 301: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
-	41,  // 302: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
-	291, // 303: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
-	14,  // 304: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
-	77,  // 305: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
-	74,  // 306: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
-	14,  // 307: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
-	42,  // 308: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
-	47,  // 309: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
-	41,  // 310: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
-	41,  // 311: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
-	14,  // 312: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
-	14,  // 313: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
-	74,  // 314: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
-	251, // 315: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
-	86,  // 316: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
-	294, // 317: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
-	292, // 318: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
-	293, // 319: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
-	294, // 320: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
-	294, // 321: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
-	52,  // 322: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
-	291, // 323: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
-	295, // 324: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
-	91,  // 325: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
-	293, // 326: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
-	295, // 327: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
-	90,  // 328: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
-	96,  // 329: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
-	292, // 330: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
-	98,  // 331: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
-	252, // 332: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
-	108, // 333: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
-	253, // 334: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
-	254, // 335: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
-	255, // 336: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
-	108, // 337: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
-	99,  // 338: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
-	101, // 339: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
-	103, // 340: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
-	103, // 341: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
-	103, // 342: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
-	103, // 343: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
-	256, // 344: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
-	257, // 345: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
-	102, // 346: ozone.om.EncodingReport.shortfalls:type_name -> ozone.om.Shortfall
-	106, // 347: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
-	294, // 348: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
-	1,   // 349: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
-	108, // 350: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
-	90,  // 351: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
-	292, // 352: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
-	113, // 353: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
-	112, // 354: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
-	30,  // 355: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
-	296, // 356: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
-	124, // 357: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
-	123, // 358: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	101, // 359: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	297, // 360: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	121, // 361: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	120, // 362: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	118, // 363: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
-	119, // 364: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
-	2,   // 365: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	124, // 366: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	133, // 367: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	128, // 368: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	298, // 369: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	299, // 370: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	258, // 371: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
-	3,   // 372: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	133, // 373: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	293, // 374: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	295, // 375: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	292, // 376: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	293, // 377: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	154, // 378: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	294, // 379: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	155, // 380: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	160, // 381: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 382: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	168, // 383: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	167, // 384: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	167, // 385: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	173, // 386: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	40,  // 387: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 388: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	174, // 389: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	204, // 390: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 391: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	181, // 392: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	178, // 393: ozone.om.ListAccidents.until:type_name -> ozone.om.At
-	183, // 394: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	182, // 395: ozone.om.AccidentList.open:type_name -> ozone.om.Series
-	183, // 396: ozone.om.Series.whole:type_name -> ozone.om.Accident
-	183, // 397: ozone.om.Series.burst:type_name -> ozone.om.Accident
-	183, // 398: ozone.om.Series.waiting:type_name -> ozone.om.Accident
-	14,  // 399: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
-	14,  // 400: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	178, // 401: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	178, // 402: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	189, // 403: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	188, // 404: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
-	190, // 405: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	43,  // 406: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	280, // 407: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	190, // 408: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 409: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	190, // 410: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	280, // 411: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 412: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 413: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	178, // 414: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 415: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 416: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 417: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 418: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	203, // 419: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	214, // 420: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 421: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	178, // 422: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	178, // 423: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	207, // 424: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	43,  // 425: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	43,  // 426: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 427: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	178, // 428: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 429: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	209, // 430: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	209, // 431: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 432: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 433: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	242, // 434: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	287, // 435: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	214, // 436: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	215, // 437: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	223, // 438: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 439: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	178, // 440: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	178, // 441: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	259, // 442: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	260, // 443: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	214, // 444: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	45,  // 445: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 446: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	261, // 447: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 448: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	262, // 449: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	167, // 450: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	167, // 451: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	216, // 452: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	27,  // 453: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	263, // 454: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	214, // 455: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	226, // 456: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 457: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	228, // 458: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	232, // 459: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
-	233, // 460: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	231, // 461: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
-	215, // 462: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
-	215, // 463: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
-	231, // 464: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
-	14,  // 465: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	204, // 466: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 467: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	237, // 468: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	237, // 469: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	300, // 470: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	51,  // 471: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	51,  // 472: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	107, // 473: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	103, // 474: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	280, // 475: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	214, // 476: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	219, // 477: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	219, // 478: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	301, // 479: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	301, // 480: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 481: ozone.om.operation:type_name -> ozone.om.Operation
-	482, // [482:482] is the sub-list for method output_type
-	482, // [482:482] is the sub-list for method input_type
-	481, // [481:482] is the sub-list for extension type_name
-	479, // [479:481] is the sub-list for extension extendee
-	0,   // [0:479] is the sub-list for field type_name
+	140, // 76: ozone.om.Request.adopt_datanodes:type_name -> ozone.om.AdoptDatanodes
+	119, // 77: ozone.om.Request.get_status:type_name -> ozone.om.GetStatus
+	128, // 78: ozone.om.Request.report_problems:type_name -> ozone.om.ReportProblems
+	269, // 79: ozone.om.Request.check_stop:type_name -> ozone.om.CheckStop
+	270, // 80: ozone.om.Request.announce_gateway:type_name -> ozone.om.AnnounceGateway
+	271, // 81: ozone.om.Request.lease_job:type_name -> ozone.om.LeaseJob
+	33,  // 82: ozone.om.Request.relay_target_test:type_name -> ozone.om.RelayTargetTest
+	125, // 83: ozone.om.Request.change_disks:type_name -> ozone.om.ChangeDisks
+	139, // 84: ozone.om.Request.resume_from_copy:type_name -> ozone.om.ResumeFromCopy
+	162, // 85: ozone.om.Request.set_feature_level:type_name -> ozone.om.SetFeatureLevel
+	137, // 86: ozone.om.Request.get_backup:type_name -> ozone.om.GetBackup
+	272, // 87: ozone.om.Request.get_backup_state:type_name -> ozone.om.GetBackupState
+	273, // 88: ozone.om.Request.resume_after_restore:type_name -> ozone.om.ResumeAfterRestore
+	154, // 89: ozone.om.Request.set_missing_blocks:type_name -> ozone.om.SetMissingBlocks
+	155, // 90: ozone.om.Request.set_bad_blocks:type_name -> ozone.om.SetBadBlocks
+	274, // 91: ozone.om.Request.expect_backup:type_name -> ozone.om.ExpectBackup
+	275, // 92: ozone.om.Request.check_store:type_name -> ozone.om.CheckStore
+	276, // 93: ozone.om.Request.record_check:type_name -> ozone.om.RecordCheck
+	277, // 94: ozone.om.Request.mend:type_name -> ozone.om.Mend
+	278, // 95: ozone.om.Request.replace_data_keys:type_name -> ozone.om.ReplaceDataKeys
+	279, // 96: ozone.om.Request.count_key_uses:type_name -> ozone.om.CountKeyUses
+	280, // 97: ozone.om.Request.record_key_uses:type_name -> ozone.om.RecordKeyUses
+	281, // 98: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
+	282, // 99: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
+	189, // 100: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
+	187, // 101: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
+	183, // 102: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	194, // 103: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
+	196, // 104: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
+	198, // 105: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
+	199, // 106: ozone.om.Request.undelete_bucket:type_name -> ozone.om.UndeleteBucket
+	200, // 107: ozone.om.Request.create_snapshot:type_name -> ozone.om.CreateSnapshot
+	201, // 108: ozone.om.Request.delete_snapshot:type_name -> ozone.om.DeleteSnapshot
+	202, // 109: ozone.om.Request.rename_snapshot:type_name -> ozone.om.RenameSnapshot
+	203, // 110: ozone.om.Request.lock_snapshot:type_name -> ozone.om.LockSnapshot
+	204, // 111: ozone.om.Request.list_snapshots:type_name -> ozone.om.ListSnapshots
+	208, // 112: ozone.om.Request.diff_keys:type_name -> ozone.om.DiffKeys
+	211, // 113: ozone.om.Request.fork_bucket:type_name -> ozone.om.ForkBucket
+	220, // 114: ozone.om.Request.undo_settings:type_name -> ozone.om.UndoSettings
+	223, // 115: ozone.om.Request.release_locks:type_name -> ozone.om.ReleaseLocks
+	225, // 116: ozone.om.Request.replace_locks:type_name -> ozone.om.ReplaceLocks
+	227, // 117: ozone.om.Request.list_iam_changes:type_name -> ozone.om.ListIAMChanges
+	232, // 118: ozone.om.Request.list_openings:type_name -> ozone.om.ListOpenings
+	214, // 119: ozone.om.Request.configure_history:type_name -> ozone.om.ConfigureHistory
+	241, // 120: ozone.om.Request.note_routine:type_name -> ozone.om.NoteRoutine
+	215, // 121: ozone.om.Request.expire_history:type_name -> ozone.om.ExpireHistory
+	216, // 122: ozone.om.Request.expire_moments:type_name -> ozone.om.ExpireMoments
+	237, // 123: ozone.om.Request.copy_fork:type_name -> ozone.om.CopyFork
+	0,   // 124: ozone.om.Operation.kind:type_name -> ozone.om.Operation.Kind
+	283, // 125: ozone.om.Response.error:type_name -> ozone.common.Error
+	12,  // 126: ozone.om.Response.volume:type_name -> ozone.om.VolumeInfo
+	13,  // 127: ozone.om.Response.volumes:type_name -> ozone.om.VolumeList
+	19,  // 128: ozone.om.Response.bucket:type_name -> ozone.om.BucketInfo
+	42,  // 129: ozone.om.Response.buckets:type_name -> ozone.om.BucketList
+	53,  // 130: ozone.om.Response.key:type_name -> ozone.om.KeyResult
+	64,  // 131: ozone.om.Response.keys:type_name -> ozone.om.KeyList
+	69,  // 132: ozone.om.Response.deletes:type_name -> ozone.om.DeleteResults
+	66,  // 133: ozone.om.Response.versions:type_name -> ozone.om.VersionList
+	36,  // 134: ozone.om.Response.document:type_name -> ozone.om.BucketDocument
+	77,  // 135: ozone.om.Response.upload:type_name -> ozone.om.UploadInfo
+	80,  // 136: ozone.om.Response.part:type_name -> ozone.om.PartInfo
+	82,  // 137: ozone.om.Response.parts:type_name -> ozone.om.PartList
+	86,  // 138: ozone.om.Response.uploads:type_name -> ozone.om.UploadList
+	88,  // 139: ozone.om.Response.leases:type_name -> ozone.om.BlockLeases
+	118, // 140: ozone.om.Response.nodes:type_name -> ozone.om.NodeList
+	114, // 141: ozone.om.Response.containers:type_name -> ozone.om.ContainerList
+	135, // 142: ozone.om.Response.roles:type_name -> ozone.om.RoleList
+	163, // 143: ozone.om.Response.user:type_name -> ozone.om.UserInfo
+	168, // 144: ozone.om.Response.users:type_name -> ozone.om.UserList
+	143, // 145: ozone.om.Response.ids:type_name -> ozone.om.IDRange
+	93,  // 146: ozone.om.Response.container:type_name -> ozone.om.ContainerInfo
+	98,  // 147: ozone.om.Response.container_blocks:type_name -> ozone.om.ContainerBlocks
+	58,  // 148: ozone.om.Response.block_page:type_name -> ozone.om.BlockPage
+	60,  // 149: ozone.om.Response.part_page:type_name -> ozone.om.PartPage
+	103, // 150: ozone.om.Response.replication:type_name -> ozone.om.ReplicationReport
+	130, // 151: ozone.om.Response.group:type_name -> ozone.om.GroupInfo
+	138, // 152: ozone.om.Response.backup:type_name -> ozone.om.BackupPart
+	284, // 153: ozone.om.Response.backup_state:type_name -> ozone.om.BackupState
+	179, // 154: ozone.om.Response.events:type_name -> ozone.om.EventPage
+	108, // 155: ozone.om.Response.missing_objects:type_name -> ozone.om.MissingObjects
+	174, // 156: ozone.om.Response.iam:type_name -> ozone.om.IAMState
+	20,  // 157: ozone.om.Response.usage:type_name -> ozone.om.Usage
+	120, // 158: ozone.om.Response.status:type_name -> ozone.om.ClusterStatus
+	285, // 159: ozone.om.Response.stop_answer:type_name -> ozone.om.StopAnswer
+	286, // 160: ozone.om.Response.key_trial:type_name -> ozone.om.KeyTrial
+	287, // 161: ozone.om.Response.key_uses:type_name -> ozone.om.KeyUses
+	288, // 162: ozone.om.Response.resealed_secrets:type_name -> ozone.om.ResealedSecrets
+	289, // 163: ozone.om.Response.job_lease:type_name -> ozone.om.JobLease
+	34,  // 164: ozone.om.Response.target_tests:type_name -> ozone.om.TargetTests
+	290, // 165: ozone.om.Response.targets:type_name -> ozone.om.ReplicationTargets
+	291, // 166: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
+	141, // 167: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
+	190, // 168: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
+	188, // 169: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
+	184, // 170: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	195, // 171: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
+	197, // 172: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
+	206, // 173: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
+	205, // 174: ozone.om.Response.snapshots:type_name -> ozone.om.SnapshotList
+	209, // 175: ozone.om.Response.diff:type_name -> ozone.om.KeyDiff
+	221, // 176: ozone.om.Response.settings_undo:type_name -> ozone.om.SettingsUndo
+	224, // 177: ozone.om.Response.released_locks:type_name -> ozone.om.ReleasedLocks
+	228, // 178: ozone.om.Response.iam_history:type_name -> ozone.om.IAMHistory
+	233, // 179: ozone.om.Response.openings:type_name -> ozone.om.Openings
+	292, // 180: ozone.om.Response.check:type_name -> ozone.om.CheckReport
+	20,  // 181: ozone.om.VolumeInfo.usage:type_name -> ozone.om.Usage
+	12,  // 182: ozone.om.VolumeList.volumes:type_name -> ozone.om.VolumeInfo
+	27,  // 183: ozone.om.CreateBucket.acl:type_name -> ozone.om.ACL
+	36,  // 184: ozone.om.CreateBucket.documents:type_name -> ozone.om.BucketDocument
+	14,  // 185: ozone.om.DeleteBucket.ref:type_name -> ozone.om.BucketRef
+	14,  // 186: ozone.om.GetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 187: ozone.om.BucketInfo.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 188: ozone.om.BucketInfo.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 189: ozone.om.BucketInfo.acl:type_name -> ozone.om.ACL
+	26,  // 190: ozone.om.BucketInfo.encryption:type_name -> ozone.om.DefaultEncryption
+	244, // 191: ozone.om.BucketInfo.documents:type_name -> ozone.om.BucketInfo.DocumentsEntry
+	20,  // 192: ozone.om.BucketInfo.usage:type_name -> ozone.om.Usage
+	182, // 193: ozone.om.BucketInfo.history:type_name -> ozone.om.HistoryInfo
+	213, // 194: ozone.om.BucketInfo.fork:type_name -> ozone.om.Fork
+	14,  // 195: ozone.om.UsageScope.bucket:type_name -> ozone.om.BucketRef
+	21,  // 196: ozone.om.GetUsage.of:type_name -> ozone.om.UsageScope
+	21,  // 197: ozone.om.SetQuota.of:type_name -> ozone.om.UsageScope
+	28,  // 198: ozone.om.ACL.grants:type_name -> ozone.om.Grant
+	14,  // 199: ozone.om.SetBucket.ref:type_name -> ozone.om.BucketRef
+	24,  // 200: ozone.om.SetBucket.object_lock:type_name -> ozone.om.ObjectLock
+	25,  // 201: ozone.om.SetBucket.public_access_block:type_name -> ozone.om.PublicAccessBlock
+	27,  // 202: ozone.om.SetBucket.acl:type_name -> ozone.om.ACL
+	26,  // 203: ozone.om.SetBucket.encryption:type_name -> ozone.om.DefaultEncryption
+	36,  // 204: ozone.om.SetBucket.document:type_name -> ozone.om.BucketDocument
+	30,  // 205: ozone.om.SetBucket.replication_config:type_name -> ozone.om.ReplicationConfig
+	207, // 206: ozone.om.SetBucket.snapshot_schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 207: ozone.om.ChangeTargets.ref:type_name -> ozone.om.BucketRef
+	293, // 208: ozone.om.ChangeTargets.address:type_name -> ozone.om.TargetAddress
+	245, // 209: ozone.om.ChangeTargets.rules:type_name -> ozone.om.ChangeTargets.Rules
+	14,  // 210: ozone.om.ListTargets.ref:type_name -> ozone.om.BucketRef
+	35,  // 211: ozone.om.RelayTargetTest.test:type_name -> ozone.om.TargetTest
+	35,  // 212: ozone.om.TargetTests.tests:type_name -> ozone.om.TargetTest
+	14,  // 213: ozone.om.TargetTest.source:type_name -> ozone.om.BucketRef
+	293, // 214: ozone.om.TargetTest.address:type_name -> ozone.om.TargetAddress
+	246, // 215: ozone.om.BucketDocument.principals:type_name -> ozone.om.BucketDocument.PrincipalsEntry
+	14,  // 216: ozone.om.GetBucketDocument.ref:type_name -> ozone.om.BucketRef
+	39,  // 217: ozone.om.Lifecycle.rules:type_name -> ozone.om.LifecycleRule
+	247, // 218: ozone.om.LifecycleRule.tags:type_name -> ozone.om.LifecycleRule.TagsEntry
+	41,  // 219: ozone.om.Notification.targets:type_name -> ozone.om.NotificationTarget
+	19,  // 220: ozone.om.BucketList.buckets:type_name -> ozone.om.BucketInfo
+	248, // 221: ozone.om.KeyMeta.metadata:type_name -> ozone.om.KeyMeta.MetadataEntry
+	249, // 222: ozone.om.KeyMeta.headers:type_name -> ozone.om.KeyMeta.HeadersEntry
+	250, // 223: ozone.om.KeyMeta.tags:type_name -> ozone.om.KeyMeta.TagsEntry
+	44,  // 224: ozone.om.Part.checksums:type_name -> ozone.om.Checksum
+	243, // 225: ozone.om.Part.before:type_name -> ozone.om.BeforeAppend
+	43,  // 226: ozone.om.KeyInfo.meta:type_name -> ozone.om.KeyMeta
+	44,  // 227: ozone.om.KeyInfo.checksums:type_name -> ozone.om.Checksum
+	294, // 228: ozone.om.KeyInfo.blocks:type_name -> ozone.common.Block
+	45,  // 229: ozone.om.KeyInfo.parts:type_name -> ozone.om.Part
+	27,  // 230: ozone.om.KeyInfo.acl:type_name -> ozone.om.ACL
+	48,  // 231: ozone.om.KeyInfo.retention:type_name -> ozone.om.Retention
+	49,  // 232: ozone.om.KeyInfo.encryption:type_name -> ozone.om.Encryption
+	47,  // 233: ozone.om.KeyInfo.appends:type_name -> ozone.om.Appends
+	55,  // 234: ozone.om.KeyInfo.layout:type_name -> ozone.om.Layout
+	222, // 235: ozone.om.KeyInfo.lock_changes:type_name -> ozone.om.LockChange
+	230, // 236: ozone.om.KeyInfo.label_changes:type_name -> ozone.om.LabelChange
+	14,  // 237: ozone.om.CommitKey.ref:type_name -> ozone.om.BucketRef
+	43,  // 238: ozone.om.CommitKey.meta:type_name -> ozone.om.KeyMeta
+	44,  // 239: ozone.om.CommitKey.checksums:type_name -> ozone.om.Checksum
+	294, // 240: ozone.om.CommitKey.blocks:type_name -> ozone.common.Block
+	50,  // 241: ozone.om.CommitKey.condition:type_name -> ozone.om.Condition
+	27,  // 242: ozone.om.CommitKey.acl:type_name -> ozone.om.ACL
+	48,  // 243: ozone.om.CommitKey.retention:type_name -> ozone.om.Retention
+	49,  // 244: ozone.om.CommitKey.encryption:type_name -> ozone.om.Encryption
+	14,  // 245: ozone.om.GetKey.ref:type_name -> ozone.om.BucketRef
+	181, // 246: ozone.om.GetKey.at:type_name -> ozone.om.At
+	46,  // 247: ozone.om.KeyResult.key:type_name -> ozone.om.KeyInfo
+	19,  // 248: ozone.om.KeyResult.bucket:type_name -> ozone.om.BucketInfo
+	251, // 249: ozone.om.KeyResult.locations:type_name -> ozone.om.KeyResult.LocationsEntry
+	295, // 250: ozone.om.Replicas.nodes:type_name -> ozone.common.Node
+	296, // 251: ozone.om.Replicas.encoding:type_name -> ozone.common.Encoding
+	297, // 252: ozone.om.Layout.first_block:type_name -> ozone.common.BlockID
+	55,  // 253: ozone.om.GetLayoutBlocks.layout:type_name -> ozone.om.Layout
+	57,  // 254: ozone.om.GetLayoutBlocks.resume:type_name -> ozone.om.LayoutRow
+	294, // 255: ozone.om.BlockPage.blocks:type_name -> ozone.common.Block
+	252, // 256: ozone.om.BlockPage.locations:type_name -> ozone.om.BlockPage.LocationsEntry
+	57,  // 257: ozone.om.BlockPage.resume:type_name -> ozone.om.LayoutRow
+	55,  // 258: ozone.om.GetLayoutParts.layout:type_name -> ozone.om.Layout
+	49,  // 259: ozone.om.GetLayoutParts.encryption:type_name -> ozone.om.Encryption
+	45,  // 260: ozone.om.PartPage.parts:type_name -> ozone.om.Part
+	55,  // 261: ozone.om.FreedLayout.layout:type_name -> ozone.om.Layout
+	55,  // 262: ozone.om.ForgetLayouts.layouts:type_name -> ozone.om.Layout
+	14,  // 263: ozone.om.ListKeys.ref:type_name -> ozone.om.BucketRef
+	181, // 264: ozone.om.ListKeys.at:type_name -> ozone.om.At
+	46,  // 265: ozone.om.KeyList.keys:type_name -> ozone.om.KeyInfo
+	14,  // 266: ozone.om.ListVersions.ref:type_name -> ozone.om.BucketRef
+	46,  // 267: ozone.om.VersionList.versions:type_name -> ozone.om.KeyInfo
+	14,  // 268: ozone.om.DeleteKeys.ref:type_name -> ozone.om.BucketRef
+	68,  // 269: ozone.om.DeleteKeys.keys:type_name -> ozone.om.KeyToDelete
+	50,  // 270: ozone.om.KeyToDelete.condition:type_name -> ozone.om.Condition
+	70,  // 271: ozone.om.DeleteResults.results:type_name -> ozone.om.DeleteResult
+	283, // 272: ozone.om.DeleteResult.error:type_name -> ozone.common.Error
+	14,  // 273: ozone.om.CopyKey.source:type_name -> ozone.om.BucketRef
+	50,  // 274: ozone.om.CopyKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 275: ozone.om.CopyKey.ref:type_name -> ozone.om.BucketRef
+	50,  // 276: ozone.om.CopyKey.condition:type_name -> ozone.om.Condition
+	43,  // 277: ozone.om.CopyKey.meta:type_name -> ozone.om.KeyMeta
+	27,  // 278: ozone.om.CopyKey.acl:type_name -> ozone.om.ACL
+	48,  // 279: ozone.om.CopyKey.retention:type_name -> ozone.om.Retention
+	49,  // 280: ozone.om.CopyKey.encryption:type_name -> ozone.om.Encryption
+	44,  // 281: ozone.om.CopyKey.checksums:type_name -> ozone.om.Checksum
+	181, // 282: ozone.om.CopyKey.source_at:type_name -> ozone.om.At
+	14,  // 283: ozone.om.RenameKey.ref:type_name -> ozone.om.BucketRef
+	50,  // 284: ozone.om.RenameKey.condition:type_name -> ozone.om.Condition
+	50,  // 285: ozone.om.RenameKey.source_condition:type_name -> ozone.om.Condition
+	14,  // 286: ozone.om.SetKeyTags.ref:type_name -> ozone.om.BucketRef
+	253, // 287: ozone.om.SetKeyTags.tags:type_name -> ozone.om.SetKeyTags.TagsEntry
+	14,  // 288: ozone.om.SetKeyACL.ref:type_name -> ozone.om.BucketRef
+	27,  // 289: ozone.om.SetKeyACL.acl:type_name -> ozone.om.ACL
+	14,  // 290: ozone.om.SetKeyLock.ref:type_name -> ozone.om.BucketRef
+	48,  // 291: ozone.om.SetKeyLock.retention:type_name -> ozone.om.Retention
+	14,  // 292: ozone.om.CreateUpload.ref:type_name -> ozone.om.BucketRef
+	43,  // 293: ozone.om.CreateUpload.meta:type_name -> ozone.om.KeyMeta
+	27,  // 294: ozone.om.CreateUpload.acl:type_name -> ozone.om.ACL
+	48,  // 295: ozone.om.CreateUpload.retention:type_name -> ozone.om.Retention
+	49,  // 296: ozone.om.CreateUpload.encryption:type_name -> ozone.om.Encryption
+	43,  // 297: ozone.om.UploadInfo.meta:type_name -> ozone.om.KeyMeta
+	19,  // 298: ozone.om.UploadInfo.bucket:type_name -> ozone.om.BucketInfo
+	46,  // 299: ozone.om.UploadInfo.completed_key:type_name -> ozone.om.KeyInfo
+	27,  // 300: ozone.om.UploadInfo.acl:type_name -> ozone.om.ACL
+	48,  // 301: ozone.om.UploadInfo.retention:type_name -> ozone.om.Retention
+	49,  // 302: ozone.om.UploadInfo.encryption:type_name -> ozone.om.Encryption
+	217, // 303: ozone.om.UploadInfo.created_by:type_name -> ozone.om.Author
+	14,  // 304: ozone.om.GetUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 305: ozone.om.CommitPart.ref:type_name -> ozone.om.BucketRef
+	44,  // 306: ozone.om.CommitPart.checksums:type_name -> ozone.om.Checksum
+	294, // 307: ozone.om.CommitPart.blocks:type_name -> ozone.common.Block
+	44,  // 308: ozone.om.PartInfo.checksums:type_name -> ozone.om.Checksum
+	294, // 309: ozone.om.PartInfo.blocks:type_name -> ozone.common.Block
+	14,  // 310: ozone.om.ListParts.ref:type_name -> ozone.om.BucketRef
+	80,  // 311: ozone.om.PartList.parts:type_name -> ozone.om.PartInfo
+	77,  // 312: ozone.om.PartList.upload:type_name -> ozone.om.UploadInfo
+	14,  // 313: ozone.om.CompleteUpload.ref:type_name -> ozone.om.BucketRef
+	45,  // 314: ozone.om.CompleteUpload.parts:type_name -> ozone.om.Part
+	50,  // 315: ozone.om.CompleteUpload.condition:type_name -> ozone.om.Condition
+	44,  // 316: ozone.om.CompleteUpload.checksums:type_name -> ozone.om.Checksum
+	44,  // 317: ozone.om.CompleteUpload.gateway_checksum:type_name -> ozone.om.Checksum
+	14,  // 318: ozone.om.AbortUpload.ref:type_name -> ozone.om.BucketRef
+	14,  // 319: ozone.om.ListUploads.ref:type_name -> ozone.om.BucketRef
+	77,  // 320: ozone.om.UploadList.uploads:type_name -> ozone.om.UploadInfo
+	254, // 321: ozone.om.AllocateBlocks.failed_ago_ns:type_name -> ozone.om.AllocateBlocks.FailedAgoNsEntry
+	89,  // 322: ozone.om.BlockLeases.leases:type_name -> ozone.om.BlockLease
+	297, // 323: ozone.om.BlockLease.id:type_name -> ozone.common.BlockID
+	295, // 324: ozone.om.BlockLease.replicas:type_name -> ozone.common.Node
+	296, // 325: ozone.om.BlockLease.encoding:type_name -> ozone.common.Encoding
+	297, // 326: ozone.om.ReportBadReplica.block:type_name -> ozone.common.BlockID
+	297, // 327: ozone.om.KeepBlocks.blocks:type_name -> ozone.common.BlockID
+	55,  // 328: ozone.om.KeepBlocks.layout:type_name -> ozone.om.Layout
+	294, // 329: ozone.om.ReleaseBlocks.blocks:type_name -> ozone.common.Block
+	298, // 330: ozone.om.ContainerInfo.state:type_name -> ozone.datanode.ContainerState
+	94,  // 331: ozone.om.ContainerInfo.replicas:type_name -> ozone.om.ReplicaInfo
+	296, // 332: ozone.om.ContainerInfo.encoding:type_name -> ozone.common.Encoding
+	298, // 333: ozone.om.ReplicaInfo.state:type_name -> ozone.datanode.ContainerState
+	93,  // 334: ozone.om.ContainerBlocks.container:type_name -> ozone.om.ContainerInfo
+	99,  // 335: ozone.om.ContainerBlocks.blocks:type_name -> ozone.om.ContainerBlock
+	295, // 336: ozone.om.ContainerBlocks.nodes:type_name -> ozone.common.Node
+	101, // 337: ozone.om.GetReplication.plan:type_name -> ozone.om.Plan
+	255, // 338: ozone.om.Plan.node_states:type_name -> ozone.om.Plan.NodeStatesEntry
+	111, // 339: ozone.om.Plan.balancer:type_name -> ozone.om.Balancer
+	256, // 340: ozone.om.ReplicationReport.by_state:type_name -> ozone.om.ReplicationReport.ByStateEntry
+	257, // 341: ozone.om.ReplicationReport.by_health:type_name -> ozone.om.ReplicationReport.ByHealthEntry
+	258, // 342: ozone.om.ReplicationReport.samples:type_name -> ozone.om.ReplicationReport.SamplesEntry
+	111, // 343: ozone.om.ReplicationReport.balancer:type_name -> ozone.om.Balancer
+	102, // 344: ozone.om.ReplicationReport.steps:type_name -> ozone.om.PlannedStep
+	104, // 345: ozone.om.ReplicationReport.encoding:type_name -> ozone.om.EncodingReport
+	106, // 346: ozone.om.EncodingReport.replicated:type_name -> ozone.om.Stored
+	106, // 347: ozone.om.EncodingReport.waiting:type_name -> ozone.om.Stored
+	106, // 348: ozone.om.EncodingReport.encoded:type_name -> ozone.om.Stored
+	106, // 349: ozone.om.EncodingReport.degraded:type_name -> ozone.om.Stored
+	259, // 350: ozone.om.EncodingReport.waiting_for:type_name -> ozone.om.EncodingReport.WaitingForEntry
+	260, // 351: ozone.om.EncodingReport.by_scheme:type_name -> ozone.om.EncodingReport.BySchemeEntry
+	105, // 352: ozone.om.EncodingReport.shortfalls:type_name -> ozone.om.Shortfall
+	109, // 353: ozone.om.MissingObjects.objects:type_name -> ozone.om.MissingObject
+	297, // 354: ozone.om.MissingObject.block:type_name -> ozone.common.BlockID
+	1,   // 355: ozone.om.ControlReplication.action:type_name -> ozone.om.ControlReplication.Action
+	111, // 356: ozone.om.ControlReplication.balancer:type_name -> ozone.om.Balancer
+	93,  // 357: ozone.om.ContainerList.containers:type_name -> ozone.om.ContainerInfo
+	295, // 358: ozone.om.NodeInfo.node:type_name -> ozone.common.Node
+	116, // 359: ozone.om.NodeInfo.disks:type_name -> ozone.om.NodeDisk
+	115, // 360: ozone.om.NodeList.nodes:type_name -> ozone.om.NodeInfo
+	30,  // 361: ozone.om.GetStatus.room_for:type_name -> ozone.om.ReplicationConfig
+	299, // 362: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
+	127, // 363: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
+	126, // 364: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
+	104, // 365: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	300, // 366: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	124, // 367: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	123, // 368: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	121, // 369: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	122, // 370: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 371: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	127, // 372: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	136, // 373: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	131, // 374: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	301, // 375: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	302, // 376: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	261, // 377: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	3,   // 378: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	136, // 379: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	296, // 380: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	298, // 381: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	295, // 382: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	296, // 383: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	157, // 384: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	297, // 385: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	158, // 386: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	163, // 387: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 388: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	171, // 389: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	170, // 390: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	170, // 391: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	176, // 392: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	43,  // 393: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 394: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	177, // 395: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	207, // 396: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 397: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	184, // 398: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	181, // 399: ozone.om.ListAccidents.until:type_name -> ozone.om.At
+	186, // 400: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	185, // 401: ozone.om.AccidentList.open:type_name -> ozone.om.Series
+	186, // 402: ozone.om.Series.whole:type_name -> ozone.om.Accident
+	186, // 403: ozone.om.Series.burst:type_name -> ozone.om.Accident
+	186, // 404: ozone.om.Series.waiting:type_name -> ozone.om.Accident
+	14,  // 405: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
+	14,  // 406: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	181, // 407: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	181, // 408: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	192, // 409: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	191, // 410: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	193, // 411: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	46,  // 412: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	283, // 413: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	193, // 414: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 415: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	193, // 416: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	283, // 417: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 418: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 419: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	181, // 420: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 421: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 422: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 423: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 424: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	206, // 425: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	217, // 426: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 427: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	181, // 428: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	181, // 429: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	210, // 430: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	46,  // 431: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	46,  // 432: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 433: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	181, // 434: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 435: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	212, // 436: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	212, // 437: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 438: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 439: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	245, // 440: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	290, // 441: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	217, // 442: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	218, // 443: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	226, // 444: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 445: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	181, // 446: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	181, // 447: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	262, // 448: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	263, // 449: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	217, // 450: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	48,  // 451: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 452: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	264, // 453: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 454: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	265, // 455: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	170, // 456: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	170, // 457: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	219, // 458: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	27,  // 459: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	266, // 460: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	217, // 461: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	229, // 462: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 463: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	231, // 464: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	235, // 465: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
+	236, // 466: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	234, // 467: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
+	218, // 468: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	218, // 469: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	234, // 470: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
+	14,  // 471: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	207, // 472: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 473: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	240, // 474: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	240, // 475: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	303, // 476: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	54,  // 477: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	54,  // 478: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	110, // 479: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	106, // 480: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	283, // 481: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	217, // 482: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	222, // 483: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	222, // 484: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	304, // 485: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	304, // 486: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 487: ozone.om.operation:type_name -> ozone.om.Operation
+	488, // [488:488] is the sub-list for method output_type
+	488, // [488:488] is the sub-list for method input_type
+	487, // [487:488] is the sub-list for extension type_name
+	485, // [485:487] is the sub-list for extension extendee
+	0,   // [0:485] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -25860,6 +26080,7 @@ func file_ompb_om_proto_init() {
 		(*Request_CheckStop)(nil),
 		(*Request_AnnounceGateway)(nil),
 		(*Request_LeaseJob)(nil),
+		(*Request_RelayTargetTest)(nil),
 		(*Request_ChangeDisks)(nil),
 		(*Request_ResumeFromCopy)(nil),
 		(*Request_SetFeatureLevel)(nil),
@@ -25941,6 +26162,7 @@ func file_ompb_om_proto_init() {
 		(*Response_KeyUses)(nil),
 		(*Response_ResealedSecrets)(nil),
 		(*Response_JobLease)(nil),
+		(*Response_TargetTests)(nil),
 		(*Response_Targets)(nil),
 		(*Response_Unsent)(nil),
 		(*Response_Adoption)(nil),
@@ -25987,37 +26209,37 @@ func file_ompb_om_proto_init() {
 		(*ChangeTargets_Resync)(nil),
 		(*ChangeTargets_Rules_)(nil),
 	}
-	file_ompb_om_proto_msgTypes[31].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[42].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[43].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[67].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[34].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[45].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[46].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[70].OneofWrappers = []any{
 		(*SetKeyLock_Retention)(nil),
 		(*SetKeyLock_LegalHold)(nil),
 	}
-	file_ompb_om_proto_msgTypes[75].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[86].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[94].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[156].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[173].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[78].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[89].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[97].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[159].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[176].OneofWrappers = []any{
 		(*At_TimeNs)(nil),
 		(*At_Snapshot)(nil),
 		(*At_Index)(nil),
 	}
-	file_ompb_om_proto_msgTypes[210].OneofWrappers = []any{
+	file_ompb_om_proto_msgTypes[213].OneofWrappers = []any{
 		(*Setting_Property)(nil),
 		(*Setting_Quota)(nil),
 		(*Setting_Rules)(nil),
 		(*Setting_Targets)(nil),
 	}
-	file_ompb_om_proto_msgTypes[214].OneofWrappers = []any{}
-	file_ompb_om_proto_msgTypes[231].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[217].OneofWrappers = []any{}
+	file_ompb_om_proto_msgTypes[234].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ompb_om_proto_rawDesc), len(file_ompb_om_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   259,
+			NumMessages:   262,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -62,7 +62,7 @@ func (s *sender) follow(t *client.Target) (err error) {
 		return errTargetChanged
 	case s.remote == nil:
 		s.large = make(chan struct{}, maxLarge)
-		if s.remote, err = connect(t.TargetAddress, s.Transport); err == nil {
+		if s.remote, err = connect(t.TargetAddress, s.Authorities, s.Transport); err == nil {
 			s.remote.Replicates, s.remote.Guard = true, s.lease.Err
 		}
 	}

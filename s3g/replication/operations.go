@@ -19,8 +19,9 @@ const maxDocument = 256 << 10 // bytes
 
 // Operations are the operations of S3, of MinIO and of the console on the replication of a bucket.
 type Operations struct {
-	Store  Store
-	Access *access.Control
+	Store   Store
+	Access  *access.Control
+	Service *Service
 }
 
 // GetBucketReplication returns the handler of GET ?replication. The handler delegates to asStored for all
@@ -168,7 +169,7 @@ func (s Operations) ChangeTargets(w http.ResponseWriter, r *request.Request, on 
 			err = Remove(r.Context(), s.Store, t)
 		}
 	default:
-		if t, err = Register(r.Context(), s.Store, r.BucketRef(), 0, in.TargetAddress); err == nil {
+		if t, err = s.Service.Register(r.Context(), s.Store, r.BucketRef(), 0, in.TargetAddress); err == nil {
 			err = AddRule(r.Context(), s.Store, t, in.RuleOptions)
 		}
 	}

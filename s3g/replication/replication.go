@@ -4,6 +4,7 @@ package replication
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"net/http"
 	"sync"
@@ -23,17 +24,19 @@ const findTargetsEvery = 2 * time.Second
 
 // Service sends changes to targets. Each gateway runs a Service, and job leases assign each target to one gateway.
 type Service struct {
-	Store      storage.Store
-	Encryption *encryption.Service
-	Memory     memory.Budget     // of the gateway
-	Transport  http.RoundTripper // nil: the network
-	Log        zerolog.Logger
+	Store       storage.Store
+	Encryption  *encryption.Service
+	Memory      memory.Budget     // of the gateway
+	Authorities *x509.CertPool    // that may sign the certificate of a target; nil: the system's
+	Transport   http.RoundTripper // nil: the network
+	Log         zerolog.Logger
 }
 
 // Run works until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
+	workers.Go(func() { s.answerTests(ctx) })
 	running := map[string]context.CancelFunc{}
 	for range ticks.Every(ctx, findTargetsEvery) {
 		targets, err := s.Store.ListTargets(ctx, client.BucketRef{})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/x509"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -32,73 +33,17 @@ type Store interface {
 const probeTimeout = 20 * time.Second
 
 // connect returns a client of a target. transport nil means the network.
-func connect(a client.TargetAddress, transport http.RoundTripper) (*s3client.Client, error) {
+func connect(a client.TargetAddress, trusted *x509.CertPool, transport http.RoundTripper) (*s3client.Client, error) {
 	lookup, ok := map[string]minio.BucketLookupType{"on": minio.BucketLookupPath, "off": minio.BucketLookupDNS}[a.Path]
 	if !ok {
 		lookup = minio.BucketLookupAuto
 	}
 	c, err := s3client.New(s3client.Endpoint{URL: a.URL, AccessKey: a.AccessKey, SecretKey: a.Secret, Region: a.Region,
-		Transport: transport}, lookup, maxRequests)
+		Authorities: trusted, Transport: transport}, lookup, maxRequests)
 	if err == nil { // an administrator has chosen this address, and no other
 		c.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	return c, err
-}
-
-// Register tests a target, finds out whether it can receive versions, and stores it. For id, see client.SetTarget.
-func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
-	a client.TargetAddress) (client.Target, error) {
-	source, err := store.GetBucket(ctx, ref, "")
-	if err != nil {
-		return client.Target{}, err
-	}
-	c, err := connect(a, nil)
-	if err != nil {
-		return client.Target{}, err
-	}
-	defer c.Close()
-	a.URL, a.Versions = c.URL, false
-	limited, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	if err := examine(limited, store, c, source, &a); err != nil {
-		return client.Target{}, ozerr.New(ozerr.InvalidRequest, "%s/%s cannot be a target: %s", a.URL, a.Bucket,
-			s3client.Describe(err))
-	}
-	return store.SetTarget(ctx, ref, id, a)
-}
-
-// examine fills in the region of an address, and whether the target receives versions. It begins and
-// aborts an upload to verify that the access key may write.
-func examine(ctx context.Context, store Store, c *s3client.Client, source client.Bucket,
-	a *client.TargetAddress) (err error) {
-	if a.Region == "" {
-		if a.Region, err = c.Core.GetBucketLocation(ctx, a.Bucket); err != nil {
-			return err
-		}
-	}
-	key := "replication-test-" + rand.Text()
-	upload, err := c.Core.NewMultipartUpload(ctx, a.Bucket, key, minio.PutObjectOptions{})
-	if err != nil {
-		return err
-	}
-	here := client.KeyRef{BucketRef: source.Ref(), Key: key}
-	_, notHere := store.GetUpload(ctx, client.UploadRef{KeyRef: here, ID: upload})
-	if err := c.Core.AbortMultipartUpload(ctx, a.Bucket, key, upload); err != nil {
-		return err
-	} else if notHere == nil {
-		return errors.New("it is the bucket itself")
-	}
-	h, err := c.Send(ctx, s3client.Version{Bucket: a.Bucket, Key: key}.Request(http.MethodHead, ""))
-	if s3client.Status(err) != http.StatusNotFound {
-		return fmt.Errorf("the key must be allowed to list the bucket and to read objects (%v)", err)
-	}
-	// Only stores that support MinIO's replication of versions send this header. Proxies do not change it.
-	if source.Versioning != enabled || h.Get("X-Minio-Error-Code") == "" {
-		return nil
-	}
-	versioning, err := c.Core.GetBucketVersioning(ctx, a.Bucket)
-	a.Versions = versioning.Enabled()
-	return err
 }
 
 // RuleOptions describe the rule that AddRule adds. It also covers existing objects.

@@ -6,6 +6,7 @@ package replication
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"time"
@@ -43,7 +44,7 @@ type verifier struct {
 // Verify returns an error if the target is not what its rules make of the source. It lists both buckets, reads each
 // version at the target, and changes nothing. Call it when no change waits; the target must have its secret.
 // Later changes may be under way in either direction, so a difference counts only if it lasts for patience.
-func Verify(ctx context.Context, source Source, t client.Target, patience time.Duration) error {
+func Verify(ctx context.Context, source Source, t client.Target, trusted *x509.CertPool, patience time.Duration) error {
 	v := &verifier{source: source, target: t, patience: patience, lifecycle: &expiration.Config{}}
 	doc, err := source.GetBucketDocument(ctx, t.Source, client.DocumentLifecycle, "")
 	if err == nil {
@@ -52,7 +53,7 @@ func Verify(ctx context.Context, source Source, t client.Target, patience time.D
 	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
 		return err
 	}
-	if v.remote, err = connect(t.TargetAddress, nil); err != nil {
+	if v.remote, err = connect(t.TargetAddress, trusted, nil); err != nil {
 		return err
 	}
 	defer v.remote.Close()

@@ -29,7 +29,7 @@ func (s *site) wantVerdict(want string) {
 	s.settle(0)
 	target, _, err := standalone.ClientOf(s.store).ListUnsent(s.ctx, new(s.target()), true, nil)
 	check(s.t, err)
-	err = replication.Verify(s.ctx, standalone.ClientOf(s.store), target, 0)
+	err = replication.Verify(s.ctx, standalone.ClientOf(s.store), target, nil, 0)
 	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 		s.t.Errorf("the comparison has returned %v, want %q", err, want)
 	}
@@ -183,7 +183,7 @@ func TestVerifyChecksWhatWaitsForAnotherTarget(t *testing.T) {
 	to.remove("key", id)
 	target, _, err := standalone.ClientOf(from.store).ListUnsent(from.ctx, new(from.target()), true, nil)
 	check(t, err)
-	err = replication.Verify(from.ctx, pendingElsewhere{standalone.ClientOf(from.store)}, target, 0)
+	err = replication.Verify(from.ctx, pendingElsewhere{standalone.ClientOf(from.store)}, target, nil, 0)
 	if !strings.Contains(fmt.Sprint(err), "lacks it") {
 		t.Errorf("the comparison has returned %v", err)
 	}

@@ -116,6 +116,8 @@ type History interface {
 // Targets manages the replication of buckets to other stores.
 type Targets interface {
 	SetTarget(ctx context.Context, ref client.BucketRef, id uint64, a client.TargetAddress) (client.Target, error)
+	RelayTargetTest(ctx context.Context, t client.TargetTest) (client.TargetTest, error)
+	PendingTargetTests(ctx context.Context) ([]client.TargetTest, error)
 	RemoveTarget(ctx context.Context, ref client.BucketRef, id uint64) error
 	ResyncTarget(ctx context.Context, ref client.BucketRef, id uint64) error
 	ListTargets(ctx context.Context, ref client.BucketRef) ([]client.Target, error)

@@ -66,7 +66,7 @@ func setTarget(c *call, ref client.BucketRef, all []client.Target) (any, error) 
 		t, err = replication.Find(all, in.ARN)
 	}
 	if err == nil {
-		t, err = replication.Register(c.ctx, c.Store, ref, t.ID, a)
+		t, err = c.Replication.Register(c.ctx, c.Store, ref, t.ID, a)
 	}
 	return replication.ARN(t), err
 }

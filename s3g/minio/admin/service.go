@@ -21,6 +21,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
+	"github.com/mini-ozone/mini-ozone/s3g/replication"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -34,6 +35,8 @@ type Options struct {
 	Metrics http.Handler // the page for Prometheus
 	Region  string
 	Domains []string // in which buckets have host names
+
+	Replication *replication.Service
 }
 
 // Service serves the API.

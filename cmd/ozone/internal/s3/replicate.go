@@ -3,6 +3,7 @@ package s3
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net/url"
 	"strings"
@@ -44,7 +45,11 @@ func NewReplicateCommand(s *cli.Session) *cobra.Command {
 			func(ctx context.Context, c cli.Cluster, t client.Target) error {
 				fmt.Fprintf(s.Err, "When no change waits, every copy is downloaded from %s/%s and compared.\n",
 					t.URL, t.Bucket)
-				return awaitTarget(ctx, c, t, differencePatience)
+				trusted, err := s.Authorities()
+				if err != nil {
+					return err
+				}
+				return awaitTarget(ctx, c, t, trusted, differencePatience)
 			}),
 		onTargets("resync <bucket> [<url>]", "Download all copies to compare them, and send what a target lacks",
 			func(ctx context.Context, c cli.Cluster, t client.Target) error {
@@ -152,7 +157,8 @@ func printBacklog(ctx context.Context, s *cli.Session, c cli.Cluster, t client.T
 const differencePatience = 15 * time.Second
 
 // awaitTarget waits until no change waits for a target, and then compares the target with its source.
-func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, patience time.Duration) error {
+func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, trusted *x509.CertPool,
+	patience time.Duration) error {
 	for name := t.URL + "/" + t.Bucket; ticks.Sleep(ctx, 100*time.Millisecond); {
 		now, _, err := c.ListUnsent(ctx, &t, true, nil)
 		switch {
@@ -167,7 +173,7 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, patience t
 		case now.Doubt != "":
 			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.Doubt)
 		default:
-			return ozerr.Wrap(ozerr.Unavailable, replication.Verify(ctx, c, now, patience), "%s", name)
+			return ozerr.Wrap(ozerr.Unavailable, replication.Verify(ctx, c, now, trusted, patience), "%s", name)
 		}
 	}
 	return ctx.Err()

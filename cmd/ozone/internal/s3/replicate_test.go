@@ -58,11 +58,11 @@ func (s *sites) put(bucket, key, content string) {
 // wantResync checks that a wait fails before a resync, and succeeds after it.
 func (s *sites) wantResync(target client.Target) {
 	s.t.Helper()
-	if err := awaitTarget(s.t.Context(), cli.Cluster{Client: s.Client}, target, 0); err == nil || !strings.Contains(err.Error(), "replicate resync") {
+	if err := awaitTarget(s.t.Context(), cli.Cluster{Client: s.Client}, target, nil, 0); err == nil || !strings.Contains(err.Error(), "replicate resync") {
 		s.t.Errorf("while the target lacks an object: %v", err)
 	}
 	s.check(nil, s.ResyncTarget(s.t.Context(), target.Source, target.ID))
-	s.check(nil, awaitTarget(s.t.Context(), cli.Cluster{Client: s.Client}, target, 0))
+	s.check(nil, awaitTarget(s.t.Context(), cli.Cluster{Client: s.Client}, target, nil, 0))
 }
 
 // Site two is written during a failover. Site one gets the copies, and leaves them out for both of its targets.
@@ -76,8 +76,8 @@ func TestWaitFailsOnlyForTheTargetThatLacksCopies(t *testing.T) {
 			s.put("two", "key", "content")
 			s.put("two", "deleted", "content")
 			s.check(s.DeleteObjects(t.Context(), toOne.Source, []client.DeleteKey{{Key: "deleted"}}, ""))
-			s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toOne, 0))
-			s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toTwo, 0))
+			s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toOne, nil, 0))
+			s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toTwo, nil, 0))
 			s.wantResync(toThree)
 		})
 	}
@@ -105,11 +105,11 @@ func TestWaitFailsForADeletionThatWasNotSentOn(t *testing.T) {
 	s := newSites(t, false, "one", "two", "three")
 	toOne, toTwo, toThree := s.replicate("two", "one"), s.replicate("one", "two"), s.replicate("one", "three")
 	s.put("one", "key", "content")
-	s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toTwo, 0))
-	s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toThree, 0))
+	s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toTwo, nil, 0))
+	s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toThree, nil, 0))
 	s.check(s.DeleteObjects(t.Context(), toOne.Source, []client.DeleteKey{{Key: "key"}}, ""))
-	s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toOne, 0))
-	if err := awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toThree, 0); err == nil || !strings.Contains(err.Error(), "only the target") {
+	s.check(nil, awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toOne, nil, 0))
+	if err := awaitTarget(t.Context(), cli.Cluster{Client: s.Client}, toThree, nil, 0); err == nil || !strings.Contains(err.Error(), "only the target") {
 		t.Errorf("the wait has returned %v", err)
 	}
 }

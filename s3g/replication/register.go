@@ -1,0 +1,138 @@
+// A new target is always tested by a gateway. A command may have another network, and trust other authorities.
+
+package replication
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/s3client"
+)
+
+// gatewayPatience is how long a command waits for its test. The gateway may have to finish other tests first.
+const gatewayPatience = 2 * (probeTimeout + findTargetsEvery)
+
+// Register tests a target, finds out whether it can receive versions, and stores it. For id, see client.SetTarget.
+func (s *Service) Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
+	a client.TargetAddress) (client.Target, error) {
+	source, err := store.GetBucket(ctx, ref, "")
+	if err != nil {
+		return client.Target{}, err
+	}
+	if err := s.test(ctx, source, &a); err != nil {
+		return client.Target{}, unusable(a, describe(err))
+	}
+	return store.SetTarget(ctx, ref, id, a)
+}
+
+// Register is Service.Register for a process that is no gateway. om relays the test.
+func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
+	a client.TargetAddress) (client.Target, error) {
+	source, err := store.GetBucket(ctx, ref, "")
+	if err != nil {
+		return client.Target{}, err
+	}
+	question := client.TargetTest{ID: rand.Text(), Source: source.Ref(), Address: a}
+	for began := time.Now(); time.Since(began) < gatewayPatience; {
+		answer, err := store.RelayTargetTest(ctx, question)
+		switch {
+		case err != nil:
+			return client.Target{}, err
+		case answer.Failure != "":
+			return client.Target{}, unusable(a, answer.Failure)
+		case answer.Done:
+			return store.SetTarget(ctx, ref, id, answer.Address)
+		case !ticks.Sleep(ctx, busyPause):
+			return client.Target{}, ctx.Err()
+		}
+	}
+	return client.Target{}, ozerr.New(ozerr.Unavailable, `no gateway has tested the target: see in "ozone admin `+
+		`status" that a gateway of this release runs, and that the store does not count as a copy`)
+}
+
+func unusable(a client.TargetAddress, reason string) error {
+	return ozerr.New(ozerr.InvalidRequest, "%s/%s cannot be a target of this server: %s", a.URL, a.Bucket, reason)
+}
+
+// answerTests tests targets for commands, until ctx ends.
+func (s *Service) answerTests(ctx context.Context) {
+	for range ticks.Every(ctx, findTargetsEvery) {
+		pending, _ := s.Store.PendingTargetTests(ctx) // after an error there are none, and the loop asks again
+		var tests sync.WaitGroup
+		for _, t := range pending {
+			tests.Go(func() { s.answer(ctx, t) })
+		}
+		tests.Wait()
+	}
+}
+
+func (s *Service) answer(ctx context.Context, t client.TargetTest) {
+	source, err := s.Store.GetBucket(ctx, t.Source, "")
+	if err == nil {
+		err = s.test(ctx, source, &t.Address)
+	}
+	if ctx.Err() != nil { // the failure is not that of the target
+		return
+	}
+	t.Done = true
+	t.Failure = describe(err)
+	_, _ = s.Store.RelayTargetTest(ctx, t) // otherwise the test stays pending
+}
+
+// test connects to a target as the sender would, and completes its address.
+func (s *Service) test(ctx context.Context, source client.Bucket, a *client.TargetAddress) error {
+	c, err := connect(*a, s.Authorities, s.Transport)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	a.URL = c.URL
+	a.Versions = false
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return examine(ctx, s.Store, c, source, a)
+}
+
+// examine fills in the region of an address, and whether the target receives versions. It begins and
+// aborts an upload to verify that the access key may write.
+func examine(ctx context.Context, store Store, c *s3client.Client, source client.Bucket,
+	a *client.TargetAddress) (err error) {
+	if a.Region == "" {
+		if a.Region, err = c.Core.GetBucketLocation(ctx, a.Bucket); err != nil {
+			return err
+		}
+	}
+	key := "replication-test-" + rand.Text()
+	upload, err := c.Core.NewMultipartUpload(ctx, a.Bucket, key, minio.PutObjectOptions{})
+	if err != nil {
+		return err
+	}
+	here := client.KeyRef{BucketRef: source.Ref(), Key: key}
+	_, notHere := store.GetUpload(ctx, client.UploadRef{KeyRef: here, ID: upload})
+	if err := c.Core.AbortMultipartUpload(ctx, a.Bucket, key, upload); err != nil {
+		return err
+	} else if notHere == nil {
+		return errors.New("it is the bucket itself")
+	}
+	h, err := c.Send(ctx, s3client.Version{Bucket: a.Bucket, Key: key}.Request(http.MethodHead, ""))
+	if s3client.Status(err) != http.StatusNotFound {
+		return fmt.Errorf("the key must be allowed to list the bucket and to read objects (%v)", err)
+	}
+	// Only stores that support MinIO's replication of versions send this header. Proxies do not change it.
+	if source.Versioning != enabled || h.Get("X-Minio-Error-Code") == "" {
+		return nil
+	}
+	versioning, err := c.Core.GetBucketVersioning(ctx, a.Bucket)
+	a.Versions = versioning.Enabled()
+	return err
+}
