@@ -19,6 +19,9 @@ import (
 // replicationLate is how old the oldest unsent change may be before the status warns.
 const replicationLate = 15 * time.Minute
 
+// outageTolerated is how long a sender may be unable to use its target before the status warns. It covers a restart.
+const outageTolerated = 2 * time.Minute
+
 // sealTarget returns a request in which the secret of a target is encrypted, in secure mode.
 func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
 	if req.GetChangeTargets().GetAddress() == nil {
@@ -62,7 +65,7 @@ func jobOf(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus
 }
 
 // withReplications replaces the gateways' reports on bucket replication with figures from the tables, which
-// are correct even while no gateway runs. Only the reason why nothing can be sent comes from the gateway.
+// are correct even while no gateway runs. Only why and since when nothing can be sent comes from the gateway.
 func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobStatus) {
 	resp, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.Response { // fails only during shutdown
 		return state.Read(tx, ompb.New(&ompb.ListTargets{}))
@@ -76,9 +79,15 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 		if !t.Enabled() {
 			continue
 		}
-		j, age := jobOf(t, reports), int64(0)
+		j := jobOf(t, reports)
+		outage := int64(0)
+		if j.Report.Error != "" {
+			outage = j.Report.GetAgeNs()
+			j.Report.Error = "nothing can be sent: " + j.Report.Error
+		}
+		age := outage
 		if t.OldestNs != 0 {
-			age = max(time.Now().UnixNano()-t.OldestNs, 0)
+			age = max(time.Now().UnixNano()-t.OldestNs, outage)
 		}
 		j.Report = &ompb.JobReport{
 			Title: "Replication", Text: fmt.Sprintf("%s to %s/%s", t.SourceBucket, t.Address.Url, t.Address.Bucket),
@@ -97,7 +106,7 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 		if t.Scan != nil && !j.Running { // only the sender moves a scan on
 			age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
 		}
-		j.Late = age > int64(replicationLate)
+		j.Late = age > int64(replicationLate) || outage > int64(outageTolerated)
 		if t.Unchecked != 0 {
 			j.Late, j.Report.AgeNs = true, nil
 			j.Report.Error = strings.TrimSuffix(t.Doubt()+"; "+j.Report.Error, "; ")

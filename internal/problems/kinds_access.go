@@ -71,5 +71,6 @@ var accessEntries = [...]Entry{{
 	Title:    "The identity provider cannot be read, or refuses this store",
 	Meaning:  "People and programs cannot use single sign-on. Existing sessions and access keys still work.",
 	Advice: "Repair the provider. Or correct the config URL, the client id and the client secret " +
-		"(MINIO_IDENTITY_OPENID_* or mini.s3g.openid.*), and restart the gateways.",
+		"(MINIO_IDENTITY_OPENID_* or mini.s3g.openid.*), or copy a private certificate to certs/CAs, and " +
+		"restart the gateways.",
 }}

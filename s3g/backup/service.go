@@ -57,11 +57,12 @@ type Service struct {
 	newest atomic.Pointer[datanode] // nil unless the packs of the Writer are served
 	writer atomic.Pointer[Writer]   // nil without the lease
 
-	// Only backUp uses these four.
+	// Only backUp uses these five.
 	checking *backgroundCheck // nil between checks
 	checked  error            // of the last check
 	failing  time.Time        // since when rounds have been failing
 	keys     keySearch
+	probed   error // of the last probe between rounds
 
 	mu       sync.Mutex
 	complete time.Time // everything before it is in a point
@@ -190,7 +191,7 @@ func (s *Service) backUp(ctx context.Context) error {
 	regular, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.finishing, cancel)()
-	for pause := time.Duration(0); ticks.Wait(regular, pause, s.wake) && ctx.Err() == nil; {
+	for pause := time.Duration(0); s.awaitRound(regular, pause) && ctx.Err() == nil; {
 		began := time.Now()
 		err := s.step(ctx, regular)
 		if regular.Err() != nil {

@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"golang.org/x/oauth2"
-
-	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 )
 
 const (
@@ -71,8 +69,7 @@ func (s *Service) CheckSignOn(ctx context.Context) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.unreadable = authorities.WithAdvice(err)
-	t.checked = s.now()
+	t.unreadable, t.checked = err, s.now()
 }
 
 func (s *Service) readSignOnProvider(ctx context.Context) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"sync/atomic"
 	"time"
 
@@ -16,8 +17,9 @@ import (
 const (
 	attempts     = 3 // of a change while the target answers other requests
 	longestPause = 10 * time.Second
-	maxLarge     = 8       // bodies of more than smallBody that are sent at the same time; each needs buffers
-	smallBody    = 1 << 20 // bytes
+	probeEvery   = time.Minute // longer than an idle connection lasts, so that the certificate is checked too
+	maxLarge     = 8           // bodies of more than smallBody that are sent at the same time; each needs buffers
+	smallBody    = 1 << 20     // bytes
 )
 
 // sender sends changes to one target, during one lease.
@@ -35,11 +37,25 @@ type sender struct {
 	omTrouble, targetTrouble trouble
 }
 
-// trouble holds the reason why nothing can be sent, or "".
-type trouble struct{ text atomic.Pointer[string] }
+// trouble holds the reason why nothing can be sent, or nil. It has one writer at a time.
+type trouble struct{ atomic.Pointer[outage] }
 
-func (t *trouble) set(err error)  { t.text.Store(new(describe(err))) }
-func (t *trouble) String() string { return *cmp.Or(t.text.Load(), new("")) }
+type outage struct {
+	reason string
+	since  time.Time
+}
+
+func (t *trouble) set(err error) {
+	if err == nil {
+		t.Store(nil)
+		return
+	}
+	since := time.Now()
+	if earlier := t.Load(); earlier != nil {
+		since = earlier.since
+	}
+	t.Store(&outage{describe(err), since})
+}
 
 func describe(err error) string {
 	if err == nil {
@@ -48,9 +64,10 @@ func describe(err error) string {
 	return s3client.Describe(err)
 }
 
-// report returns the report for om, which takes everything else from its tables.
+// report tells om why and since when nothing can be sent. om takes everything else from its tables.
 func (s *sender) report() client.JobReport {
-	return client.JobReport{Error: cmp.Or(s.omTrouble.String(), s.targetTrouble.String())}
+	o := cmp.Or(s.omTrouble.Load(), s.targetTrouble.Load(), &outage{})
+	return client.JobReport{Error: o.reason, Complete: o.since}
 }
 
 // follow stores the latest state of a target, and connects on the first call. It returns
@@ -109,9 +126,7 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 	backoff := ticks.Backoff{First: 250 * time.Millisecond, Longest: longestPause}
 	for !s.answered.After(failed) {
 		asked := time.Now()
-		limited, cancel := context.WithTimeout(ctx, probeTimeout)
-		_, err := s.remote.Send(limited, s3client.Request{Method: http.MethodHead, Bucket: s.target.Load().Bucket})
-		cancel()
+		err := s.probe(ctx, http.MethodHead, nil)
 		if err == nil {
 			s.answered = asked
 			s.targetTrouble.set(nil)
@@ -127,6 +142,29 @@ func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) 
 		}
 	}
 	return !s.missed.Before(began)
+}
+
+// watchTarget probes the target until ctx ends, so that an outage is noticed even if there is nothing to send.
+func (s *sender) watchTarget(ctx context.Context) {
+	for ok := true; ok; ok = ticks.Sleep(ctx, probeEvery) {
+		began := time.Now()
+		err := s.probe(ctx, http.MethodHead, nil)
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		if s3client.Status(err) != 0 { // only the response to a GET has an explanation
+			err = s.probe(ctx, http.MethodGet, url.Values{"max-keys": {"1"}})
+		}
+		s.awaitTarget(ctx, began, err)
+	}
+}
+
+// probe sends a request for the bucket of the target.
+func (s *sender) probe(ctx context.Context, method string, query url.Values) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_, err := s.remote.Send(ctx, s3client.Request{Method: method, Bucket: s.target.Load().Bucket, Query: query})
+	return err
 }
 
 // reserveBuffers waits until n bytes of an object may be read.

@@ -133,8 +133,12 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 	if err != nil {
 		return 0, err
 	}
+	isFirst := q.remote == nil
 	if err := q.follow(&t); err != nil {
 		return 0, err
+	}
+	if isFirst && t.Enabled {
+		q.workers.Go(func() { q.watchTarget(ctx) })
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -189,6 +190,25 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 			if len(rows) < page {
 				failed, waiting, after = false, waiting && failed, nil
 			}
+		}
+	}
+}
+
+// CheckSender fails if the gateway keeps reporting that it can send nothing to a target. It leaves the gateway the time
+// to notice that an outage has ended.
+func CheckSender(ctx context.Context, store Store, t client.Target) error {
+	for began := time.Now(); ; {
+		all, err := store.ListTargets(ctx, t.Source)
+		if err == nil {
+			t, err = Find(all, ARN(t))
+		}
+		switch {
+		case err != nil || t.Trouble == "":
+			return err
+		case time.Since(began) > 2*longestPause:
+			return ozerr.New(ozerr.Unavailable, "the server can send nothing to %s/%s: %s", t.URL, t.Bucket, t.Trouble)
+		case !ticks.Sleep(ctx, idlePause):
+			return ctx.Err()
 		}
 	}
 }

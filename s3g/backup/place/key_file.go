@@ -166,7 +166,7 @@ func (p *Place) checkThere(ctx context.Context) error {
 	case err != nil:
 		return err
 	case len(bad) < 2:
-		return p.lookForDue(ctx)
+		return p.Probe(ctx)
 	case empty:
 		return p.notThere()
 	}
@@ -180,7 +180,7 @@ func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, e
 	if err == nil && len(bad) == 2 {
 		_, err = p.ReadAll(ctx, witness, 0)
 	} else if err == nil {
-		err = p.lookForDue(ctx)
+		err = p.Probe(ctx)
 	}
 	if err == nil && len(bad) > 0 {
 		err = p.checkPassword(ctx)

@@ -43,7 +43,7 @@ func (p *Place) Forget(files Files) {
 // Invariant: a file is looked for after later ones were written, and those are looked for by the next call. A return
 // to an older state that comes after the search, and takes the file, takes those too. So it is always noticed.
 func (p *Place) CheckSame(ctx context.Context) error {
-	err := p.lookForDue(ctx)
+	err := p.Probe(ctx)
 	if errors.Is(err, ErrSwapped) && !p.OnDisk() { // no backup could begin among new packs without a key
 		if bad, empty, failure := p.badKeys(ctx); empty && failure == nil {
 			return cmp.Or(p.writeKey(ctx, bad...), err)
@@ -57,7 +57,8 @@ func (p *Place) CheckSame(ctx context.Context) error {
 	return err
 }
 
-func (p *Place) lookForDue(ctx context.Context) error {
+// Probe fails if CheckSame would fail, but changes nothing.
+func (p *Place) Probe(ctx context.Context) error {
 	p.written.mu.Lock()
 	due := p.written.due
 	p.written.mu.Unlock()

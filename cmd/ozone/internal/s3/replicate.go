@@ -173,6 +173,9 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, trusted *x
 		case now.Doubt != "":
 			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.Doubt)
 		default:
+			if err := replication.CheckSender(ctx, c, now); err != nil {
+				return err
+			}
 			return ozerr.Wrap(ozerr.Unavailable, replication.Verify(ctx, c, now, trusted, patience), "%s", name)
 		}
 	}
