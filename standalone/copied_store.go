@@ -1,70 +1,34 @@
 // A copy of a store has the replication targets of its original, and often its backup settings. So a test with the copy
-// would change the replicas and the backup of the original. A store that starts at a new path counts as a copy,
-// unless it can see that it has left its former path. A file keeps that finding until the operator deletes the file.
+// would change the replicas and the backup of the original. Package disks marks a copy with a file, which stays
+// until the operator deletes it.
 
 package standalone
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
-	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
-	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// originalWait limits the look at the former path of a folder, whose disk may hang.
-const originalWait = 30 * time.Second
-
-// noteCopy finds out whether the directory of a datanode is a copy. Call it before the datanode records its new path.
+// noteCopy remembers whether the folder with the directory of a datanode is marked as a copy.
 func (c *Cluster) noteCopy(dir string) error {
 	note := filepath.Join(filepath.Dir(dir), disks.CopyFile)
-	if original := findOriginal(dir, c.opts.Host.Fstab); original != "" {
-		if err := atomicfile.ReplaceFile(note, []byte(filepath.Dir(original)+"\n"), atomicfile.Sync); err != nil {
-			return err
-		}
-	}
-	if _, err := os.Stat(note); err == nil {
+	_, err := os.Stat(note)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err == nil {
 		c.copyNotes.Store(note, true)
 	}
-	return nil
-}
-
-// findOriginal returns the former path of a datanode's directory, or "" if the datanode has certainly left that path.
-func findOriginal(dir, fstab string) string {
-	former := datanode.LastPathOf(dir)
-	if former == "" || former == dir {
-		return ""
-	}
-	answer := make(chan bool, 1)
-	go func() { answer <- hasLeft(dir, former, fstab) }() // it may hang like any use of a disk
-	select {
-	case hasMoved := <-answer:
-		if hasMoved {
-			return ""
-		}
-	case <-time.After(originalWait):
-	}
-	return former
-}
-
-// hasLeft reports whether the former path is seen to have no second directory of the datanode in dir.
-func hasLeft(dir, former, fstab string) bool {
-	here, errHere := os.Stat(dir)
-	there, errThere := os.Stat(former)
-	if errHere == nil && errThere == nil && os.SameFile(here, there) {
-		return true
-	}
-	own, _ := datanode.IDOf(dir) // the datanode reports an unreadable id when it starts
-	other, err := datanode.IDOf(former)
-	return err == nil && (other == "" || other != own) && disks.CheckMounted(former, fstab) == nil
+	return err
 }
 
 // isolateCopy turns off the backup and the replication if the store is a copy, and has the status say so.

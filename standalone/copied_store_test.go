@@ -26,21 +26,21 @@ func copiedStore(t *testing.T) (original, copied string) {
 }
 
 func countsAsCopy(t *testing.T, folder string) bool {
-	if err := new(Cluster).noteCopy(filepath.Join(folder, datanodeName(1))); err != nil {
+	if err := disks.IdentifyFolder(t.Context(), folder); err != nil {
 		t.Fatal(err)
 	}
 	_, err := os.Stat(filepath.Join(folder, disks.CopyFile))
 	return err == nil
 }
 
-func TestStoreHasMovedOnlyIfItsFormerPathIsSeenToBeEmpty(t *testing.T) {
+func TestStoreIsACopyOnlyIfItsOriginalIsSeen(t *testing.T) {
 	original, copied := copiedStore(t)
 	if err := os.RemoveAll(original); err != nil || countsAsCopy(t, copied) {
 		t.Fatal("a store that has moved counts as a copy:", err)
 	}
 	// Not even root can read through a link that points to itself.
-	if err := os.Symlink(original, original); err != nil || !countsAsCopy(t, copied) {
-		t.Fatal("a store whose former path is unreadable counts as moved:", err)
+	if err := os.Symlink(original, original); err != nil || countsAsCopy(t, copied) {
+		t.Fatal("a store whose former path is unreadable counts as a copy:", err)
 	}
 }
 
@@ -82,17 +82,5 @@ func TestFailedGrowthHasAWayBack(t *testing.T) {
 	c, err := Start(t.Context(), Options{DataDir: folder})
 	if err != nil || c.Close() != nil {
 		t.Fatal("the advice does not help:", err)
-	}
-}
-
-func TestOriginalMayBeOnADiskThatIsNotMounted(t *testing.T) {
-	original, copied := copiedStore(t)
-	fstab := filepath.Join(t.TempDir(), "fstab")
-	line := []byte("/dev/sdz " + filepath.Dir(original) + " ext4 defaults 0 2\n")
-	if err := errors.Join(os.RemoveAll(original), os.WriteFile(fstab, line, 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	if findOriginal(filepath.Join(copied, datanodeName(1)), fstab) == "" {
-		t.Error("the store counts as moved")
 	}
 }

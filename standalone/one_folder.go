@@ -53,6 +53,9 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := disks.IdentifyFolder(ctx, c.DataDir()); err != nil {
+		return err
+	}
 	if err := f.recoverKeyFiles(); err != nil {
 		return err
 	}

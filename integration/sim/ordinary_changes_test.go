@@ -206,6 +206,50 @@ func TestCopySparesTheBackupOfItsOriginal(t *testing.T) {
 	})
 }
 
+// fstab still lists the paths that the disks have left.
+func TestHonestMovesKeepTheBackup(t *testing.T) {
+	testenv.Slow(t)
+	for name, move := range map[string]func(o *careless, m *machine){
+		"a disk dies, and the others move up": func(o *careless, m *machine) {
+			o.whileOff(m.name, func() {
+				o.unmount(m.folders[1])
+				o.moveDisk(m.folders[2], m.folders[1])
+				o.moveDisk(m.folders[3], m.folders[2])
+			})
+		},
+		"a disk is copied to a bigger one": func(o *careless, m *machine) {
+			o.whileOff(m.name, func() {
+				bigger := o.newFolderOn(m)
+				o.cloneDisk(m.folders[0], bigger)
+				o.unmount(m.folders[0])
+				m.folders[0] = bigger
+			})
+		},
+		"a disk is added at a rescue path": func(o *careless, m *machine) {
+			rescue := o.newFolderOn(m)
+			o.whileOff(m.name, func() { o.moveDisk(m.folders[3], rescue) })
+			o.switchAllOn()
+			o.must(o.changeDisks(m.name, rescue, ""))
+			o.lookAway(time.Minute)
+			o.whileOff(m.name, onlyWait)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOperator(t, []int{4}, func(o *careless) {
+				v := newVault(o.t, false)
+				o.whileOff("node1", func() { o.backup = v.config() })
+				o.switchAllOn()
+				o.awaitBackup(3 * time.Minute)
+				move(o, o.machines["node1"])
+				o.switchAllOn()
+				o.write()
+				o.awaitBackup(3 * time.Minute)
+				o.wantAllObjects()
+			})
+		})
+	}
+}
+
 func TestCopyOfAClusterSparesTheSSDOfItsOriginal(t *testing.T) {
 	testenv.Slow(t)
 	withMachines(t, []int{1, 1, 1}, func(a *assembly) {

@@ -43,8 +43,8 @@ var backupEntries = [...]Entry{{
 	Kind:     StoreIsACopy,
 	Severity: Warning,
 	Title:    "This store counts as a copy",
-	Meaning: "At its first start here, its former folders still had the store, or could not be read. To spare " +
-		"the original, this store makes no backups and replicates nothing.",
+	Meaning: "At its first start here, its former folders still had the store. To spare the original, this store " +
+		"makes no backups and replicates nothing.",
 	Advice: "If this store replaces the original for good, delete these files, and restart the server.",
 }, {
 	Kind:     Restoring,

@@ -40,6 +40,7 @@ const listText = "This folder is one of several disks of a store.\n"
 type contents struct {
 	label         label  // zero if there is none, or if it is damaged
 	cluster, node string // of its datanode
+	lastPath      string // of the folder, when its datanode last ran
 	hasOM         bool   // the folder has the state of an om with a log of its own
 	keys          map[string][]byte
 	markedNew     bool
@@ -183,6 +184,7 @@ func (d *Disk) read() (err error) {
 	// Errors are ignored here, because the datanode reports unreadable ids when it starts.
 	d.cluster, _ = datanode.ClusterOf(filepath.Join(d.Path, firstDir))
 	d.node, _ = datanode.IDOf(filepath.Join(d.Path, firstDir))
+	d.lastPath = strings.TrimSuffix(datanode.LastPathOf(filepath.Join(d.Path, firstDir)), "/"+firstDir)
 	return err
 }
 

@@ -71,21 +71,6 @@ func (s *Set) absent(labelled []*Disk) (lines []string) {
 	return lines
 }
 
-// checkOneMachine refuses disks of different machines of one cluster. Disks whose labels have the same Store are of one
-// machine, even if one of them has missed that the machine was renamed.
-func (s *Set) checkOneMachine() error {
-	members := slices.DeleteFunc(s.answering(), func(d *Disk) bool { return d.label.Role == nil })
-	for _, d := range members {
-		a, b := members[0].label, d.label
-		if a.Store != b.Store && a.Role.Cluster == b.Role.Cluster && a.Role.Host != b.Role.Host {
-			return ozerr.New(ozerr.InvalidRequest, "%s is a disk of %s, but %s is a disk of %s. The cluster needs "+
-				"both: put each disk back into its machine, then start again",
-				members[0].Path, a.Role.Host, d.Path, b.Role.Host)
-		}
-	}
-	return nil
-}
-
 // openInCluster starts the disks of a member, or labels those of a machine that becomes one.
 func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 	for _, d := range s.answering() {

@@ -1,10 +1,8 @@
 package disks
 
 import (
+	"errors"
 	"slices"
-	"strings"
-
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
 // rememberedStates is how many earlier states a label knows. Each start and each change of the disks makes a state.
@@ -34,32 +32,36 @@ func (s state) isBehind(l label) bool {
 	return !s.hasLeftJournal() && l.Recovery == s.Recovery && l.Generation > s.Generation
 }
 
-// checkOneHistory refuses disks of a store together with disks of a clone that has run at the same paths. The newest
-// label may be that of the clone, whose journal would then replace the real one.
+// compareHistories finds the disks of a clone that has run at the same paths, see identityFacts. The newest label may
+// be that of the clone, whose journal would then replace the real one.
 //
 // A crash explains at most one disk that lacks the reservation of a state which lists the disk as in use. Such disks
 // are taken for older copies only while they are a minority, and the state has not used their twins at other paths. In
 // a cluster, the labels do not decide about any data.
-func (s *Set) checkOneHistory(members []*Disk) error {
+func (s *Set) compareHistories(labelled []*Disk) (diverged, twoTimes string) {
 	now := s.auth.state
 	var newest, others []string
 	hasForked := false
-	for _, d := range members {
-		switch {
+	for _, d := range labelled {
+		switch err := s.checkLabel(d.label); {
+		case errors.Is(err, errDiverged):
+			return d.Path, ""
+		case err != nil: // it is no disk of the store any more
 		case now.hasForkedFrom(d.label):
-			others, hasForked = append(others, d.Path), true
+			others = append(others, d.Path)
+			hasForked = true
 		case d.label.Reserved >= now.Generation:
 			newest = append(newest, d.Path)
 		case slices.Contains(now.InUse, d.label.Disk):
-			others, hasForked = append(others, d.Path), hasForked || s.earlierPath(d, now) != ""
+			others = append(others, d.Path)
+			hasForked = hasForked || s.earlierPath(d, now) != ""
 		}
 	}
-	if now.hasLeftJournal() || len(others) == 0 || (!hasForked && len(others) < len(newest)) {
-		return nil
+	areMerelyOlder := !hasForked && len(others) < max(len(newest), 1)
+	if now.hasLeftJournal() || areMerelyOlder {
+		return "", ""
 	}
-	return ozerr.New(ozerr.InvalidRequest, "%s and %s are from different times or copies of the store. Nothing was "+
-		"changed. Mount the right disks, or unmount those that are from a snapshot or a test; then start again",
-		strings.Join(newest, " "), strings.Join(others, " "))
+	return "", join(newest...) + " and " + join(others...)
 }
 
 // isAhead reports whether a disk has a state that this running store has never written.
@@ -80,11 +82,4 @@ func (s *Set) folderThatRunsAlone() string {
 		}
 	}
 	return ""
-}
-
-// ErrGrownApart refuses to merge a store in one folder with others, which are disks or machines.
-func ErrGrownApart(folder, others string) error {
-	return ozerr.New(ozerr.InvalidRequest, "%s is a store of its own, and %s have grown from another copy of that "+
-		"store. Nothing was changed. If %[1]s is the right one, start it alone, or give it empty folders to grow "+
-		"onto. Otherwise mount the right disk, or an empty one, in its place", folder, others)
 }

@@ -61,9 +61,10 @@ type Options struct {
 
 // Set is the disks of a running store. All methods are safe for concurrent use.
 type Set struct {
-	o     Options
-	keys  map[string][]byte
-	grown bool
+	o        Options
+	identity identityFacts // of the start
+	keys     map[string][]byte
+	grown    bool
 
 	admitMu ticks.Mutex // held while folders are examined and admitted
 	copying ticks.Mutex // held while a copy of the journal is added

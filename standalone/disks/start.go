@@ -6,14 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 )
 
@@ -22,6 +23,9 @@ import (
 // to do. The error wraps dirlock.ErrInUse if another process uses a folder. Call Run afterwards.
 func Open(ctx context.Context, o Options) (*Set, error) {
 	s, labelled, err := examineAll(ctx, o)
+	if err == nil {
+		err = s.actOnIdentity(ctx)
+	}
 	switch {
 	case err != nil:
 	case o.Role != nil:
@@ -51,7 +55,8 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 	return s, nil
 }
 
-// examineAll returns a Set with the examined folders. If the store has labels, it also returns the disks with one.
+// examineAll returns a Set with the examined folders, or the refusal of identityFacts.decide. If the store has labels,
+// it also returns the disks with one. Labels can name added disks, which are examined in a further round.
 func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err error) {
 	o.patience = cmp.Or(o.patience, defaultPatience())
 	s = &Set{o: o}
@@ -59,32 +64,69 @@ func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err e
 		if err := s.examinePaths(ctx, paths); err != nil {
 			return s, nil, err
 		}
-		labelled = slices.DeleteFunc(s.answering(), func(d *Disk) bool { return d.label.Store == "" })
-		if !slices.ContainsFunc(labelled, func(d *Disk) bool { return d.label.Generation > 0 }) {
-			return s, nil, cmp.Or(s.checkOneStore(), s.checkNoneAdded(ctx))
-		}
-		if err := s.checkOneStore(); err != nil {
+		labelled, paths = s.readLabels()
+		s.identity = s.gatherIdentity(ctx, labelled, paths)
+		row := s.identity.decide()
+		if err := cmp.Or(ctx.Err(), row.err()); err != nil {
 			return s, nil, err
 		}
-		if folder := s.folderThatRunsAlone(); folder != "" {
-			return s, nil, ErrGrownApart(folder, "the other disks")
-		}
-		var labels []label
-		for _, d := range labelled {
-			labels = append(labels, d.label)
-		}
-		s.auth, paths = newAuthority(labels), nil
-		for _, m := range s.auth.state.Members {
-			found := slices.ContainsFunc(labels, func(l label) bool { return l.Disk == m.ID })
-			if m.Added && !found && s.at(m.Path) == nil && !slices.Contains(paths, m.Path) {
-				paths = append(paths, m.Path)
-			}
-		}
-		if paths, err = s.checkMoved(ctx, labelled, paths); err != nil {
-			return s, nil, err
+		if row.name != rowSame {
+			break
 		}
 	}
+	if len(labelled) == 0 {
+		return s, nil, s.checkNoneAdded(ctx)
+	}
 	return s, labelled, nil
+}
+
+// readLabels takes the newest state from the labels. It returns the disks with a label, or none if there is no state,
+// and the recorded paths of the added disks that have not been examined.
+func (s *Set) readLabels() (labelled []*Disk, added []string) {
+	labelled = slices.DeleteFunc(s.answering(), func(d *Disk) bool { return d.label.Store == "" })
+	if !slices.ContainsFunc(labelled, func(d *Disk) bool { return d.label.Generation > 0 }) {
+		return nil, nil
+	}
+	var labels []label
+	for _, d := range labelled {
+		labels = append(labels, d.label)
+	}
+	s.auth = newAuthority(labels)
+	for _, m := range s.auth.state.Members {
+		isMissing := m.Added && !slices.ContainsFunc(labels, func(l label) bool { return l.Disk == m.ID })
+		isNewPath := s.at(m.Path) == nil && !slices.Contains(added, m.Path)
+		if isMissing && isNewPath {
+			added = append(added, m.Path)
+		}
+	}
+	return labelled, added
+}
+
+// actOnIdentity keeps the decision for later starts, which no longer know the former paths.
+func (s *Set) actOnIdentity(ctx context.Context) error {
+	row := s.identity.decide()
+	if row.name != rowSame {
+		s.auth.state = s.auth.state.clone()
+		for i := range s.auth.state.Members {
+			s.auth.state.Members[i].Added = false
+		}
+	}
+	if row.name != rowCopy {
+		return nil
+	}
+	return onAll(ctx, s.o.patience, slices.DeleteFunc(s.answering(), (*Disk).blank), func(d *Disk) error {
+		return atomicfile.ReplaceFile(filepath.Join(d.Path, CopyFile), fmt.Appendln(nil, s.identity.originals),
+			atomicfile.Sync)
+	})
+}
+
+// IdentifyFolder decides about a store in one folder, which the caller has locked. A copy gets the CopyFile.
+func IdentifyFolder(ctx context.Context, path string) error {
+	folder := Folder(path)
+	_ = folder.read() // the servers report unreadable files, and can restore some
+	s := &Set{o: Options{Paths: []string{path}, patience: defaultPatience()}, disks: []*Disk{folder}}
+	s.identity = s.gatherIdentity(ctx, nil, nil)
+	return cmp.Or(ctx.Err(), s.actOnIdentity(ctx))
 }
 
 func (s *Set) examinePaths(ctx context.Context, paths []string) error {
@@ -135,38 +177,6 @@ func (s *Set) answering() []*Disk {
 	return slices.DeleteFunc(s.all(), func(d *Disk) bool { return d.Trouble() != nil })
 }
 
-// checkOneStore refuses folders of different stores and clones of a disk, before anything is written.
-func (s *Set) checkOneStore() error {
-	byStore, byCluster, seen := map[string][]string{}, map[string][]string{}, map[string]string{}
-	for _, d := range s.answering() {
-		if d.label.Generation > 0 {
-			byStore[d.label.Store] = append(byStore[d.label.Store], d.Path)
-		}
-		if d.cluster != "" {
-			byCluster[d.cluster] = append(byCluster[d.cluster], d.Path)
-		}
-		for _, id := range []string{d.label.Disk, d.node} {
-			if other := seen[id]; other != "" && id != "" {
-				return ozerr.New(ozerr.InvalidRequest, "%s and %s are copies of one disk. Mount the right disks, "+
-					"or empty the older copy to use it as a new disk; then start again", other, d.Path)
-			}
-			seen[id] = d.Path
-		}
-	}
-	if err := s.checkOneMachine(); err != nil {
-		return err
-	}
-	for _, groups := range []map[string][]string{byCluster, byStore} {
-		all := slices.SortedFunc(maps.Values(groups), func(a, b []string) int { return len(a) - len(b) })
-		if len(all) > 1 {
-			return ozerr.New(ozerr.InvalidRequest, "%s has data of another store than %s. Mount the right disks. "+
-				"If the data of one of these stores is not needed any more, empty its folders; then start again",
-				strings.Join(all[0], " "), strings.Join(all[len(all)-1], " "))
-		}
-	}
-	return nil
-}
-
 // resume starts a store that has labels.
 func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 	members, err := s.recognise(labelled)
@@ -194,11 +204,7 @@ func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 		return nil, errInCluster(labelled[0].Path)
 	}
 	for _, d := range labelled {
-		if err := s.checkLabel(d.label); errors.Is(err, errDiverged) {
-			return nil, ozerr.New(ozerr.InvalidRequest, "%s: %v. Nothing was changed. Start with the disks of only "+
-				"one of the two histories, and keep the others until you are sure that you need none of their data",
-				d.Path, err)
-		} else if err != nil {
+		if s.checkLabel(d.label) != nil {
 			continue
 		}
 		if d.label.Reserved < now.Generation { // an older copy of the disk was put back
@@ -208,7 +214,7 @@ func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 		d.become(d.label.Disk)
 		members = append(members, d)
 	}
-	return members, s.checkOneHistory(members)
+	return members, nil
 }
 
 // prepare writes the right keys to the disks. A disk on which that fails is taken out of use.
@@ -301,6 +307,9 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 		return nil, ozerr.New(ozerr.InvalidArgument, "none of the folders is a disk of a store on several disks")
 	}
 	if err := s.checkAllKnown(members); err != nil {
+		return nil, err
+	}
+	if err := s.actOnIdentity(ctx); err != nil {
 		return nil, err
 	}
 	if err := s.prepare(ctx, members); err != nil {

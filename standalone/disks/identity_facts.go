@@ -1,0 +1,174 @@
+// This file gathers the identityFacts. It only reads, because any folder may be that of another store.
+
+package disks
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+)
+
+// gatherIdentity returns the facts of the examined folders. labelled is empty if the store has no state yet. added has
+// the recorded paths of the added disks that have not been examined.
+func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, added []string) identityFacts {
+	folders := s.answering()
+	f := identityFacts{sameDisk: sameDiskIn(folders), machines: machinesIn(folders), stores: storesIn(folders)}
+	for _, d := range labelled {
+		f.hasStayed = f.hasStayed || s.earlierPath(d, d.label.state) == ""
+		f.isMarked = f.isMarked || d.isCopy
+		if earlier := s.earlierPath(d, s.auth.state); earlier != "" && f.moved == "" {
+			f.moved = d.Path + " was at " + earlier + " before"
+		}
+	}
+	f.originals, f.unnamed, f.hidden = s.lookAt(ctx, s.earlierPaths(labelled))
+	if len(labelled) == 0 {
+		return f
+	}
+	if f.moved != "" {
+		twins, others, _ := s.lookAt(ctx, added) // unreadable disks count as lost
+		f.unnamed = join(twins, others, f.unnamed)
+	}
+	// The labels are compared by majority, so that waits for the added disks, if these are going to be examined.
+	if len(added) == 0 || f.moved != "" {
+		f.diverged, f.twoTimes = s.compareHistories(labelled)
+	}
+	f.runsAlone = s.folderThatRunsAlone()
+	f.isNewTablesDir = s.o.TablesDir != s.auth.state.TablesDir
+	if mayBeCopy := f.mayHaveOriginal() || f.isMarked; mayBeCopy && s.hasTablesDir(ctx) {
+		f.tablesDir = s.o.TablesDir
+	}
+	return f
+}
+
+// join lists the paths that are not "".
+func join(paths ...string) string {
+	return strings.Join(slices.DeleteFunc(paths, func(path string) bool { return path == "" }), " ")
+}
+
+// isSameDisk reports whether two folders have the id of their disk or of their datanode in common.
+func (c *contents) isSameDisk(other *contents) bool {
+	hasSameLabel := c.label.Disk != "" && c.label.Disk == other.label.Disk
+	hasSameNode := c.node != "" && c.node == other.node
+	return hasSameLabel || hasSameNode
+}
+
+func sameDiskIn(folders []*Disk) string {
+	for i, d := range folders {
+		for _, earlier := range folders[:i] {
+			if d.isSameDisk(&earlier.contents) {
+				return earlier.Path + " and " + d.Path
+			}
+		}
+	}
+	return ""
+}
+
+// machinesIn takes labels with the same Store for those of one machine, because a disk may have missed a renaming.
+func machinesIn(folders []*Disk) string {
+	ofCluster := slices.DeleteFunc(slices.Clone(folders), func(d *Disk) bool { return d.label.Role == nil })
+	for _, d := range ofCluster {
+		first := ofCluster[0]
+		isOfOtherMachine := d.label.Store != first.label.Store && d.label.Role.Host != first.label.Role.Host
+		if isOfOtherMachine && d.label.Role.Cluster == first.label.Role.Cluster {
+			return fmt.Sprintf("%s is a disk of %s, but %s is a disk of %s",
+				first.Path, first.label.Role.Host, d.Path, d.label.Role.Host)
+		}
+	}
+	return ""
+}
+
+// storesIn names the smallest group of folders first, because that group is probably the wrong one.
+func storesIn(folders []*Disk) string {
+	byStore := map[string][]string{}
+	byCluster := map[string][]string{}
+	for _, d := range folders {
+		if d.label.Generation > 0 {
+			byStore[d.label.Store] = append(byStore[d.label.Store], d.Path)
+		}
+		if d.cluster != "" {
+			byCluster[d.cluster] = append(byCluster[d.cluster], d.Path)
+		}
+	}
+	for _, groups := range []map[string][]string{byCluster, byStore} {
+		all := slices.SortedFunc(maps.Values(groups), func(a, b []string) int { return len(a) - len(b) })
+		if len(all) > 1 {
+			return join(all[0]...) + " has data of another store than " + join(all[len(all)-1]...)
+		}
+	}
+	return ""
+}
+
+// earlierPath returns where a state has recorded a named disk, or "" if the command line still has that path.
+func (s *Set) earlierPath(d *Disk, recorded state) string {
+	m := recorded.member(d.label.Disk)
+	isGivenUp := m != nil && !slices.Contains(s.o.Paths, m.Path)
+	if isGivenUp && slices.Contains(s.o.Paths, d.Path) {
+		return m.Path
+	}
+	return ""
+}
+
+// earlierPaths returns the former paths of the named disks. Every label has a say, because a copy that has run may have
+// the newest label. A store in one folder has no label, but its datanode knows the path.
+func (s *Set) earlierPaths(labelled []*Disk) (earlier []string) {
+	for _, d := range s.answering() {
+		if len(labelled) == 0 && !slices.Contains(s.o.Paths, d.lastPath) {
+			earlier = append(earlier, d.lastPath)
+		}
+		for _, witness := range labelled {
+			earlier = append(earlier, s.earlierPath(d, witness.label.state))
+		}
+	}
+	slices.Sort(earlier)
+	return slices.DeleteFunc(slices.Compact(earlier), func(path string) bool { return path == "" })
+}
+
+// lookAt sorts some paths into those with a twin of an examined disk, those with another disk of this store, and those
+// that cannot be read or hang. A second name of an examined folder is none of these.
+func (s *Set) lookAt(ctx context.Context, paths []string) (twins, others, unreadable string) {
+	var folders []*Disk
+	for _, path := range paths {
+		folders = append(folders, Folder(path))
+	}
+	examined := s.answering()
+	read := func(folder *Disk) (contents, error) {
+		here := placeOf(folder.Path)
+		for _, d := range examined {
+			there := placeOf(d.Path)
+			if isSame := there.device == here.device && there.inode == here.inode; isSame && here.inode != 0 {
+				return contents{}, nil
+			}
+		}
+		err := folder.read()
+		return folder.contents, err
+	}
+	found := each(ctx, s.o.patience, false, folders, read)
+	slices.SortFunc(found, func(a, b outcome[contents]) int { return strings.Compare(a.Path, b.Path) })
+	for _, o := range found {
+		switch {
+		case slices.ContainsFunc(examined, func(d *Disk) bool { return d.isSameDisk(&o.value) }):
+			twins = join(twins, o.Path)
+		case s.auth.state.member(o.value.label.Disk) != nil:
+			others = join(others, o.Path)
+		case o.err != nil:
+			unreadable = join(unreadable, o.Path)
+		}
+	}
+	return twins, others, unreadable
+}
+
+// hasTablesDir reports whether Options.TablesDir has metadata, or may have some once its disk is mounted or answers.
+func (s *Set) hasTablesDir(ctx context.Context) bool {
+	isMetadata := func(e os.DirEntry) bool { return e.Name() == oldOM || strings.HasPrefix(e.Name(), TablesPrefix) }
+	checkUnused := func() error {
+		entries, _ := os.ReadDir(s.o.TablesDir) // om cannot use an unreadable folder either
+		if slices.ContainsFunc(entries, isMetadata) {
+			return os.ErrExist
+		}
+		return CheckMounted(s.o.TablesDir, s.o.Fstab)
+	}
+	return s.o.TablesDir != "" && s.Do(ctx, Folder(s.o.TablesDir), checkUnused) != nil
+}
