@@ -127,40 +127,4 @@ func (s *Server) supersede(hb *dnpb.Heartbeat) error {
 	return err
 }
 
-// checkFollowed returns an error unless the datanodes follow the metadata of this om. The code is NotLeader, so that
-// clients try the other oms.
-func (s *Server) checkFollowed() error {
-	if why := s.superseded.Load(); why != nil {
-		return *why
-	}
-	followed := s.followed.Load() || s.released.Load()
-	if followed && !s.foreign.some.Load() {
-		return nil
-	}
-	own := s.node.Identity()
-	others, restored := s.foreign.ofCluster(own.Cluster), s.restoredStore()
-	if why := restored.objection(others); why != "" && (restored.GetPaused() || !followed) {
-		return ozerr.New(ozerr.NotLeader, "%s", why)
-	}
-	if followed {
-		return nil
-	}
-	if restored.alone && len(others) == 0 {
-		if !s.cfg.AdoptAutomatically && time.Since(s.opened) < s.cfg.DatanodeWait {
-			return ozerr.New(ozerr.NotLeader, "%s has just started, and listens for the original store", s.cfg.ID)
-		}
-		return nil
-	}
-	if own.Recovery != 0 && !s.cfg.AdoptAutomatically {
-		return ozerr.New(ozerr.NotLeader, "the metadata of %s was recovered or restored, and no datanode follows it: "+
-			"start the datanodes; if they are running, and this metadata is to replace any other, run: %s",
-			s.cfg.ID, ompb.AdoptCommand)
-	}
-	if len(others) > 0 {
-		return ozerr.New(ozerr.NotLeader, "datanode %s follows other metadata than that of %s, and no datanode "+
-			"follows this: see docs/guides/metadata-recovery.md", describeNode(others[0].Node), s.cfg.ID)
-	}
-	return nil
-}
-
 func describeNode(n *commonpb.Node) string { return fmt.Sprintf("%s (%s)", n.GetHost(), n.GetId()) }
