@@ -22,6 +22,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/om/state"
+	"github.com/mini-ozone/mini-ozone/om/status"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -54,6 +55,7 @@ type leaderState struct {
 	keyUses   datakeys.Counter
 
 	targetTests targetTests
+	meter       status.Meter
 }
 
 // follows reports whether a datanode has accepted this leader.

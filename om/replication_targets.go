@@ -90,11 +90,11 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 			age = max(time.Now().UnixNano()-t.OldestNs, outage)
 		}
 		j.Report = &ompb.JobReport{
-			Title: "Replication", Text: fmt.Sprintf("%s to %s/%s", t.SourceBucket, t.Address.Url, t.Address.Bucket),
+			Title: "Replication", Text: describeTarget(t),
 			AgeNs: &age, LateAfterNs: int64(replicationLate), Waiting: t.Waiting - t.Failed, Failed: t.Failed,
 			Error: cmp.Or(j.Report.Error, t.Failure),
 		}
-		if t.Scan != nil || (t.OldestNs != 0 && t.OldestNs <= t.ScanEndedNs && t.Waiting > t.Failed) {
+		if sendsExisting(t) {
 			j.Report.AgeNs, j.Report.Text = nil, j.Report.Text+", with existing objects"
 		}
 		if t.LeftOut > 0 {
@@ -112,6 +112,43 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 			j.Report.Error = strings.TrimSuffix(t.Doubt()+"; "+j.Report.Error, "; ")
 		}
 		all = append(all, j)
+	}
+	return all
+}
+
+func describeTarget(t *ompb.ReplicationTarget) string {
+	return fmt.Sprintf("%s to %s/%s", t.SourceBucket, t.Address.Url, t.Address.Bucket)
+}
+
+// sendsExisting reports whether a scan of the existing versions is running, or some of what it has marked still waits.
+func sendsExisting(t *ompb.ReplicationTarget) bool {
+	isOldestFromScan := t.OldestNs != 0 && t.OldestNs <= t.ScanEndedNs
+	hasRest := isOldestFromScan && t.Waiting > t.Failed
+	return t.Scan != nil || hasRest
+}
+
+// resyncs returns the progress of the targets that get existing versions, after a resync or a new rule.
+func resyncs(tx *table.Txn, reports []*ompb.JobStatus) (all []*ompb.Work) {
+	for _, t := range state.Read(tx, ompb.New(&ompb.ListTargets{})).GetTargets().GetTargets() {
+		if !t.Enabled() || !sendsExisting(t) {
+			continue
+		}
+		w := &ompb.Work{
+			Kind:     ompb.WorkResync,
+			Job:      t.Job(),
+			Subjects: map[string]string{t.Job(): describeTarget(t)},
+			Done:     t.Sent,
+			Total:    t.Sent + t.Waiting - t.Failed,
+		}
+		if t.Scan != nil { // the rules may select all versions that the scan has not reached
+			w.Total = max(w.Total, state.BucketUsage(tx, &ompb.BucketInfo{Id: t.BucketId}).GetObjects())
+		}
+		if j := jobOf(t, reports); !j.Running {
+			w.WaitsFor = "a gateway to send the objects"
+		} else if j.Report.Error != "" {
+			w.WaitsFor = "the target: " + j.Report.Error
+		}
+		all = append(all, w)
 	}
 	return all
 }

@@ -67,6 +67,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Growth:       s.growth.Rate(),
 		Reported:     s.reports.Current(time.Now()),
 		Jobs:         s.jobStatus(),
+		UntilRebuild: t.repair.UntilRebuild(answered.silent),
 		UndoShortage: s.history.Shortage(),
 		UndoHeld:     s.history.Held(),
 		SpaceTaken:   s.freeSpace().WaitsForOthers(),
@@ -77,6 +78,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		OfMachines:   s.cfg.Blocks.AcrossMachines,
 		DisksNamed:   s.cfg.Raft.Journal != nil,
 	}
+	f.Backlogs = t.repair.Backlogs(f.UntilRebuild)
 	_, _, f.OMFull = s.space.figures()
 	if f.Backup, err = s.backupState(ctx, t, &ompb.GetBackupState{}); err != nil {
 		return nil, err
@@ -88,6 +90,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	s.describeForeignNodes(t, f)
 	err = s.node.View(func(tx *table.Txn) error {
 		s.describeStore(tx, f)
+		f.Resyncs = resyncs(tx, t.jobs.Status(f.Now))
 		f.Check = table.Check.Get(tx, nil)
 		f.LackingKeys = t.keyUses.Lacking(tx, f.Gateways)
 		f.Contradictions = t.blocks.Contradictions(tx)
@@ -108,8 +111,8 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 	response.Notes = append(status.Limits(f.Datanodes, f.Gateways), s.keyNotes(t)...)
 	response.Notes = append(response.Notes, status.OutOfService(f)...)
 	response.History = s.growth.Samples(shownSamples)
-	copies, bytes := t.repair.Running()
-	response.Copies, response.CopyBytes = uint32(copies), bytes
+	response.Copies = uint32(report.Orders)
+	t.meter.Measure(time.Now(), response.Work)
 	if s.problems != nil {
 		s.problems.Observe(response)
 	}

@@ -70,8 +70,29 @@ func (s *severalDisks) withDisks(st *ompb.ClusterStatus, nodes []client.NodeInfo
 	for _, found := range ofDisks {
 		st.Problems = append(st.Problems, found.Problem())
 	}
+	for _, w := range st.Work {
+		nameDisks(w, now)
+	}
 	st.Problems = problems.Arrange(st.Problems...)
 	return st
+}
+
+// nameDisks calls the datanodes of some work by the paths of their disks. om knows no path of a disk that has been
+// missing since its start.
+func nameDisks(w *ompb.Work, now disks.Status) {
+	name := func(nodes []string, path string) {
+		for _, id := range nodes {
+			if w.Subjects[id] != "" {
+				w.Subjects[id] = path
+			}
+		}
+	}
+	for _, f := range now.Former {
+		name(f.Nodes, f.Path)
+	}
+	for _, d := range now.Disks {
+		name(d.Nodes, d.Path)
+	}
 }
 
 // reason returns why a disk cannot be used, in a few words. If a system call has failed, its error is the reason, and

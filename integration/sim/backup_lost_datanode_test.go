@@ -17,7 +17,7 @@ import (
 func (c *cluster) backupWait() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
 	defer cancel()
-	err := restore.Wait(ctx, c.admin, restore.Observer{Fetching: func(_, _ uint64) {}, Fetched: func() {}, Notices: io.Discard})
+	err := restore.Wait(ctx, c.admin, io.Discard)
 	c.must(ctx.Err())
 	return err
 }

@@ -15,6 +15,7 @@ type ClusterStatus struct {
 	Safety   Safety
 	Problems []Problem // the worst first; empty if everything is fine
 	Notes    []Note
+	Work     []Work
 
 	Objects, ObjectBytes                uint64 // all versions, without replicas
 	PastBytes                           uint64 // what undo windows and snapshots keep, without replicas
@@ -24,7 +25,6 @@ type ClusterStatus struct {
 	OMs, Datanodes int
 	History        []SpaceSample // of at most a week, the oldest first
 	Copies         int           // copies and repairs of containers that are in progress
-	CopyBytes      uint64        // of these, estimated
 	Encoding       EncodingReport
 	Jobs           []JobStatus // the backup and the replications
 	// CheckPassed is when a check of the store last passed, and DataCheckPassed is the same for a
@@ -172,10 +172,11 @@ func (c *Client) Status(ctx context.Context) (ClusterStatus, error) {
 	s := resp.GetStatus()
 	out := ClusterStatus{
 		Safety:  safetyFrom(s.GetSafety()),
+		Work:    mapSlice(s.GetWork(), workFrom),
 		Objects: s.GetObjects(), ObjectBytes: s.GetObjectBytes(), PastBytes: s.GetPastBytes(),
 		UsedBytes: s.GetUsedBytes(), FreeBytes: s.GetFreeBytes(), CapacityBytes: s.GetCapacityBytes(),
 		Full: fromNS(s.GetFullNs()), OMs: int(s.GetOms()), Datanodes: int(s.GetDatanodes()),
-		Copies: int(s.GetCopies()), CopyBytes: s.GetCopyBytes(), Encoding: encodingReportFrom(s.GetEncoding()),
+		Copies: int(s.GetCopies()), Encoding: encodingReportFrom(s.GetEncoding()),
 		RoomBytes: s.GetRoomBytes(), RoomWhenEmptyBytes: s.GetRoomWhenEmptyBytes(), Use: spaceUseFrom(s.GetUse()),
 		CheckPassed: fromNS(s.GetCheckPassedNs()), DataCheckPassed: fromNS(s.GetDataCheckPassedNs()),
 	}

@@ -29,6 +29,7 @@ const (
 type story struct {
 	log      zerolog.Logger
 	episodes []*episode
+	work     []*workEpisode
 }
 
 // episode is the time in which the status has one kind of problem.

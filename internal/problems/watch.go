@@ -49,7 +49,7 @@ func (w *Watch) Run(ctx context.Context, look func(context.Context) *ompb.Cluste
 	}
 }
 
-// Observe takes note of a status, and reports whether it has a new problem that a further look must confirm. Servers
+// Observe takes note of a status, and reports whether it has something new that a further look must confirm. Servers
 // also pass each status that a person gets, so that the metric never knows less than that person.
 func (w *Watch) Observe(status *ompb.ClusterStatus) (hasNews bool) {
 	w.mu.Lock()
@@ -63,7 +63,13 @@ func (w *Watch) Observe(status *ompb.ClusterStatus) (hasNews bool) {
 		}
 	}
 	w.present = Arrange(now...)
-	return w.story.tell(time.Now(), w.present, status.Safety.GetSummary())
+	safety := status.Safety.GetSummary()
+	hasNews = w.story.tell(time.Now(), w.present, safety)
+	if isPartial { // it lacks the work too
+		return hasNews
+	}
+	hasNewWork := w.story.tellWork(time.Now(), status.Work, safety)
+	return hasNews || hasNewWork
 }
 
 // hidesOthers reports whether a status with this problem lacks the others, which therefore have not ended.

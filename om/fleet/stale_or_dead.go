@@ -46,6 +46,17 @@ func (v *View) healthOf(id string) Health {
 	return Stale
 }
 
+// UntilDead returns for how much longer a node has to be silent to count as dead.
+func (v *View) UntilDead(id string) time.Duration {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	silence := v.runningTime()
+	if n := v.nodes[id]; n != nil {
+		silence -= n.heard
+	}
+	return max(v.cfg.DeadAfter-silence, 0)
+}
+
 // WatchPauses keeps the time in which this process stands still, as in a paused container, from counting as silence of
 // the datanodes. It returns when ctx ends.
 func (v *View) WatchPauses(ctx context.Context) {

@@ -173,6 +173,7 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 // remember stores the assessment of a round.
 func (m *Manager) remember(a *assessment) {
 	a.warn(m.log, m.last.Load())
+	a.countDone(m.last.Load())
 	m.last.Store(a)
 	m.damage.begin(a.due, false, nil)
 	m.damage.keepFailedWrites(a)

@@ -54,6 +54,7 @@ type task struct {
 	planner.Step
 	progress time.Time // time of the order, or of the last progress of its datanode
 	withdraw func()
+	reason   string   // why the order has failed, if its datanode has said so
 	lost     []uint64 // the blocks that the failure of the order has named
 	done     bool     // the order is reported done; a copy still waits for the report of the new replica
 	lacks    bool     // Copy, Rebuild: the result lacks blocks that no source has
@@ -61,9 +62,10 @@ type task struct {
 
 // failure counts the failed orders for a replica.
 type failure struct {
-	count int
-	until time.Time // no order before this time
-	lost  []uint64  // the blocks for which the last order has found no source
+	count  int
+	reason string    // of the last one
+	until  time.Time // no order before this time
+	lost   []uint64  // the blocks for which the last order has found no source
 }
 
 const (
@@ -272,6 +274,7 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 		t.done, t.lacks = true, true
 	default:
 		t.lost = f.GetLost()
+		t.reason = f.GetReason()
 		r.giveUp(p, t, r.now())
 		if !lost {
 			r.checkAgain(p, t)
@@ -292,6 +295,7 @@ func (r *running) giveUp(p replicaKey, t *task, now time.Time) {
 	delete(r.tasks, p)
 	f := r.failures[p]
 	f.count, f.lost = f.count+1, t.lost
+	f.reason = cmp.Or(t.reason, "a copy was not completed")
 	wait := r.cfg.Interval << min(f.count-1, 10)
 	f.until = now.Add(min(wait, max(maxRetryDelay, r.cfg.Interval)))
 	r.failures[p] = f

@@ -33,7 +33,8 @@ type assessment struct {
 	offers   *planner.Offers // for the balancer
 	unknown  int             // reported containers that the metadata does not have
 
-	rebuildable int // see noteRebuildable
+	rebuildable int                 // see noteRebuildable
+	backlogs    map[string]*backlog // by the kinds of ompb.Work
 }
 
 // heldKey identifies a replica or a shard on a node.
@@ -80,6 +81,7 @@ func (s *survey) newAssessment() *assessment {
 		doubtful: map[uint64]bool{},
 		checked:  map[uint64]bool{},
 		offers:   planner.NewOffers(),
+		backlogs: map[string]*backlog{},
 	}
 }
 
@@ -127,6 +129,7 @@ func (s *survey) assessor(a *assessment, l *resultCache, withOffers bool) func(*
 		}
 		a.noteLookups(s, &c, v)
 		a.noteRebuildable(copies, &c, v)
+		a.noteBacklog(s, &c, v)
 	}
 }
 

@@ -1,10 +1,7 @@
 package status
 
 import (
-	"fmt"
 	"time"
-
-	"github.com/dustin/go-humanize"
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -12,7 +9,7 @@ import (
 
 func restoring(f *Facts) *ompb.Problem {
 	b := f.Backup
-	switch all := b.GetRestore().GetBytes(); {
+	switch {
 	case !b.GetRestoring():
 		return nil
 	case b.Trouble != "":
@@ -20,9 +17,7 @@ func restoring(f *Facts) *ompb.Problem {
 	case b.Trial && b.Restore.GetPaused():
 		return nil // see paused
 	default:
-		done := fmt.Sprintf("%s of %s are on the disks.",
-			humanize.IBytes(all-min(all, b.BytesLeft)), humanize.IBytes(all))
-		return problems.Found{Kind: problems.Restoring, Detail: done}.Problem()
+		return problems.Found{Kind: problems.Restoring}.Problem()
 	}
 }
 

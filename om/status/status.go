@@ -11,6 +11,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair"
 	"github.com/mini-ozone/mini-ozone/om/safety"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -61,6 +62,10 @@ type Facts struct {
 	Jobs        []*ompb.JobStatus
 	Backup      *ompb.BackupState
 
+	Backlogs     map[string]repair.Backlog // by the kinds of ompb.Work
+	UntilRebuild map[string]time.Duration  // see repair.Manager.UntilRebuild
+	Resyncs      []*ompb.Work
+
 	Check          *ompb.CheckRecord
 	Contradictions []string // blocks about whose use the metadata contradicts itself
 
@@ -105,6 +110,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 		s.Problems, s.Safety = []*ompb.Problem{unadoptedDatanodes(f)}, safety.Unknown()
 		return s
 	}
+	s.Work = f.work()
 	var found []*ompb.Problem
 	for _, check := range []check{
 		restoring, paused,

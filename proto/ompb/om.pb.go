@@ -13043,9 +13043,9 @@ type ClusterStatus struct {
 	Oms                uint32                 `protobuf:"varint,8,opt,name=oms,proto3" json:"oms,omitempty"`
 	Datanodes          uint32                 `protobuf:"varint,9,opt,name=datanodes,proto3" json:"datanodes,omitempty"`
 	TimeNs             int64                  `protobuf:"varint,10,opt,name=time_ns,json=timeNs,proto3" json:"time_ns,omitempty"`
-	History            []*SpaceSample         `protobuf:"bytes,11,rep,name=history,proto3" json:"history,omitempty"`                       // of at most a week, the oldest first
-	Copies             uint32                 `protobuf:"varint,12,opt,name=copies,proto3" json:"copies,omitempty"`                        // copies and repairs of containers in progress
-	CopyBytes          uint64                 `protobuf:"varint,13,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"` // estimated bytes of these
+	History            []*SpaceSample         `protobuf:"bytes,11,rep,name=history,proto3" json:"history,omitempty"` // of at most a week, the oldest first
+	Copies             uint32                 `protobuf:"varint,12,opt,name=copies,proto3" json:"copies,omitempty"`  // copies and repairs of containers in progress
+	Work               []*Work                `protobuf:"bytes,14,rep,name=work,proto3" json:"work,omitempty"`
 	Encoding           *EncodingReport        `protobuf:"bytes,200,opt,name=encoding,proto3" json:"encoding,omitempty"`
 	Jobs               []*JobStatus           `protobuf:"bytes,201,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	PastBytes          uint64                 `protobuf:"varint,420,opt,name=past_bytes,json=pastBytes,proto3" json:"past_bytes,omitempty"`                                // sizes of the past versions of all buckets, without replicas
@@ -13181,11 +13181,11 @@ func (x *ClusterStatus) GetCopies() uint32 {
 	return 0
 }
 
-func (x *ClusterStatus) GetCopyBytes() uint64 {
+func (x *ClusterStatus) GetWork() []*Work {
 	if x != nil {
-		return x.CopyBytes
+		return x.Work
 	}
-	return 0
+	return nil
 }
 
 func (x *ClusterStatus) GetEncoding() *EncodingReport {
@@ -23030,7 +23030,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\"\xf2I\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\x1a\x0fompb/work.proto\"\xf2I\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -24257,7 +24257,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\tGetStatus\x126\n" +
 	"\broom_for\x18\x01 \x01(\v2\x1b.ozone.om.ReplicationConfigR\aroomFor\x12\x1d\n" +
 	"\n" +
-	"test_disks\x18\x02 \x01(\bR\ttestDisks\"\xff\x06\n" +
+	"test_disks\x18\x02 \x01(\bR\ttestDisks\"\x8a\a\n" +
 	"\rClusterStatus\x12)\n" +
 	"\x06safety\x18\x84\a \x01(\v2\x10.ozone.om.SafetyR\x06safety\x12-\n" +
 	"\bproblems\x18\x01 \x03(\v2\x11.ozone.om.ProblemR\bproblems\x12\x18\n" +
@@ -24274,9 +24274,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\atime_ns\x18\n" +
 	" \x01(\x03R\x06timeNs\x12/\n" +
 	"\ahistory\x18\v \x03(\v2\x15.ozone.om.SpaceSampleR\ahistory\x12\x16\n" +
-	"\x06copies\x18\f \x01(\rR\x06copies\x12\x1d\n" +
-	"\n" +
-	"copy_bytes\x18\r \x01(\x04R\tcopyBytes\x125\n" +
+	"\x06copies\x18\f \x01(\rR\x06copies\x12\"\n" +
+	"\x04work\x18\x0e \x03(\v2\x0e.ozone.om.WorkR\x04work\x125\n" +
 	"\bencoding\x18\xc8\x01 \x01(\v2\x18.ozone.om.EncodingReportR\bencoding\x12(\n" +
 	"\x04jobs\x18\xc9\x01 \x03(\v2\x13.ozone.om.JobStatusR\x04jobs\x12\x1e\n" +
 	"\n" +
@@ -24288,7 +24287,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"room_bytes\x18\xc3\x03 \x01(\x04R\troomBytes\x122\n" +
 	"\x15room_when_empty_bytes\x18\xc4\x03 \x01(\x04R\x12roomWhenEmptyBytes\x12%\n" +
 	"\x05notes\x18\xc5\x03 \x03(\v2\x0e.ozone.om.NoteR\x05notes\x12%\n" +
-	"\x03use\x18\xa6\x04 \x01(\v2\x12.ozone.om.SpaceUseR\x03use\"\xb9\x01\n" +
+	"\x03use\x18\xa6\x04 \x01(\v2\x12.ozone.om.SpaceUseR\x03useJ\x04\b\r\x10\x0e\"\xb9\x01\n" +
 	"\bSpaceUse\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\x04R\aobjects\x12\x18\n" +
 	"\ahistory\x18\x02 \x01(\x04R\ahistory\x12\x18\n" +
@@ -25484,11 +25483,12 @@ var file_ompb_om_proto_goTypes = []any{
 	(*commonpb.BlockID)(nil),          // 297: ozone.common.BlockID
 	(dnpb.ContainerState)(0),          // 298: ozone.datanode.ContainerState
 	(*Safety)(nil),                    // 299: ozone.om.Safety
-	(*JobStatus)(nil),                 // 300: ozone.om.JobStatus
-	(*Finding)(nil),                   // 301: ozone.om.Finding
-	(*Place)(nil),                     // 302: ozone.om.Place
-	(*ReplicationRule)(nil),           // 303: ozone.om.ReplicationRule
-	(*descriptorpb.FieldOptions)(nil), // 304: google.protobuf.FieldOptions
+	(*Work)(nil),                      // 300: ozone.om.Work
+	(*JobStatus)(nil),                 // 301: ozone.om.JobStatus
+	(*Finding)(nil),                   // 302: ozone.om.Finding
+	(*Place)(nil),                     // 303: ozone.om.Place
+	(*ReplicationRule)(nil),           // 304: ozone.om.ReplicationRule
+	(*descriptorpb.FieldOptions)(nil), // 305: google.protobuf.FieldOptions
 }
 var file_ompb_om_proto_depIdxs = []int32{
 	8,   // 0: ozone.om.Request.create_volume:type_name -> ozone.om.CreateVolume
@@ -25856,134 +25856,135 @@ var file_ompb_om_proto_depIdxs = []int32{
 	299, // 362: ozone.om.ClusterStatus.safety:type_name -> ozone.om.Safety
 	127, // 363: ozone.om.ClusterStatus.problems:type_name -> ozone.om.Problem
 	126, // 364: ozone.om.ClusterStatus.history:type_name -> ozone.om.SpaceSample
-	104, // 365: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
-	300, // 366: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
-	124, // 367: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
-	123, // 368: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
-	121, // 369: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
-	122, // 370: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
-	2,   // 371: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
-	127, // 372: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
-	136, // 373: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
-	131, // 374: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
-	301, // 375: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
-	302, // 376: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
-	261, // 377: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
-	3,   // 378: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
-	136, // 379: ozone.om.RoleList.roles:type_name -> ozone.om.Role
-	296, // 380: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
-	298, // 381: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
-	295, // 382: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
-	296, // 383: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
-	157, // 384: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
-	297, // 385: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
-	158, // 386: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
-	163, // 387: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
-	4,   // 388: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
-	171, // 389: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
-	170, // 390: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
-	170, // 391: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
-	176, // 392: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
-	43,  // 393: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
-	14,  // 394: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
-	177, // 395: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
-	207, // 396: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 397: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	184, // 398: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	181, // 399: ozone.om.ListAccidents.until:type_name -> ozone.om.At
-	186, // 400: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	185, // 401: ozone.om.AccidentList.open:type_name -> ozone.om.Series
-	186, // 402: ozone.om.Series.whole:type_name -> ozone.om.Accident
-	186, // 403: ozone.om.Series.burst:type_name -> ozone.om.Accident
-	186, // 404: ozone.om.Series.waiting:type_name -> ozone.om.Accident
-	14,  // 405: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
-	14,  // 406: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
-	181, // 407: ozone.om.PlanUndo.at:type_name -> ozone.om.At
-	181, // 408: ozone.om.PlanUndo.until:type_name -> ozone.om.At
-	192, // 409: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
-	191, // 410: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
-	193, // 411: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
-	46,  // 412: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
-	283, // 413: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
-	193, // 414: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
-	14,  // 415: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
-	193, // 416: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
-	283, // 417: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
-	14,  // 418: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
-	14,  // 419: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
-	181, // 420: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
-	14,  // 421: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 422: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 423: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
-	14,  // 424: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
-	206, // 425: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
-	217, // 426: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
-	14,  // 427: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
-	181, // 428: ozone.om.DiffKeys.from:type_name -> ozone.om.At
-	181, // 429: ozone.om.DiffKeys.to:type_name -> ozone.om.At
-	210, // 430: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
-	46,  // 431: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
-	46,  // 432: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
-	14,  // 433: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
-	181, // 434: ozone.om.ForkBucket.at:type_name -> ozone.om.At
-	15,  // 435: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
-	212, // 436: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
-	212, // 437: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
-	29,  // 438: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
-	23,  // 439: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
-	245, // 440: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
-	290, // 441: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
-	217, // 442: ozone.om.SettingChange.by:type_name -> ozone.om.Author
-	218, // 443: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
-	226, // 444: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
-	14,  // 445: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
-	181, // 446: ozone.om.UndoSettings.at:type_name -> ozone.om.At
-	181, // 447: ozone.om.UndoSettings.until:type_name -> ozone.om.At
-	262, // 448: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
-	263, // 449: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
-	217, // 450: ozone.om.LockChange.by:type_name -> ozone.om.Author
-	48,  // 451: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
-	14,  // 452: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
-	264, // 453: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
-	14,  // 454: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
-	265, // 455: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
-	170, // 456: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
-	170, // 457: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
-	219, // 458: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
-	27,  // 459: ozone.om.Labels.acl:type_name -> ozone.om.ACL
-	266, // 460: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
-	217, // 461: ozone.om.LabelChange.by:type_name -> ozone.om.Author
-	229, // 462: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
-	14,  // 463: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
-	231, // 464: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
-	235, // 465: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
-	236, // 466: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	234, // 467: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
-	218, // 468: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
-	218, // 469: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
-	234, // 470: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
-	14,  // 471: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
-	207, // 472: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
-	19,  // 473: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
-	240, // 474: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
-	240, // 475: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
-	303, // 476: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
-	54,  // 477: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
-	54,  // 478: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
-	110, // 479: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
-	106, // 480: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
-	283, // 481: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
-	217, // 482: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
-	222, // 483: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
-	222, // 484: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
-	304, // 485: ozone.om.operation:extendee -> google.protobuf.FieldOptions
-	304, // 486: ozone.om.level:extendee -> google.protobuf.FieldOptions
-	6,   // 487: ozone.om.operation:type_name -> ozone.om.Operation
-	488, // [488:488] is the sub-list for method output_type
-	488, // [488:488] is the sub-list for method input_type
-	487, // [487:488] is the sub-list for extension type_name
-	485, // [485:487] is the sub-list for extension extendee
-	0,   // [0:485] is the sub-list for field type_name
+	300, // 365: ozone.om.ClusterStatus.work:type_name -> ozone.om.Work
+	104, // 366: ozone.om.ClusterStatus.encoding:type_name -> ozone.om.EncodingReport
+	301, // 367: ozone.om.ClusterStatus.jobs:type_name -> ozone.om.JobStatus
+	124, // 368: ozone.om.ClusterStatus.disks:type_name -> ozone.om.StoreDisk
+	123, // 369: ozone.om.ClusterStatus.notes:type_name -> ozone.om.Note
+	121, // 370: ozone.om.ClusterStatus.use:type_name -> ozone.om.SpaceUse
+	122, // 371: ozone.om.SpaceUse.largest:type_name -> ozone.om.BucketSpace
+	2,   // 372: ozone.om.Problem.severity:type_name -> ozone.om.Problem.Severity
+	127, // 373: ozone.om.ReportProblems.problems:type_name -> ozone.om.Problem
+	136, // 374: ozone.om.GroupInfo.members:type_name -> ozone.om.Role
+	131, // 375: ozone.om.GroupInfo.sums:type_name -> ozone.om.RowSum
+	302, // 376: ozone.om.GroupInfo.damage:type_name -> ozone.om.Finding
+	303, // 377: ozone.om.GroupInfo.place:type_name -> ozone.om.Place
+	261, // 378: ozone.om.GroupInfo.joined:type_name -> ozone.om.GroupInfo.JoinedEntry
+	3,   // 379: ozone.om.ChangeGroup.action:type_name -> ozone.om.ChangeGroup.Action
+	136, // 380: ozone.om.RoleList.roles:type_name -> ozone.om.Role
+	296, // 381: ozone.om.CreateContainer.encoding:type_name -> ozone.common.Encoding
+	298, // 382: ozone.om.SetContainerState.state:type_name -> ozone.datanode.ContainerState
+	295, // 383: ozone.om.RegisterNode.node:type_name -> ozone.common.Node
+	296, // 384: ozone.om.SetContainerShards.encoding:type_name -> ozone.common.Encoding
+	157, // 385: ozone.om.SetTokenKeys.keys:type_name -> ozone.om.SealedTokenKey
+	297, // 386: ozone.om.DeletedBlock.id:type_name -> ozone.common.BlockID
+	158, // 387: ozone.om.ForgetDeletedBlocks.blocks:type_name -> ozone.om.DeletedBlock
+	163, // 388: ozone.om.UserList.users:type_name -> ozone.om.UserInfo
+	4,   // 389: ozone.om.GetSecret.action:type_name -> ozone.om.GetSecret.Action
+	171, // 390: ozone.om.IAMDocument.keys:type_name -> ozone.om.AccessKey
+	170, // 391: ozone.om.ChangeIAM.documents:type_name -> ozone.om.IAMDocument
+	170, // 392: ozone.om.IAMState.documents:type_name -> ozone.om.IAMDocument
+	176, // 393: ozone.om.IAMHead.deletions:type_name -> ozone.om.IAMDeletion
+	43,  // 394: ozone.om.EventInfo.meta:type_name -> ozone.om.KeyMeta
+	14,  // 395: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
+	177, // 396: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
+	207, // 397: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
+	14,  // 398: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
+	184, // 399: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
+	181, // 400: ozone.om.ListAccidents.until:type_name -> ozone.om.At
+	186, // 401: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
+	185, // 402: ozone.om.AccidentList.open:type_name -> ozone.om.Series
+	186, // 403: ozone.om.Series.whole:type_name -> ozone.om.Accident
+	186, // 404: ozone.om.Series.burst:type_name -> ozone.om.Accident
+	186, // 405: ozone.om.Series.waiting:type_name -> ozone.om.Accident
+	14,  // 406: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
+	14,  // 407: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
+	181, // 408: ozone.om.PlanUndo.at:type_name -> ozone.om.At
+	181, // 409: ozone.om.PlanUndo.until:type_name -> ozone.om.At
+	192, // 410: ozone.om.UndoPlan.steps:type_name -> ozone.om.UndoStep
+	191, // 411: ozone.om.UndoPlan.warnings:type_name -> ozone.om.UndoWarning
+	193, // 412: ozone.om.UndoStep.restore:type_name -> ozone.om.KeyToRestore
+	46,  // 413: ozone.om.UndoStep.version:type_name -> ozone.om.KeyInfo
+	283, // 414: ozone.om.UndoStep.refusal:type_name -> ozone.common.Error
+	193, // 415: ozone.om.UndoStep.otherwise:type_name -> ozone.om.KeyToRestore
+	14,  // 416: ozone.om.RestoreKeys.ref:type_name -> ozone.om.BucketRef
+	193, // 417: ozone.om.RestoreKeys.keys:type_name -> ozone.om.KeyToRestore
+	283, // 418: ozone.om.RestoreResults.errors:type_name -> ozone.common.Error
+	14,  // 419: ozone.om.PurgeHistory.ref:type_name -> ozone.om.BucketRef
+	14,  // 420: ozone.om.CreateSnapshot.ref:type_name -> ozone.om.BucketRef
+	181, // 421: ozone.om.CreateSnapshot.at:type_name -> ozone.om.At
+	14,  // 422: ozone.om.DeleteSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 423: ozone.om.RenameSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 424: ozone.om.LockSnapshot.ref:type_name -> ozone.om.BucketRef
+	14,  // 425: ozone.om.ListSnapshots.ref:type_name -> ozone.om.BucketRef
+	206, // 426: ozone.om.SnapshotList.snapshots:type_name -> ozone.om.SnapshotInfo
+	217, // 427: ozone.om.SnapshotInfo.deleted_by:type_name -> ozone.om.Author
+	14,  // 428: ozone.om.DiffKeys.ref:type_name -> ozone.om.BucketRef
+	181, // 429: ozone.om.DiffKeys.from:type_name -> ozone.om.At
+	181, // 430: ozone.om.DiffKeys.to:type_name -> ozone.om.At
+	210, // 431: ozone.om.KeyDiff.changes:type_name -> ozone.om.KeyChange
+	46,  // 432: ozone.om.KeyChange.from:type_name -> ozone.om.KeyInfo
+	46,  // 433: ozone.om.KeyChange.to:type_name -> ozone.om.KeyInfo
+	14,  // 434: ozone.om.ForkBucket.source:type_name -> ozone.om.BucketRef
+	181, // 435: ozone.om.ForkBucket.at:type_name -> ozone.om.At
+	15,  // 436: ozone.om.ForkBucket.bucket:type_name -> ozone.om.CreateBucket
+	212, // 437: ozone.om.ForkBucket.filter:type_name -> ozone.om.ForkFilter
+	212, // 438: ozone.om.Fork.filter:type_name -> ozone.om.ForkFilter
+	29,  // 439: ozone.om.Setting.property:type_name -> ozone.om.SetBucket
+	23,  // 440: ozone.om.Setting.quota:type_name -> ozone.om.SetQuota
+	245, // 441: ozone.om.Setting.rules:type_name -> ozone.om.ChangeTargets.Rules
+	290, // 442: ozone.om.Setting.targets:type_name -> ozone.om.ReplicationTargets
+	217, // 443: ozone.om.SettingChange.by:type_name -> ozone.om.Author
+	218, // 444: ozone.om.SettingChange.before:type_name -> ozone.om.Setting
+	226, // 445: ozone.om.SettingChange.iam:type_name -> ozone.om.IAMChange
+	14,  // 446: ozone.om.UndoSettings.ref:type_name -> ozone.om.BucketRef
+	181, // 447: ozone.om.UndoSettings.at:type_name -> ozone.om.At
+	181, // 448: ozone.om.UndoSettings.until:type_name -> ozone.om.At
+	262, // 449: ozone.om.SettingsUndo.steps:type_name -> ozone.om.SettingsUndo.Step
+	263, // 450: ozone.om.SettingsUndo.users:type_name -> ozone.om.SettingsUndo.User
+	217, // 451: ozone.om.LockChange.by:type_name -> ozone.om.Author
+	48,  // 452: ozone.om.LockChange.retention:type_name -> ozone.om.Retention
+	14,  // 453: ozone.om.ReleaseLocks.ref:type_name -> ozone.om.BucketRef
+	264, // 454: ozone.om.ReleasedLocks.counts:type_name -> ozone.om.ReleasedLocks.Count
+	14,  // 455: ozone.om.ReplaceLocks.ref:type_name -> ozone.om.BucketRef
+	265, // 456: ozone.om.ReplaceLocks.versions:type_name -> ozone.om.ReplaceLocks.Version
+	170, // 457: ozone.om.IAMChange.before:type_name -> ozone.om.IAMDocument
+	170, // 458: ozone.om.IAMChange.after:type_name -> ozone.om.IAMDocument
+	219, // 459: ozone.om.IAMHistory.changes:type_name -> ozone.om.SettingChange
+	27,  // 460: ozone.om.Labels.acl:type_name -> ozone.om.ACL
+	266, // 461: ozone.om.Labels.tags:type_name -> ozone.om.Labels.TagsEntry
+	217, // 462: ozone.om.LabelChange.by:type_name -> ozone.om.Author
+	229, // 463: ozone.om.LabelChange.before:type_name -> ozone.om.Labels
+	14,  // 464: ozone.om.ListOpenings.ref:type_name -> ozone.om.BucketRef
+	231, // 465: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
+	235, // 466: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
+	236, // 467: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
+	234, // 468: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
+	218, // 469: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	218, // 470: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	234, // 471: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
+	14,  // 472: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
+	207, // 473: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
+	19,  // 474: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo
+	240, // 475: ozone.om.BucketHistory.routines:type_name -> ozone.om.Routine
+	240, // 476: ozone.om.NoteRoutine.routine:type_name -> ozone.om.Routine
+	304, // 477: ozone.om.ChangeTargets.Rules.rules:type_name -> ozone.om.ReplicationRule
+	54,  // 478: ozone.om.KeyResult.LocationsEntry.value:type_name -> ozone.om.Replicas
+	54,  // 479: ozone.om.BlockPage.LocationsEntry.value:type_name -> ozone.om.Replicas
+	110, // 480: ozone.om.ReplicationReport.SamplesEntry.value:type_name -> ozone.om.SampleIDs
+	106, // 481: ozone.om.EncodingReport.BySchemeEntry.value:type_name -> ozone.om.Stored
+	283, // 482: ozone.om.SettingsUndo.Step.error:type_name -> ozone.common.Error
+	217, // 483: ozone.om.SettingsUndo.User.first:type_name -> ozone.om.Author
+	222, // 484: ozone.om.ReplaceLocks.Version.found:type_name -> ozone.om.LockChange
+	222, // 485: ozone.om.ReplaceLocks.Version.left:type_name -> ozone.om.LockChange
+	305, // 486: ozone.om.operation:extendee -> google.protobuf.FieldOptions
+	305, // 487: ozone.om.level:extendee -> google.protobuf.FieldOptions
+	6,   // 488: ozone.om.operation:type_name -> ozone.om.Operation
+	489, // [489:489] is the sub-list for method output_type
+	489, // [489:489] is the sub-list for method input_type
+	488, // [488:489] is the sub-list for extension type_name
+	486, // [486:488] is the sub-list for extension extendee
+	0,   // [0:486] is the sub-list for field type_name
 }
 
 func init() { file_ompb_om_proto_init() }
@@ -25997,6 +25998,7 @@ func file_ompb_om_proto_init() {
 	file_ompb_data_keys_proto_init()
 	file_ompb_jobs_proto_init()
 	file_ompb_safety_proto_init()
+	file_ompb_work_proto_init()
 	file_ompb_om_proto_msgTypes[0].OneofWrappers = []any{
 		(*Request_CreateVolume)(nil),
 		(*Request_DeleteVolume)(nil),

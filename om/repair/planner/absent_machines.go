@@ -27,9 +27,14 @@ func findAbsentMachines(datanodes map[string]Datanode) map[fleet.FailureDomain]b
 // member is in service on an absent machine, these are the machines that hold the container already. No machine is
 // barred if one more failed disk would lose the container, even after the orders that are running or planned.
 func (p *plan) barredMachines(c *evaluation.Container, member string) []fleet.FailureDomain {
-	n := p.Datanodes[member]
-	if !p.absent[n.Domain] || n.State != ompb.InService || p.load.isUrgent(c) {
+	if !p.isExpectedBack(member) || p.load.isUrgent(c) {
 		return nil
 	}
 	return c.DomainsWithout(member)
+}
+
+// isExpectedBack reports whether a datanode is in service on an absent machine.
+func (p *plan) isExpectedBack(node string) bool {
+	n := p.Datanodes[node]
+	return p.absent[n.Domain] && n.State == ompb.InService
 }

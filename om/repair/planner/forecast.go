@@ -26,6 +26,9 @@ type Forecast struct {
 	Waiting map[uint64]bool // the containers whose repair or removal will wait for space
 	// Shortfalls is what they wait for, ordered by datanode. If they lack nothing, it is what conversions wait for.
 	Shortfalls []Shortfall
+
+	WithoutTarget map[uint64]bool // the containers whose new replica or shard no datanode may take, whatever its space
+	AwaitsMachine map[uint64]bool // those of them with a member on an absent machine
 }
 
 // Shortfall is how many bytes a datanode lacks.
@@ -79,10 +82,27 @@ func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 	}
 	f := p.judge()
 	p.addShortfalls(&f)
+	p.addWithoutTarget(&f, findings)
 	if len(f.Shortfalls) == 0 { // otherwise conversions, which can wait, would hide how little a repair needs
 		f.Shortfalls = p.tryWaitingConversions(findings)
 	}
 	return f
+}
+
+// addWithoutTarget adds the containers for which the trial has found no datanode.
+func (p *plan) addWithoutTarget(f *Forecast, findings []Finding) {
+	f.WithoutTarget = map[uint64]bool{}
+	f.AwaitsMachine = map[uint64]bool{}
+	for i := range findings {
+		c := &findings[i].Container
+		id := c.Info.Id
+		needsTarget := func(a evaluation.Action) bool { return adds(a) && !isConversion(c, a) }
+		isPlanned := len(p.load.additions(id)) > 0 || p.load.Converts(id)
+		if !isPlanned && slices.ContainsFunc(findings[i].Verdict.Actions, needsTarget) {
+			f.WithoutTarget[id] = true
+			f.AwaitsMachine[id] = slices.ContainsFunc(c.Info.Nodes, p.isExpectedBack)
+		}
+	}
 }
 
 // tryWaitingConversions continues the trial with the conversions that cannot begin, and returns what they lack.

@@ -20,33 +20,22 @@ import (
 // patience is how long the backup may be unreadable before "ozone backup wait" gives up.
 const patience = 30 * time.Second
 
-// Observer follows the steps of Wait. All fields are required.
-type Observer struct {
-	// Fetching is called twice a second while objects are fetched, with the bytes that are done and with all bytes.
-	Fetching func(done, all uint64)
-	// Fetched is called when nothing is left to fetch, before the result is checked.
-	Fetched func()
-	// Notices receives a line for each check that takes long.
-	Notices io.Writer
-}
-
 // Wait fills the disks of a restored store, and returns nil when the store does not need the backup any more.
-func Wait(ctx context.Context, c *client.Client, observer Observer) error {
+// Each check that takes long is announced to notices.
+func Wait(ctx context.Context, c *client.Client, notices io.Writer) error {
 	if err := c.FillDisks(ctx); err != nil {
 		return err
 	}
 	var room roomWatch
 	for worked := (time.Time{}); ; {
 		state, err := c.BackupState(ctx, &ompb.GetBackupState{})
-		all := state.GetRestore().GetBytes()
 		switch {
 		case err != nil:
 			return err
 		case state.Restore == nil:
 			return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
 		case !state.Restoring:
-			observer.Fetched()
-			return checkEnd(ctx, observer.Notices, c)
+			return checkEnd(ctx, notices, c)
 		case worked.IsZero() || state.Trouble == "":
 			worked = time.Now()
 		case time.Since(worked) > patience:
@@ -55,7 +44,6 @@ func Wait(ctx context.Context, c *client.Client, observer Observer) error {
 		if err := room.check(ctx, c, state.BytesLeft); err != nil {
 			return err
 		}
-		observer.Fetching(all-min(all, state.BytesLeft), all)
 		if !ticks.Sleep(ctx, time.Second/2) {
 			return ctx.Err()
 		}

@@ -13,7 +13,7 @@ export async function overviewPage(app, _, signal) {
   const read = () => Promise.all([get('ozone-status'), get('ozone-buckets')]);
   const show = ([cluster, buckets]) => {
     const choose = value => { ofDay = value; show([cluster, buckets]); };
-    replace(content, [summary(cluster.Status, cluster.HasBackup), tiles(cluster, buckets),
+    replace(content, [summary(cluster.Status, cluster.HasBackup), work(cluster.Status), tiles(cluster, buckets),
       buckets.length > 0 && cluster.Load && charts(cluster, ofDay, choose), jobs(cluster.Status), storage(cluster.Status.Encoding),
       buckets.length > 0 && usedSpace(cluster.Status), largest(app, buckets),
       cluster.Status.Disks ? disks(app, cluster.Status.Disks, update) : servers(cluster),
@@ -29,11 +29,10 @@ export async function overviewPage(app, _, signal) {
   return [h('h1', { class: 'hidden' }, 'Overview'), content];
 }
 
-function summary({ Safety: safety, Problems: problems, Notes: notes, Copies: copies, CopyBytes: bytes, CheckPassed: checked }, hasBackup) {
+function summary({ Safety: safety, Problems: problems, Notes: notes, CheckPassed: checked }, hasBackup) {
   const passed = new Date(checked);
   const check = h('p', { class: 'dim' }, passed.getFullYear() > 1970 ? `The store last passed a check on ${passed.toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })}.`
     : 'No check of the store has passed yet.');
-  const repairs = copies > 0 && h('p', { class: 'dim' }, `${count(copies, 'container')} being copied or repaired (${size(bytes)}).`);
   const remarks = (notes ?? []).map(n => h('p', {}, h('bdi', {}, n.text)));
   if (!hasBackup) {
     remarks.push(h('p', {}, 'The store has no continuous backup. ', h('code', {}, 'ozone backup --help'),
@@ -42,12 +41,12 @@ function summary({ Safety: safety, Problems: problems, Notes: notes, Copies: cop
   const mayFail = h('p', {}, h('strong', {}, safety.summary));
   if (!problems?.length) {
     return h('section', { class: 'card verdict good' }, icon('check'), h('div', {}, h('h2', {}, 'The store is healthy'), mayFail,
-      h('p', { class: 'dim' }, 'All objects can be read and written, and all servers are running.'), remarks, repairs, check));
+      h('p', { class: 'dim' }, 'All objects can be read and written, and all servers are running.'), remarks, check));
   }
   const errors = problems.some(p => p.Error);
   return h('section', { class: `card verdict ${errors ? 'bad' : 'warn'}` }, icon('alert'), h('div', {},
     h('h2', {}, errors ? 'Something is wrong' : 'Everything works, but needs attention'), mayFail,
-    problems.filter(p => !p.Cause).map(p => fault(p, problems)), remarks, repairs, check));
+    problems.filter(p => !p.Cause).map(p => fault(p, problems)), remarks, check));
 }
 
 /** Returns a problem with its consequences and its advice. */
@@ -59,6 +58,17 @@ function fault(cause, all) {
     consequences.length > 0 && [h('p', {}, 'As a result:'),
       h('ul', {}, consequences.map(p => h('li', {}, reference(p, p.Title), items(p))))],
     h('p', {}, h('strong', {}, 'What to do: '), cause.Action, ' ', reference(cause, 'About this problem')));
+}
+
+/** Returns how far each piece of long work is, or what it waits for. */
+function work({ Work: all }) {
+  const piece = w => {
+    const isHalted = w.waitsFor || w.stalledSeconds;
+    return h('div', { class: isHalted ? 'halted' : '' }, h('h3', {}, h('bdi', {}, w.title)),
+      w.total > 0 && h('meter', { min: 0, max: w.total, value: w.done, 'aria-label': w.title }),
+      h('p', { class: isHalted ? 'warn' : 'dim' }, w.summary));
+  };
+  return all?.length > 0 && h('section', {}, h('h2', {}, 'Background work'), h('div', { class: 'card work' }, all.map(piece)));
 }
 
 function tiles({ Status: s, Datanodes: nodes, OMs: oms }, buckets) {

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 const okToStopHelp = `Say whether servers, disks or machines may be stopped together now. The command succeeds only
@@ -45,7 +46,9 @@ func newOKToStopCommand(s *cli.Session) *cobra.Command {
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, names []string) (err error) {
 			var answer client.StopAnswer
 			if wait {
-				answer, err = awaitOKToStop(ctx, c, names, s.Err)
+				bar := cli.ShowWork(ctx, s.Err, c.Client, cli.WorkOfKinds(ompb.WorkRebuild, ompb.WorkRemoval))
+				answer, err = awaitOKToStop(ctx, c, names, bar)
+				bar.Close()
 			} else {
 				answer, err = c.OKToStop(ctx, names...)
 			}

@@ -64,6 +64,7 @@ func printStatus(out io.Writer, status client.ClusterStatus) error {
 	for _, cause := range causedBy("", status.Problems) {
 		b.WriteString(describeFault(cause, causedBy(cause.Kind, status.Problems)))
 	}
+	b.WriteString(describeWork(status.Work))
 	if status.CheckFigures() == nil {
 		b.WriteString(describeFigures(s, status.Encoding))
 		if !status.HasBackup() {
@@ -103,6 +104,15 @@ func describeFault(cause client.Problem, consequences []client.Problem) string {
 		}
 	}
 	fmt.Fprintf(&b, "  What to do: %s\n  More: %s\n\n", cause.Action, problems.Kind(cause.Kind).Reference())
+	return b.String()
+}
+
+// describeWork returns a paragraph for each piece of long work.
+func describeWork(all []client.Work) string {
+	var b strings.Builder
+	for _, w := range all {
+		fmt.Fprintf(&b, "%s\n  %s\n\n", w.Title, w.Summary)
+	}
 	return b.String()
 }
 
@@ -201,6 +211,7 @@ type statusJSON struct {
 	Healthy       bool             `json:"healthy"`
 	Problems      []problemJSON    `json:"problems"`
 	Notes         []client.Note    `json:"notes,omitempty"`
+	Work          []client.Work    `json:"work,omitempty"`
 	Objects       uint64           `json:"objects"`
 	ObjectBytes   uint64           `json:"objectBytes"`
 	HistoryBytes  uint64           `json:"historyBytes,omitempty"`
@@ -255,6 +266,7 @@ func statusJSONOf(s client.ClusterStatus) statusJSON {
 		Healthy:       len(s.Problems) == 0,
 		Problems:      []problemJSON{},
 		Notes:         s.Notes,
+		Work:          s.Work,
 		Objects:       s.Objects,
 		ObjectBytes:   s.ObjectBytes,
 		HistoryBytes:  s.PastBytes,

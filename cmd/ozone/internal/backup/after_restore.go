@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -33,15 +32,9 @@ interrupted.
 
 // wait waits for the end of a restore, and shows its progress.
 func wait(ctx context.Context, s *cli.Session, c *client.Client) error {
-	var bar cli.Progress
-	var showing sync.Once
-	closeBar := func() { bar.Close() }
-	defer closeBar()
-	show := func(done, all uint64) {
-		showing.Do(func() { bar = cli.NewProgress(s.Err, int64(all), "restoring") })
-		bar.Set(int64(done))
-	}
-	err := restore.Wait(ctx, c, restore.Observer{Fetching: show, Fetched: closeBar, Notices: s.Err})
+	bar := cli.ShowWork(ctx, s.Err, c, cli.WorkOfKinds(ompb.WorkRestore, ompb.WorkRebuild))
+	err := restore.Wait(ctx, c, bar)
+	bar.Close()
 	return s.Done(err, "All objects are on the disks. The backup is not read any more.\n")
 }
 

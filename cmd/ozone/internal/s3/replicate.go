@@ -49,6 +49,8 @@ func NewReplicateCommand(s *cli.Session) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				bar := cli.ShowWork(ctx, s.Err, c.Client, workOfTarget(t))
+				defer bar.Close()
 				return awaitTarget(ctx, c, t, trusted, differencePatience)
 			}),
 		onTargets("resync <bucket> [<url>]", "Download all copies to compare them, and send what a target lacks",
@@ -150,6 +152,23 @@ func printBacklog(ctx context.Context, s *cli.Session, c cli.Cluster, t client.T
 		}
 	}
 	return nil
+}
+
+// workOfTarget chooses the resync of a target, or else what the status says about the changes that wait for it.
+func workOfTarget(t client.Target) cli.WorkChoice {
+	return func(status client.ClusterStatus) *client.Work {
+		for _, w := range status.Work {
+			if w.Job == t.Job {
+				return &w
+			}
+		}
+		for _, j := range status.Jobs {
+			if j.Job == t.Job && j.Waiting > 0 {
+				return &client.Work{Title: j.Title, Summary: j.Summary()}
+			}
+		}
+		return nil
+	}
 }
 
 // differencePatience is how long a version may differ from its copy before "ozone replicate wait" fails. A target that

@@ -1,0 +1,64 @@
+// Like a problem, long work is logged once when it begins, and once when it ends.
+
+package problems
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// workEpisode is the time in which the status has one piece of work.
+type workEpisode struct {
+	latest *ompb.Work
+	began  time.Time
+	gone   time.Time // since when the work is absent; zero: it is present
+	isTold bool
+}
+
+// tellWork is like tell, for work.
+func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (hasNews bool) {
+	for _, w := range present {
+		switch e := s.workEpisodeOf(w, now); {
+		case e.isTold:
+		case now.Sub(e.began) < beginsAfter:
+			hasNews = true
+		default:
+			e.isTold = true
+			s.log.Warn().Str("work", w.Kind).Time("since", e.began).Str("progress", w.Summary()).
+				Msg("work began: " + w.Title())
+		}
+	}
+	var going []*workEpisode
+	for _, e := range s.work {
+		isPresent := slices.Contains(present, e.latest)
+		if !isPresent && e.gone.IsZero() {
+			e.gone = now
+		}
+		switch {
+		case !isPresent && !e.isTold: // it was too short for the log
+		case isPresent || now.Sub(e.gone) < endsAfter:
+			going = append(going, e)
+		default:
+			s.log.Warn().Str("work", e.latest.Kind).Time("at", e.gone).
+				Str("lasted", e.gone.Sub(e.began).Round(time.Second).String()).Str("safety", safety).
+				Msg("work ended: " + e.latest.Title())
+		}
+	}
+	s.work = going
+	return hasNews
+}
+
+// workEpisodeOf records that some work is present.
+func (s *story) workEpisodeOf(w *ompb.Work, now time.Time) *workEpisode {
+	i := slices.IndexFunc(s.work, func(e *workEpisode) bool { return e.latest.Key() == w.Key() })
+	if i < 0 {
+		i = len(s.work)
+		s.work = append(s.work, &workEpisode{began: now})
+	}
+	e := s.work[i]
+	e.latest = w
+	e.gone = time.Time{}
+	return e
+}

@@ -1,0 +1,261 @@
+// How far rebuilds, removals, conversions and restores are, and what holds them up. Only the status reads this.
+
+package repair
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// Each container that closes may be converted. That is routine, and not reported, until a container has been due for
+// routineDelay, or routineQueue more of them are due than there are datanodes.
+const (
+	routineDelay = time.Hour
+	routineQueue = 10
+)
+
+// Obstacle is what keeps work from going on.
+type Obstacle int
+
+// Of the obstacles of several containers, the first in this list is reported. So work waits only if all of it waits.
+const (
+	NoObstacle    Obstacle = iota
+	Stopped                // an administrator has stopped the repairs
+	NotDeadYet             // see UntilRebuild
+	NoSpace                // see ompb.EncodingReport.Shortfalls
+	AbsentMachine          // like NoSpare, but the return of a machine would help too
+	NoSpare                // no datanode may take the replica or shard
+	FailedOrder            // see Backlog.Failure
+	StillOpen              // only closed containers are copied
+	JustClosed             // only a conversion helps, and Config.EncodeAfter has not passed
+	NeedsRepair            // a conversion follows the repair
+	NoSource               // too few replicas or shards can be read
+)
+
+// Backlog is the state of one kind of work.
+type Backlog struct {
+	Done, Left uint64          // estimated bytes to write; Done counts from the beginning of the work or of the term
+	Nodes      map[string]bool // the datanodes whose data are rebuilt or moved; read-only
+	Obstacle   Obstacle
+	Failure    string // why an order has failed
+}
+
+// backlog is what an assessment has found of one kind of work. Clean containers need none.
+type backlog struct {
+	containers map[uint64]pending
+	nodes      map[string]bool
+	done       uint64
+	isNotable  bool // it is more than routine
+}
+
+// pending is the work that one container needs.
+type pending struct {
+	bytes    uint64
+	written  uint64   // by the running orders
+	nodes    []string // whose replicas or shards are replaced
+	obstacle Obstacle // as far as the container alone shows it
+}
+
+// noteBacklog adds a container to the work that it needs.
+func (a *assessment) noteBacklog(s *survey, c *evaluation.Container, v evaluation.Verdict) {
+	if !c.Listed || v.Health == evaluation.Empty {
+		return
+	}
+	add := func(kind string, bytes uint64, nodes []string) *backlog {
+		b := a.backlogOf(kind)
+		b.containers[c.Info.Id] = pending{bytes, min(bytes, arrivedBytes(c)), nodes, s.obstacleOf(kind, c, v)}
+		for _, id := range nodes {
+			b.nodes[id] = true
+		}
+		return b
+	}
+	if c.Info.InBackup() {
+		add(ompb.WorkRestore, c.Info.UsedBytes, nil)
+		return
+	}
+	lost, leaving := lostAndLeaving(c)
+	isShort := v.Health == evaluation.UnderReplicated || v.LostWhileOpen
+	isOnlyMoved := len(leaving) > 0 && len(lost) == 0
+	needsRebuild := isShort && !isOnlyMoved
+	if len(leaving) > 0 {
+		add(ompb.WorkRemoval, c.RebuildBytes()*uint64(len(leaving)), leaving)
+	}
+	switch {
+	case needsRebuild || isUnreadable(v):
+		add(ompb.WorkRebuild, c.RebuildBytes()*uint64(max(len(lost), 1)), lost)
+	case !isOnlyMoved && isConversionDue(c, v):
+		bytes, _ := c.Size()
+		b := add(ompb.WorkConversion, bytes, nil)
+		isOverdue := s.at.Sub(time.Unix(0, c.Info.ModifiedNs)) > s.cfg.EncodeAfter+routineDelay
+		isFresh := c.Info.Encoding == nil && !isOverdue
+		if !isFresh || len(b.containers) >= len(s.datanodes)+routineQueue {
+			b.isNotable = true
+		}
+	}
+}
+
+func (a *assessment) backlogOf(kind string) *backlog {
+	if a.backlogs[kind] == nil {
+		a.backlogs[kind] = &backlog{
+			containers: map[uint64]pending{}, nodes: map[string]bool{}, isNotable: kind != ompb.WorkConversion,
+		}
+	}
+	return a.backlogs[kind]
+}
+
+// arrivedBytes returns what running orders have written of new replicas and shards. Many large containers are copied at
+// the same time, so it can take minutes until one of them is complete.
+func arrivedBytes(c *evaluation.Container) (sum uint64) {
+	for _, r := range c.Replicas {
+		if r.Busy && !r.Member {
+			sum += r.Report.GetUsedBytes()
+		}
+	}
+	for _, sh := range c.Strays {
+		if sh.Busy {
+			sum += sh.Report.GetUsedBytes()
+		}
+	}
+	return sum
+}
+
+func isUnreadable(v evaluation.Verdict) bool {
+	return v.Health == evaluation.Missing || v.Health == evaluation.Unhealthy
+}
+
+func isConversionDue(c *evaluation.Container, v evaluation.Verdict) bool {
+	isEarly := v.Waits == evaluation.ForClose || c.Goal.Young
+	isWanted := v.Waits != "" && v.Wanted != c.Scheme()
+	return isWanted && !isEarly
+}
+
+// lostAndLeaving returns the members whose replica or shard is gone, and the others that are being decommissioned.
+func lostAndLeaving(c *evaluation.Container) (lost, leaving []string) {
+	for _, r := range c.Members() {
+		isDead := r.Node.Health == fleet.Dead && r.Node.State != ompb.InMaintenance
+		isLacking := r.Node.Known && r.Report == nil
+		switch {
+		case isDead, isLacking, r.Report.GetState() == dnpb.ContainerState_UNHEALTHY:
+			lost = append(lost, r.Node.ID)
+		case r.Node.State == ompb.Decommissioning:
+			leaving = append(leaving, r.Node.ID)
+		}
+	}
+	return lost, leaving
+}
+
+func (s *survey) obstacleOf(kind string, c *evaluation.Container, v evaluation.Verdict) Obstacle {
+	isConversion := kind == ompb.WorkConversion
+	isConvertedSoon := c.Goal.Young && v.Waits == evaluation.ForTurn
+	switch {
+	case isUnreadable(v):
+		return NoSource
+	case c.Info.State < dnpb.ContainerState_CLOSED:
+		return StillOpen
+	case isConversion && v.Waits == evaluation.ForRepair:
+		return NeedsRepair
+	case isConversion && v.Waits == evaluation.ForDatanodes:
+		return NoSpace
+	case isConvertedSoon && s.cluster.LacksSpare(c, v):
+		return JustClosed
+	}
+	return NoObstacle
+}
+
+// countDone carries the backlogs of the last round forward, and counts what has left them as done.
+func (a *assessment) countDone(last *assessment) {
+	for kind, b := range a.backlogs {
+		before := last.backlogs[kind]
+		if before == nil || !before.isNotable {
+			continue
+		}
+		b.isNotable = true
+		b.done = before.done
+		for id, p := range before.containers {
+			b.done += p.bytes - min(p.bytes, b.containers[id].bytes)
+		}
+	}
+}
+
+// Backlogs returns the unfinished work by the kinds of ompb.Work, as of the last round. silent is the result of
+// UntilRebuild.
+func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
+	last := m.last.Load()
+	isSilent := func(node string) bool {
+		_, found := silent[node]
+		return found
+	}
+	copying, failures := m.running.byContainer(isSilent)
+	all := map[string]Backlog{}
+	for kind, b := range last.backlogs {
+		if !b.isNotable {
+			continue
+		}
+		sum := Backlog{Done: b.done, Nodes: b.nodes, Obstacle: NoSource}
+		for id, p := range b.containers {
+			switch {
+			case copying[id]:
+				p.obstacle = NoObstacle
+			case m.stopped.Load():
+				p.obstacle = Stopped
+			case slices.ContainsFunc(p.nodes, isSilent):
+				p.obstacle = NotDeadYet
+			case last.forecast.Waiting[id]:
+				p.obstacle = NoSpace
+			case failures[id] != "":
+				p.obstacle = FailedOrder
+				sum.Failure = max(sum.Failure, failures[id]) // any one, but the same in each status
+			case last.forecast.AwaitsMachine[id]:
+				p.obstacle = AbsentMachine
+			case last.forecast.WithoutTarget[id]:
+				p.obstacle = NoSpare
+			}
+			sum.Done += p.written
+			sum.Left += p.bytes - p.written
+			sum.Obstacle = min(sum.Obstacle, p.obstacle)
+		}
+		all[kind] = sum
+	}
+	return all
+}
+
+// byContainer returns the containers that are being copied, and why others have to wait after a failed order.
+func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bool, failures map[uint64]string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	copying = map[uint64]bool{}
+	failures = map[uint64]string{}
+	for at, t := range r.tasks {
+		if t.IsHeavy() && !isSilent(at.node) {
+			copying[at.container] = true
+		}
+	}
+	for at, f := range r.failures {
+		if r.now().Before(f.until.Add(r.cfg.Interval)) { // the next attempt needs a round
+			failures[at.container] = max(failures[at.container], f.reason)
+		}
+	}
+	return copying, failures
+}
+
+// UntilRebuild returns the silent datanodes whose data are not rebuilt yet, each with the time until it counts as dead.
+// unreachable has those that have just failed a probe, which shows a loss long before the datanode is stale.
+func (m *Manager) UntilRebuild(unreachable map[string]bool) map[string]time.Duration {
+	last := m.last.Load()
+	silent := map[string]time.Duration{}
+	for id, containers := range last.needed {
+		n := m.view.Status(id)
+		isQuiet := m.now().Sub(n.Seen) > m.cfg.StaleAfter/6 // one that still sends heartbeats never counts as dead
+		switch {
+		case containers == 0, last.dead[id], id == ompb.BackupNode, m.nodes.State(id) == ompb.InMaintenance:
+		case n.Health != fleet.Healthy, unreachable[id] && isQuiet:
+			silent[id] = m.view.UntilDead(id)
+		}
+	}
+	return silent
+}

@@ -1,0 +1,55 @@
+package repair
+
+import (
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func TestRebuildWaitsForASpareAndThenAdvances(t *testing.T) {
+	c := encoded(t, "aaaa", rs22, 4)
+	c.repl.cfg.Limit = 1
+	rebuild := func() Backlog { return c.repl.Backlogs(nil)[ompb.WorkRebuild] }
+	c.disks[0].power(false)
+	c.pass(10 * time.Minute)
+	waiting := rebuild()
+	if waiting.Obstacle != NoSpare || !waiting.Nodes["dn00"] {
+		t.Fatalf("without a spare: %+v", waiting)
+	}
+	c.addDisk("a")
+	c.until("a part is done", func() bool { return rebuild().Done > 0 })
+	if b := rebuild(); b.Obstacle != NoObstacle || b.Done+b.Left != waiting.Left {
+		t.Errorf("with a spare: %+v, after %+v", b, waiting)
+	}
+	c.until("all is done", func() bool { return len(c.repl.Backlogs(nil)) == 0 })
+}
+
+func TestRoutineConversionIsNoBacklog(t *testing.T) {
+	c := newCluster(t, "abcdef", 1)
+	c.setScheme(rs22)
+	c.write("THREE")
+	c.until("the fresh container is encoded", func() bool {
+		if all := c.repl.Backlogs(nil); len(all) > 0 {
+			t.Fatalf("routine is reported: %+v", all)
+		}
+		return c.log[1].Encoding != nil
+	})
+	c.setScheme(rs42)
+	c.until("a new scheme is reported", func() bool { return c.repl.Backlogs(nil)[ompb.WorkConversion].Left > 0 })
+	c.until("it has ended", func() bool { return len(c.repl.Backlogs(nil)) == 0 })
+}
+
+// A failing disk reports that its shards are gone, and then falls silent.
+func TestOrderToASilentDatanodeIsNoProgress(t *testing.T) {
+	c := encoded(t, "aaaa", rs22, 1)
+	clear(c.disks[0].shards)
+	c.elect()
+	c.until("the loss is known", func() bool { return len(c.repl.Backlogs(nil)) > 0 })
+	c.disks[0].power(false)
+	c.pass(c.repl.cfg.StaleAfter)
+	silent := c.repl.UntilRebuild(map[string]bool{"dn00": true})
+	if b := c.repl.Backlogs(silent)[ompb.WorkRebuild]; b.Obstacle != NotDeadYet {
+		t.Errorf("got %+v with the silent datanodes %v", b, silent)
+	}
+}

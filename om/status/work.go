@@ -1,0 +1,114 @@
+// Long work: what it is about, how far it is, and what it waits for.
+
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/om/repair"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// work returns the unfinished work, without rates. A Meter adds them.
+func (f *Facts) work() []*ompb.Work {
+	all := []*ompb.Work{
+		f.restoreWork(),
+		cmp.Or(f.backlogWork(ompb.WorkRebuild), f.comingRebuild()),
+		f.backlogWork(ompb.WorkRemoval),
+		f.backlogWork(ompb.WorkConversion),
+	}
+	return append(slices.DeleteFunc(all, func(w *ompb.Work) bool { return w == nil }), f.Resyncs...)
+}
+
+func (f *Facts) backlogWork(kind string) *ompb.Work {
+	b, exists := f.Backlogs[kind]
+	if !exists {
+		return nil
+	}
+	return &ompb.Work{
+		Kind:     kind,
+		Subjects: f.subjects(slices.Collect(maps.Keys(b.Nodes))),
+		Done:     b.Done,
+		Total:    b.Done + b.Left,
+		WaitsFor: f.describeObstacle(b),
+	}
+}
+
+// comingRebuild returns the rebuild that begins unless silent datanodes return.
+func (f *Facts) comingRebuild() *ompb.Work {
+	if len(f.UntilRebuild) == 0 {
+		return nil
+	}
+	return &ompb.Work{
+		Kind:     ompb.WorkRebuild,
+		Subjects: f.subjects(slices.Collect(maps.Keys(f.UntilRebuild))),
+		WaitsFor: f.describeObstacle(repair.Backlog{Obstacle: repair.NotDeadYet}),
+	}
+}
+
+func (f *Facts) restoreWork() *ompb.Work {
+	b := f.Backup
+	if !b.GetRestoring() {
+		return nil
+	}
+	all := b.GetRestore().GetBytes()
+	w := &ompb.Work{Kind: ompb.WorkRestore, Done: all - min(all, b.BytesLeft), Total: all}
+	switch {
+	case b.Trouble != "":
+		w.WaitsFor = "the backup: " + b.Trouble
+	case b.Trial:
+		w.WaitsFor = `the command "ozone backup wait" or "ozone backup resume"`
+	default:
+		w.WaitsFor = f.describeObstacle(f.Backlogs[ompb.WorkRestore])
+	}
+	return w
+}
+
+// subjects names datanodes by their hosts, and also by their folder if they have only one.
+func (f *Facts) subjects(ids []string) map[string]string {
+	names := map[string]string{}
+	for _, n := range f.Datanodes {
+		if !slices.Contains(ids, n.ID) {
+			continue
+		}
+		names[n.ID] = cmp.Or(n.Node.GetHost(), n.ID)
+		if len(n.Disks) == 1 {
+			names[n.ID] += ":" + n.Disks[0].Path
+		}
+	}
+	return names
+}
+
+// describeObstacle continues the words "waits for". It returns "" if the work goes on.
+func (f *Facts) describeObstacle(b repair.Backlog) string {
+	switch b.Obstacle {
+	case repair.Stopped:
+		return `the command "ozone admin replicationmanager start"`
+	case repair.NotDeadYet:
+		soonest := slices.Min(slices.Collect(maps.Values(f.UntilRebuild)))
+		return fmt.Sprintf("the %s to return, or to count as dead in %s", f.holder(), ompb.RoughDuration(soonest))
+	case repair.NoSpace:
+		if lacking := f.shortfalls(); len(lacking) > 0 {
+			return "free space: " + firstFew(lacking)
+		}
+		return "more working " + f.holder() + "s with free space"
+	case repair.AbsentMachine:
+		return "the absent machine to return, or for a spare machine"
+	case repair.NoSpare:
+		return "a spare " + f.holder()
+	case repair.FailedOrder:
+		return "the next attempt, after this failure: " + b.Failure
+	case repair.StillOpen:
+		return "open containers to close"
+	case repair.JustClosed:
+		return "new data to be old enough for a conversion (mini.om.encoding.after)"
+	case repair.NeedsRepair:
+		return "a repair or a check of the same data"
+	case repair.NoSource:
+		return "a " + f.holder() + " with the missing data to return"
+	}
+	return ""
+}

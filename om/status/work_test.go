@@ -1,0 +1,57 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/repair"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+func TestMeterTellsProgressFromStandstill(t *testing.T) {
+	var meter Meter
+	for _, step := range []struct {
+		second, done   int64
+		waitsFor, want string
+	}{
+		{0, 0, "", "0 B of 1000 B (0%), the rate is not known yet"},
+		{10, 100, "", "100 B of 1000 B (10%), 10 B/s, about 90s left"},
+		{610, 100, "", "100 B of 1000 B (10%), no progress for 10m"},
+		{620, 100, "a spare disk", "100 B of 1000 B (10%), waits for a spare disk"},
+		{9000, 100, "", "100 B of 1000 B (10%), the rate is not known yet"},
+		{9010, 500, "", "500 B of 1000 B (50%), 40 B/s, about 13s left"},
+		{9020, 10, "", "10 B of 1000 B (1%), the rate is not known yet"}, // the next rebuild
+	} {
+		w := &ompb.Work{Kind: ompb.WorkRebuild, Done: uint64(step.done), Total: 1000, WaitsFor: step.waitsFor}
+		meter.Measure(time.Unix(step.second, 0), []*ompb.Work{w})
+		if got := w.Summary(); got != step.want {
+			t.Errorf("second %d: got %q, want %q", step.second, got, step.want)
+		}
+	}
+}
+
+func TestEachObstacleHasWords(t *testing.T) {
+	f := &Facts{UntilRebuild: map[string]time.Duration{"a": time.Minute}}
+	for o := repair.Stopped; o <= repair.NoSource; o++ {
+		if f.describeObstacle(repair.Backlog{Obstacle: o}) == "" {
+			t.Errorf("work with the obstacle %d seems to go on", o)
+		}
+	}
+}
+
+func TestRestoreSaysWhatItWaitsFor(t *testing.T) {
+	f := &Facts{
+		Backup:    &ompb.BackupState{Restoring: true, BytesLeft: 300, Restore: &ompb.RestoreInfo{Bytes: 400}},
+		Backlogs:  map[string]repair.Backlog{ompb.WorkRestore: {Obstacle: repair.NoSpace}},
+		Datanodes: []fleet.Status{{ID: "a", Node: &commonpb.Node{Host: "node1"}}},
+		Encoding:  &ompb.EncodingReport{Shortfalls: []*ompb.Shortfall{{Node: "a", Bytes: 200}}},
+	}
+	for trouble, want := range map[string]string{"": "free space: node1 lacks 200 B", "gone": "the backup: gone"} {
+		f.Backup.Trouble = trouble
+		if got := f.work()[0].Summary(); got != "100 B of 400 B (25%), waits for "+want {
+			t.Errorf("got %q, want it to wait for %q", got, want)
+		}
+	}
+}
