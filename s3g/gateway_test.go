@@ -232,6 +232,22 @@ func TestVirtualHost(t *testing.T) {
 	}
 }
 
+func TestBucketsBelowLocalhostNeedNoSetting(t *testing.T) {
+	_, url := serve(t, func(*s3g.Config) {})
+	ask(t, "PUT", url+"/", "", "Host", "bucket1.localhost:9878")
+	ask(t, "PUT", url+"/docs/x", "content", "Host", "bucket1.localhost:9878")
+	for host, path := range map[string]string{
+		"bucket1.localhost:9878": "/docs/x",
+		"localhost:9878":         "/bucket1/docs/x",
+		"minio.localhost:9000":   "/bucket1/docs/x",
+		"storage.localhost":      "/bucket1/docs/x",
+	} {
+		if _, _, body := ask(t, "GET", url+path, "", "Host", host); body != "content" {
+			t.Errorf("%s%s has %q, want the content", host, path, body)
+		}
+	}
+}
+
 // The log does not contain what is needed to repeat a request.
 func TestAccessLog(t *testing.T) {
 	var log syncBuffer

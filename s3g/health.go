@@ -75,8 +75,7 @@ func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
 	ofStore, ok := healthPaths[r.URL.Path]
 	if !ok || (r.Method != http.MethodGet && r.Method != http.MethodHead) || r.Header["Authorization"] != nil ||
 		request.Presigned(r) || request.WebsiteBucket(g.cfg.Proxies.Client(r).Host) != "" ||
-		(len(g.cfg.Domains) > 0 &&
-			request.VirtualBucket(r.Context(), g.cfg.Proxies.Client(r).Host, g.cfg.Domains) != "") {
+		request.VirtualBucket(r.Context(), g.cfg.Proxies.Client(r).Host, g.cfg.Domains) != "" {
 		return false
 	}
 	state := g.health.state()

@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
@@ -10,8 +11,11 @@ import (
 // VirtualBucket returns the bucket in a host name: the part before the longest matching domain,
 // "" if there is none. ctx is that of the request: at the console's own address, no host name is a bucket.
 func VirtualBucket(ctx context.Context, host string, domains []string) string {
-	if len(domains) == 0 || frontend.AtConsoleAddress(ctx) {
+	if frontend.AtConsoleAddress(ctx) {
 		return ""
+	}
+	if len(domains) == 0 {
+		return localBucket(host)
 	}
 	host = strings.ToLower(Hostname(host))
 	best, bucket := -1, ""
@@ -21,6 +25,19 @@ func VirtualBucket(ctx context.Context, host string, domains []string) string {
 		}
 	}
 	return bucket
+}
+
+// localBucket returns the bucket in BUCKET.localhost:PORT, or "". Development setups also give the store itself such a
+// name, and use paths: without a port behind a proxy, or with one of the usual names of the service.
+func localBucket(host string) string {
+	name, _, isLocal := strings.Cut(strings.ToLower(host), ".localhost:")
+	if !isLocal || strings.Contains(name, ".") {
+		return ""
+	}
+	if slices.Contains([]string{"s3", "s3g", "minio", "ozone"}, name) {
+		return ""
+	}
+	return name
 }
 
 // WebsiteBucket returns the bucket whose website has that host name, "" if there is none. The name
