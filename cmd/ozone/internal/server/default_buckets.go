@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,7 +32,11 @@ func newBuckets(env *environment, dir string) ([]newBucket, error) {
 	if err != nil || dir == "" {
 		return buckets, err
 	}
-	folders, err := folderBuckets(dir)
+	folders, withFiles, err := folderBuckets(dir)
+	for _, folder := range withFiles {
+		env.overridden = append(env.overridden,
+			folder+` is no bucket, because it has files: upload them with "ozone mc mirror"`)
+	}
 	return append(buckets, folders...), err
 }
 
@@ -53,24 +58,32 @@ func defaultBuckets(list string) ([]newBucket, error) {
 }
 
 // folderBuckets returns a bucket for each empty folder in the data directory: compose files
-// create buckets with "mkdir -p /data/bucket1" before the server starts.
-func folderBuckets(dir string) ([]newBucket, error) {
+// create buckets with "mkdir -p /data/bucket1" before the server starts. withFiles are the other folders that look
+// like buckets.
+func folderBuckets(dir string) (buckets []newBucket, withFiles []string, _ error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return nil, nil, nil
 	}
-	var buckets []newBucket
 	for _, e := range entries {
 		if !e.IsDir() || !s3buckets.ValidName(e.Name()) {
 			continue
 		}
 		// A folder that cannot be read belongs to something else.
-		if inside, err := os.ReadDir(filepath.Join(dir, e.Name())); err == nil && len(inside) == 0 {
+		inside, err := os.ReadDir(filepath.Join(dir, e.Name()))
+		switch {
+		case err != nil:
+		case !slices.ContainsFunc(inside, isVisible):
 			buckets = append(buckets, newBucket{e.Name(), "none"})
+		case !strings.HasPrefix(e.Name(), "datanode-"):
+			withFiles = append(withFiles, filepath.Join(dir, e.Name()))
 		}
 	}
-	return buckets, err
+	return buckets, withFiles, err
 }
+
+// isVisible is false for a file like .gitkeep, without which a repository cannot have an empty folder.
+func isVisible(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".") }
 
 // folderInterval is how soon a new folder becomes a bucket.
 const folderInterval = 250 * time.Millisecond
@@ -82,7 +95,7 @@ func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func(
 	return ticks.Start(folderInterval, func(time.Time) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		folders, _ := folderBuckets(dir) // the store reports a folder that cannot be read
+		folders, _, _ := folderBuckets(dir) // the store reports a folder that cannot be read
 		for _, b := range folders {
 			done[b] = done[b] || create(ctx, c, b) == nil
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -189,6 +191,18 @@ func TestMetrics(t *testing.T) {
 				t.Errorf("%s is missing", name)
 			}
 		}
+	}
+}
+
+func TestFoldersOfARepository(t *testing.T) {
+	dir := t.TempDir()
+	files := fstest.MapFS{"uploads/.gitkeep": {}, "fixtures/a.txt": {}, "datanode-1/datanode.id": {}}
+	if err := os.CopyFS(dir, files); err != nil {
+		t.Fatal(err)
+	}
+	buckets, withFiles, err := folderBuckets(dir)
+	if got, want := fmt.Sprint(buckets, withFiles, err), "[{uploads none}] ["+dir+"/fixtures] <nil>"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
