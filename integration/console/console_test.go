@@ -168,6 +168,7 @@ func withoutVersions(b *tab, s3 *s3raw.Client) {
 	b.open(s3.Endpoint + "/_console/?bucket=website&object=absent")
 	b.sees("There is no object with this name.")
 	b.click("Close")
+	uploadWithoutCacheControl(b, s3)
 	page := filepath.Join(b.t.TempDir(), "index.html")
 	check(b.t, os.WriteFile(page, []byte("new"), 0o644))
 	drop(b, page)
@@ -186,6 +187,22 @@ func withoutVersions(b *tab, s3 *s3raw.Client) {
 	b.click("Create")
 	b.sees("There is already a bucket with this name.")
 	b.click("Cancel")
+}
+
+// uploadWithoutCacheControl needs a bucket without versions, where the console's uploads are conditional.
+func uploadWithoutCacheControl(b *tab, s3 *s3raw.Client) {
+	b.t.Helper()
+	file := filepath.Join(b.t.TempDir(), "new.css")
+	check(b.t, os.WriteFile(file, []byte("b{}"), 0o644))
+	drop(b, file)
+	b.sees("1 file uploaded")
+	b.click("Close")
+	s3.MustGet(b.t, "/website/new.css", []byte("b{}"))
+	if got := s3.Do(b.t.Context(), "HEAD", "/website/new.css", nil).Header.Get("Cache-Control"); got != "" {
+		b.t.Errorf("an upload has got the Cache-Control %q, want none", got)
+	}
+	_, err := s3.Delete("/website/new.css")
+	check(b.t, err)
 }
 
 // upload drops files and a folder on the page. One file is large enough for a multipart upload.

@@ -80,7 +80,9 @@ export class S3 {
   prepare(method, target) {
     const request = this.#request(method, target);
     const headers = this.user ? signHeaders(request, this.user, this.region, this.now()) : request.headers;
-    return { url: this.#url(target, request.query), headers };
+    // To a conditional request, browsers add a Cache-Control of their own, which would be stored with the object.
+    const noCacheControl = 'if-none-match' in headers && { 'cache-control': '' };
+    return { url: this.#url(target, request.query), headers: { ...noCacheControl, ...headers } };
   }
 
   /** Returns a complete URL that needs no further authorization for some seconds. */
