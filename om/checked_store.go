@@ -157,6 +157,7 @@ func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.
 }
 
 func (c *checkedStore) client(node *commonpb.Node) *rpc.Client {
+	node = c.s.view.Dialable(node)
 	if c.datanodes[node.Address] == nil {
 		options := rpc.ClientOptions{Dial: c.s.cfg.Raft.Network.Dial, Key: c.s.admin, Conns: 1}
 		c.datanodes[node.Address] = rpc.NewClient(node.Address, options)

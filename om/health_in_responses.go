@@ -18,6 +18,8 @@ func (s *Server) addReported(tx *table.Txn, resp *ompb.Response) {
 		s.orderReplicas(r.Key.Locations)
 	case *ompb.Response_BlockPage:
 		s.orderReplicas(r.BlockPage.Locations)
+	case *ompb.Response_ContainerBlocks:
+		s.dropOldAddresses(r.ContainerBlocks.Nodes)
 	case *ompb.Response_Nodes:
 		for _, n := range r.Nodes.Nodes {
 			s.addNode(n)
@@ -70,9 +72,17 @@ func (s *Server) addNode(n *ompb.NodeInfo) {
 
 func (s *Server) orderReplicas(locations map[uint64]*ompb.Replicas) {
 	for _, replicas := range locations {
+		s.dropOldAddresses(replicas.Nodes)
 		if replicas.Encoding == nil { // else the order says which shard a node has
 			s.nearestFirst(replicas.Nodes)
 		}
+	}
+}
+
+// dropOldAddresses keeps clients from dialling datanodes that have long been away.
+func (s *Server) dropOldAddresses(nodes []*commonpb.Node) {
+	for i, n := range nodes {
+		nodes[i] = s.view.Dialable(n)
 	}
 }
 

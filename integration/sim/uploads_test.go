@@ -74,3 +74,26 @@ func TestEveryMachineExportsThatAnotherStaysDown(t *testing.T) {
 		}
 	})
 }
+
+func TestAddressOfAnAbsentDatanodeIsGivenUp(t *testing.T) {
+	withSite(t, 1, func(c *cluster) {
+		addressOfObject := func() string {
+			o, err := c.admin.GetObject(c.ctx(), client.KeyRef{BucketRef: bucket, Key: "early"}, "")
+			c.must(err)
+			locations, err := o.Locations(c.ctx())
+			c.must(err)
+			return locations[0].Nodes[0]
+		}
+		before := addressOfObject()
+		c.stop("dn1")
+		time.Sleep(15 * time.Minute)
+		if got := addressOfObject(); got != "" {
+			c.t.Errorf("clients still get the address %q", got)
+		}
+		c.start("dn1")
+		time.Sleep(10 * time.Second)
+		if got := addressOfObject(); got != before {
+			c.t.Errorf("after its return, clients get the address %q, want %q", got, before)
+		}
+	})
+}

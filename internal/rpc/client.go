@@ -227,6 +227,9 @@ func (c *Client) connect(ctx context.Context) (net.Conn, error) {
 	if c.insecure != nil {
 		return nil, ozerr.Wrap(ozerr.Internal, c.insecure, "make a certificate")
 	}
+	if c.addr == "" {
+		return nil, ozerr.New(ozerr.Unavailable, "the server has no known address")
+	}
 	nc, err := c.opts.Dial(ctx, c.addr)
 	if err != nil {
 		return nil, &ozerr.Error{

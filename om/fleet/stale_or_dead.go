@@ -4,7 +4,11 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Health of a datanode, by the age of its last heartbeat.
@@ -55,6 +59,26 @@ func (v *View) UntilDead(id string) time.Duration {
 		silence -= n.heard
 	}
 	return max(v.cfg.DeadAfter-silence, 0)
+}
+
+// addressKept is how long the address of a dead datanode is still tried. Clients may reach a datanode that om does not.
+// But containers and leases hand the address on, so later it may be a stranger's.
+const addressKept = 10 * time.Minute
+
+// Dialable returns the node, or a copy without an address if the node has been dead for too long.
+func (v *View) Dialable(node *commonpb.Node) *commonpb.Node {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	silence := v.runningTime()
+	if n := v.nodes[node.Id]; n != nil {
+		silence -= n.heard
+	}
+	if silence < v.cfg.DeadAfter+addressKept || node.Id == ompb.BackupNode {
+		return node
+	}
+	node = proto.CloneOf(node)
+	node.Address = ""
+	return node
 }
 
 // WatchPauses keeps the time in which this process stands still, as in a paused container, from counting as silence of
