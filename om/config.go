@@ -31,6 +31,8 @@ type Config struct {
 	Address     string `conf:"ozone.om.address"` // port 0 picks one
 	HTTPAddress string `conf:"ozone.om.http-address"`
 	Machine     string `conf:"mini.machine.name"`
+	// ScaledService says that the datanodes are one service of Compose. Only advice depends on it.
+	ScaledService bool `conf:"mini.datanode.dir.slots"`
 
 	// Peers are all oms of the group, including this one. Without peers, this om is alone.
 	Peers      []raftnode.Peer

@@ -75,6 +75,7 @@ func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
 		Freeing:      t.blocks.IsFreeing(s.expectedSpace(t, 0)),
 		Balancing:    report.GetBalancer().GetRunning(),
 		LateTasks:    s.tasks.Late(),
+		OfCompose:    s.cfg.ScaledService,
 		OfMachines:   s.cfg.Blocks.AcrossMachines,
 		DisksNamed:   s.cfg.Raft.Journal != nil,
 	}

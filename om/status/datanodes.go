@@ -66,6 +66,7 @@ func (f *Facts) lastHeartbeat(n fleet.Status) string {
 
 func deadDatanodes(f *Facts) *ompb.Problem {
 	down := f.found(problems.DatanodesDown)
+	down.First = f.scaleUp()
 	for _, n := range f.Datanodes {
 		if f.isDown(n) {
 			down.Add(n.Node.GetHost(), nameOf(n)+", "+f.lastHeartbeat(n))

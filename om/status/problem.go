@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/problems"
@@ -36,5 +37,14 @@ func (f *Facts) bringBack() string {
 	if !slices.ContainsFunc(f.Datanodes, isOutOfReach) {
 		return ""
 	}
-	return f.choose("Start the datanodes that are down.", "Mount the missing disks.")
+	return f.choose(f.scaleUp()+"Start the datanodes that are down.", "Mount the missing disks.")
+}
+
+// scaleUp returns the command for datanodes that Compose has removed, with a space at its end, or "".
+func (f *Facts) scaleUp() string {
+	if !f.OfCompose {
+		return ""
+	}
+	return fmt.Sprintf(`Run "docker-compose up -d --scale datanode=%d": without --scale, Compose removes added `+
+		"datanodes. ", len(f.Datanodes))
 }

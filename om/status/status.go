@@ -57,6 +57,7 @@ type Facts struct {
 	Recovered   time.Time                // when the metadata was last restored or recovered; zero: never
 	Unreadable  []string                 // access keys whose secrets cannot be decrypted
 	DisksNamed  bool                     // the store is on several disks of one machine, and names lost ones itself
+	OfCompose   bool                     // the datanodes are one service of Compose
 	OfMachines  bool                     // the store is a cluster of "ozone server", whose machines run all servers
 	Reported    []*ompb.Problem          // by other servers
 	Jobs        []*ompb.JobStatus
