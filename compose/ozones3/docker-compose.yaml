@@ -39,7 +39,7 @@ services:
     command: [om]
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9874:9874", "127.0.0.1:9862:9862"] # pages; `ozone` on the host
     working_dir: /root
-    volumes: ["om-data:/data", "home:/root", "tmp:/tmp"]
+    volumes: ["om-data:/data", "keys:/keys", "home:/root", "tmp:/tmp"]
     # Starting a check is expensive, so each one watches a ready server for two minutes, and ends early at a change.
     healthcheck: &health
       test: [CMD, om, healthcheck, --watch=2m]
@@ -56,7 +56,7 @@ services:
     <<: *server
     command: [datanode]
     scale: 3
-    volumes: ["datanode-data:/data"]
+    volumes: ["datanode-data:/data", "keys:/keys:ro"]
     depends_on:
       om: {condition: service_healthy}
     healthcheck:
@@ -75,6 +75,7 @@ services:
       OZONE_SSE_KEYS: ${OZONE_SSE_KEYS:-demo:YSBwdWJsaWMga2V5LCBmb3IgZGVtbyB1c2Ugb25seS4=}
     ports: ["${MINI_OZONE_IP:-127.0.0.1}:9878:9878", "${MINI_OZONE_IP:-127.0.0.1}:19878:19878"]
     tmpfs: [/tmp, /data]
+    volumes: ["keys:/keys:ro"]
     depends_on:
       om: {condition: service_healthy}
       datanode: {condition: service_healthy}
@@ -85,6 +86,7 @@ services:
 volumes:
   om-data:
   datanode-data:
+  keys: # the admin key of secure mode, see ../README.md
   # For the files of those who run `ozone` in an om container. `docker cp` cannot reach a tmpfs.
   home:
   tmp:
