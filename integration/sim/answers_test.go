@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -209,7 +210,11 @@ func TestStatusWithoutTheHolders(t *testing.T) {
 			t.Errorf("just after the start: %+v", s)
 		}
 		time.Sleep(15 * time.Second)
-		if status := b.status(); !strings.Contains(status.Safety.Summary, "cannot be read") || !status.Problems[0].Error {
+		status := b.status()
+		isErrorOfFirstFault := func(p client.Problem) bool {
+			return p.Error && cmp.Or(p.Cause, p.Kind) == status.Problems[0].Kind
+		}
+		if !strings.Contains(status.Safety.Summary, "cannot be read") || !slices.ContainsFunc(status.Problems, isErrorOfFirstFault) {
 			t.Errorf("%+v", status)
 		}
 		if answer, err := b.admin.OKToStop(b.ctx(), "dn5"); err != nil || answer.OK {

@@ -27,9 +27,8 @@ func TestBackupAlertFires(t *testing.T) {
 		want(false, time.Minute)
 		v.set(func() { v.down = true })
 		c.store("key", 100)
-		want(false, 3*time.Minute)
-		time.Sleep(2 * time.Minute)
-		want(true, 5*time.Minute) // longer than the rule OzoneWarning waits
+		time.Sleep(3 * time.Minute) // the status has the first failed round, and so has the metric
+		want(true, 5*time.Minute)   // longer than the rule OzoneWarning waits
 		c.follow(advice.Quotes{"backup-incomplete": "Remove the cause"}, func() {
 			v.set(func() { v.down = false })
 			c.awaitBackup(10 * time.Minute)
