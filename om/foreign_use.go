@@ -40,7 +40,7 @@ func (s *Server) watchForeignUse() {
 }
 
 // withoutForeignUse returns the nodes as they would be if other programs had not taken space lately. foreign is the
-// part of their disks that the store could not have even then, between 0 and 1.
+// part of their disks that other programs would have even then, between 0 and 1.
 func (s *Server) withoutForeignUse(nodes []fleet.Status) (_ []fleet.Status, foreign float64) {
 	all := s.view.Nodes()
 	nodes = slices.Clone(nodes)
@@ -54,7 +54,7 @@ func (s *Server) withoutForeignUse(nodes []fleet.Status) (_ []fleet.Status, fore
 		free := use.Free + s.foreignUse.Note(time.Now(), n.ID, use)
 		nodes[i].Remaining = max(n.Remaining, free)
 		capacity += n.Capacity
-		own += free + use.Own
+		own += free + use.Own + reserveOf(n)
 	}
 	return nodes, float64(capacity-min(capacity, own)) / float64(max(capacity, 1))
 }
@@ -77,10 +77,14 @@ func diskUseOf(n fleet.Status, all []fleet.Status) history.DiskUse {
 		}
 	}
 	if usedBy(n) > 0 { // an empty datanode has no history to lose
-		disk := diskspace.Disk{Settings: diskspace.Defaults(), Capacity: n.Capacity}
-		use.Presumed = n.Capacity - disk.FreeAt(diskspace.Reserve)
+		use.Presumed = n.Capacity - reserveOf(n)
 	}
 	return use
+}
+
+// reserveOf returns the reserve of a datanode with default settings. om does not know the real ones.
+func reserveOf(n fleet.Status) uint64 {
+	return diskspace.Disk{Settings: diskspace.Defaults(), Capacity: n.Capacity}.FreeAt(diskspace.Reserve)
 }
 
 // usedBy returns the bytes of a datanode from the same heartbeat as its free space. Reports of containers come later.

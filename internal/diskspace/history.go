@@ -5,7 +5,7 @@ package diskspace
 // History says how the history of a store yields to uploads. Its figures are those of Usable.
 type History struct {
 	Capacity uint64
-	Foreign  uint64 // the part of Capacity that the files of other programs and the reserves take
+	Foreign  uint64 // the part of Capacity that the files of other programs take
 	Margin   uint64 // what disks at the level Reserve must get back before they take uploads again
 	// Written is what the store has taken in the last seconds. Evicted bytes need seconds to become free, so this much
 	// more must be free or on its way, or the writers would have to wait.
