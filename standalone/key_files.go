@@ -2,13 +2,13 @@ package standalone
 
 import (
 	"cmp"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
@@ -64,7 +64,10 @@ func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
 		return nil
 	}
 	path := filepath.Join(c.DataDir(), disks.SSEKey)
-	text, _ := os.ReadFile(path) // a file that is missing or damaged hides no usable key
+	text, err := presence.ReadFile(path)
+	if err != nil && c.HasOneFolder() { // one failing disk of several does not stop the store
+		return err
+	}
 	if own, err := sse.ParseKeyring(text); err == nil && !configured.Includes(own) {
 		return ozerr.New(ozerr.InvalidRequest, "%s has a key that the configured keys lack, and encrypted objects may "+
 			"need it. Append its lines to the configured keys (in MINIO_KMS_SECRET_KEY, after a comma). "+

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
@@ -29,6 +30,8 @@ type oneFolder struct {
 	omRuns  atomic.Bool
 	ending  chan struct{}  // closed before om closes
 	watches sync.WaitGroup // goroutines that wait for the failure of a server
+
+	files map[string]bool // see lookForFiles
 }
 
 func newOneFolder(c *Cluster) (_ *oneFolder, err error) {
@@ -46,6 +49,9 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 	c := f.c
 	c.divideMemory(omInProcess)
 	if err := f.lockFolder(ctx); err != nil {
+		return err
+	}
+	if err := f.lookForFiles(); err != nil { // again, because another process may have held the lock
 		return err
 	}
 	err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), f.checkHasMetadata(),
@@ -131,6 +137,9 @@ func (f *oneFolder) makeTemporary() error {
 // checkRightFolder returns an error if the folder has no trace of a store, and either its file system is configured but
 // not mounted, or a store is nearby.
 func (f *oneFolder) checkRightFolder(ctx context.Context) error {
+	if err := f.lookForFiles(); err != nil {
+		return err
+	}
 	if slices.ContainsFunc([]string{disks.NewFile, disks.ListFile, "om", datanodeName(1)}, f.has) {
 		return nil
 	}
@@ -180,11 +189,20 @@ func (f *oneFolder) checkRestoredMetadata() error {
 	return disks.CheckNoNewerBackup(f.folders(), metadata)
 }
 
-// has reports whether the folder has a file.
-func (f *oneFolder) has(name string) bool {
-	_, err := os.Stat(filepath.Join(f.c.DataDir(), name))
-	return err == nil
+// lookForFiles records which of the files that decide about the start are in the folder.
+func (f *oneFolder) lookForFiles() (err error) {
+	f.files = map[string]bool{}
+	names := []string{disks.NewFile, disks.ListFile, disks.SSEKey, disks.SSEKeyNeeded, "om", datanodeName(1)}
+	for _, name := range names {
+		if f.files[name], err = presence.Exists(filepath.Join(f.c.DataDir(), name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
+
+// has reports whether lookForFiles has found a file.
+func (f *oneFolder) has(name string) bool { return f.files[name] }
 
 // noteSSEKey records that a store with one folder has cluster keys for SSE-S3.
 func (f *oneFolder) noteSSEKey() {

@@ -22,7 +22,7 @@ import (
 // it has compared its directory with such a record (wasReplaced).
 
 // joinedFile has the content of GroupInfo.Joined for the other oms, as JSON.
-const joinedFile = "peers-joined"
+const joinedFile = raftnode.PeersJoinedFile
 
 // peersJoined returns the content of the joinedFile. The map is empty if the file is missing or damaged.
 func (m *Member) peersJoined() (joined map[string]int64) {

@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // Identity names one history of the metadata. Raft compares logs only by index and term, so it would overwrite the log
@@ -114,4 +116,18 @@ func (n *Node) keepIdentityNoted() func() {
 			noted = id
 		}
 	}
+}
+
+// PeersJoinedFile is the note that om/membership keeps in the directory of a node.
+const PeersJoinedFile = "peers-joined"
+
+// checkNotesReadable returns an error if a file that keeps the node out of the wrong group exists, but cannot be read.
+// A bad sector is damage, which the readers of these files treat like a wrong checksum.
+func checkNotesReadable(dir string) error {
+	for _, name := range []string{identityFile, supersededFile, originFile, refusedFile, PeersJoinedFile} {
+		if _, err := presence.ReadFile(filepath.Join(dir, name)); err != nil && !errors.Is(err, syscall.EIO) {
+			return err
+		}
+	}
+	return nil
 }

@@ -117,6 +117,9 @@ type logFile struct{ first, bytes uint64 }
 // logFiles returns the segments in dir, oldest first. The name of each begins with its first index.
 func logFiles(dir string) (files []logFile, err error) {
 	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
 	for _, e := range entries {
 		index, _, _ := strings.Cut(e.Name(), "-")
 		if first, err := strconv.ParseUint(index, 10, 64); err == nil {
@@ -127,7 +130,7 @@ func logFiles(dir string) (files []logFile, err error) {
 			}
 		}
 	}
-	return files, err
+	return files, nil
 }
 
 // oldestWithin returns the first index of the newest files that have at most this many bytes together.

@@ -198,6 +198,9 @@ func (n *Node) tryStores() (m storedState, err error) {
 	if err := CheckNotRestoring(n.cfg.Dir); err != nil {
 		return m, err
 	}
+	if err := checkNotesReadable(n.cfg.Dir); err != nil {
+		return m, err
+	}
 	if err := claim(n.cfg.Dir, n.cfg.ID); err != nil {
 		return m, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
@@ -20,11 +21,13 @@ const BuildingDir = "restoring"
 // CheckNotRestoring returns an error if a restore into dir has not finished. An om would mistake the
 // directory for that of a new, empty store.
 func CheckNotRestoring(dir string) error {
-	_, begun := os.Lstat(filepath.Join(dir, BuildingDir))
-	if _, ended := os.Lstat(filepath.Join(dir, "table")); begun == nil && ended != nil {
-		return fmt.Errorf("a restore into %s has not finished: repeat it", dir)
+	if begun, err := presence.Exists(filepath.Join(dir, BuildingDir)); !begun {
+		return err
 	}
-	return nil
+	if ended, err := presence.Exists(filepath.Join(dir, "table")); ended || err != nil {
+		return err
+	}
+	return fmt.Errorf("a restore into %s has not finished: repeat it", dir)
 }
 
 // ErrEditAgain is returned by an edit that is too large for one transaction. Restore commits, and calls the edit again.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -88,6 +89,8 @@ func (t *Txn) eachVerifiedRow(f func(key, value []byte) error) (count uint64, er
 func Import(dir string, r io.Reader, o Options) (index, term uint64, err error) {
 	if _, err := os.Lstat(dir); err == nil {
 		return 0, 0, fmt.Errorf("import: %s exists", dir)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return 0, 0, err
 	}
 	p, err := importInto(dir, r, o)
 	if err != nil {

@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +17,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/internal/system/sectors"
 )
 
@@ -179,8 +181,9 @@ func (d *Disk) read() (err error) {
 			d.keys[name] = key
 		}
 	}
-	_, missing := os.Stat(filepath.Join(d.Path, oldOM, "log"))
-	d.hasOM = missing == nil
+	hasOM, failed := presence.Exists(filepath.Join(d.Path, oldOM, "log"))
+	d.hasOM = hasOM
+	err = cmp.Or(err, failed)
 	// Errors are ignored here, because the datanode reports unreadable ids when it starts.
 	d.cluster, _ = datanode.ClusterOf(filepath.Join(d.Path, firstDir))
 	d.node, _ = datanode.IDOf(filepath.Join(d.Path, firstDir))

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // An empty folder on a new disk looks the same as an empty folder below the mount point of an unmounted disk. Two
@@ -20,6 +22,9 @@ const (
 // CheckMounted returns an error if the file system of a folder is listed in fstab, but is not mounted. If fstab is "",
 // /etc/fstab is used.
 func CheckMounted(dir, fstab string) error {
+	if _, err := presence.ReadFile(cmp.Or(fstab, fstabFile)); err != nil {
+		return fmt.Errorf("its disk may not be mounted: %w", err)
+	}
 	if points := MissingMounts([]string{resolve(dir)}, fstab); len(points) > 0 {
 		return fmt.Errorf("%s is not mounted although %s lists it", points[0], cmp.Or(fstab, fstabFile))
 	}

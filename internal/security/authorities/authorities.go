@@ -6,11 +6,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
 
 	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // Setting names the folder with the certificates of private authorities.
@@ -25,16 +27,21 @@ func Load(folder string) (*x509.CertPool, error) {
 	if folder == "" {
 		return nil, nil
 	}
-	files, err := filepath.Glob(filepath.Join(folder, "*"))
-	if err != nil || len(files) == 0 {
+	names, err := presence.Names(folder)
+	if err != nil || len(names) == 0 {
 		return nil, err
 	}
 	trusted, err := x509.SystemCertPool()
 	if err != nil {
 		return nil, err
 	}
-	for _, file := range files {
-		if info, err := os.Stat(file); err != nil || info.IsDir() {
+	for _, name := range names {
+		file := filepath.Join(folder, name)
+		if info, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) { // a link to an authority that was removed
+			continue
+		} else if err != nil {
+			return nil, err
+		} else if info.IsDir() {
 			continue
 		}
 		pem, err := os.ReadFile(file)

@@ -9,12 +9,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // KindS3 and the others are the kinds of encryption, with their values in om.
@@ -106,8 +106,8 @@ func ReadKeyring(path string) (*Keyring, error) {
 // name are on stable storage when it returns: objects encrypted with a key that is lost in a
 // crash would be lost too.
 func CreateKeyFile(path string) error {
-	if _, err := os.Stat(path); err == nil {
-		return nil
+	if found, err := presence.Exists(path); found || err != nil {
+		return err
 	}
 	if _, err := atomicfile.CreateFile(path, NewKeyFile()); err != nil {
 		return fmt.Errorf("sse: create key file: %w", err)

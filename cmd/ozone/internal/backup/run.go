@@ -24,6 +24,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
@@ -109,8 +110,11 @@ func localStore(s *cli.Session, om string) discovery.Store {
 
 // checkNoCopy keeps a copy of a store from adding the newest restore point to the backup of its original.
 func checkNoCopy(local discovery.Store) error {
-	if _, err := os.Stat(filepath.Join(local.Data, disks.CopyFile)); local.Data == "" || err != nil {
+	if local.Data == "" {
 		return nil
+	}
+	if isCopy, err := presence.Exists(filepath.Join(local.Data, disks.CopyFile)); !isCopy {
+		return err
 	}
 	return ozerr.New(ozerr.InvalidRequest, "the store in %s is a copy, which makes no backups. If it replaces its "+
 		"original for good, delete the file %s in each of its folders, and restart it", local.Data, disks.CopyFile)

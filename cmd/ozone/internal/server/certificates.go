@@ -1,10 +1,13 @@
 package server
 
 import (
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // Names in the folder for certificates, as on MinIO.
@@ -25,25 +28,46 @@ func certsDir(given, home string) string {
 // certificates returns the settings for the certificates in dir: its own, which is the default, and
 // those in its subfolders, for other host names. There are none without a certificate in dir.
 func certificates(dir string) (map[string]string, error) {
-	var files, keys []string
-	folders, err := filepath.Glob(filepath.Join(dir, "*", certificateFile))
-	if err != nil || dir == "" {
-		return nil, err
+	if dir == "" {
+		return nil, nil
 	}
-	for _, file := range append([]string{filepath.Join(dir, certificateFile)}, folders...) {
-		folder := filepath.Dir(file)
-		key := filepath.Join(folder, keyFile)
-		switch {
-		case filepath.Base(folder) == authorities, !exists(file) && !exists(key):
+	names, err := presence.Names(dir)
+	if err != nil {
+		return nil, fmt.Errorf("look for certificates (--certs-dir names another folder): %w", err)
+	}
+	var files, keys []string
+	for _, name := range append([]string{"."}, names...) {
+		if name == authorities || name == "lost+found" {
 			continue
-		case !exists(file) || !exists(key):
-			return nil, cli.Usagef("%s needs both %s and %s", folder, certificateFile, keyFile)
 		}
-		files, keys = append(files, file), append(keys, key)
+		folder := filepath.Join(dir, name)
+		found, err := hasCertificate(folder, name == ".")
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			files = append(files, filepath.Join(folder, certificateFile))
+			keys = append(keys, filepath.Join(folder, keyFile))
+		}
 	}
 	if len(files) == 0 {
 		return nil, nil
 	}
 	return map[string]string{"mini.s3g.tls.cert.file": strings.Join(files, ","),
 		"mini.s3g.tls.key.file": strings.Join(keys, ",")}, nil
+}
+
+// hasCertificate reports whether a folder names a certificate and its key. Broken links count, so that the start fails
+// when it reads them. A key alone is a mistake only in the top folder.
+func hasCertificate(folder string, isTop bool) (bool, error) {
+	names, err := presence.Names(folder)
+	if err != nil {
+		return false, fmt.Errorf("look for certificates: %w", err)
+	}
+	found := slices.Contains(names, certificateFile)
+	isExpected := found || isTop
+	if isExpected && found != slices.Contains(names, keyFile) {
+		return false, cli.Usagef("%s needs both %s and %s", folder, certificateFile, keyFile)
+	}
+	return found, nil
 }

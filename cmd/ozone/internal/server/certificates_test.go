@@ -105,3 +105,18 @@ func TestIncompleteCertificates(t *testing.T) {
 		t.Errorf("output: %s", output.String())
 	}
 }
+
+// A link to itself is unreadable even for root.
+func TestUnreadableCertificatesAreNotAbsent(t *testing.T) {
+	for _, name := range []string{".minio", ".minio/certs", ".minio/certs/public.crt", ".minio/certs/example.com"} {
+		home := t.TempDir()
+		link := filepath.Join(home, name)
+		writeFile(t, link+".other", nil)
+		if err := os.Symlink(link, link); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := certificates(certsDir("", home)); err == nil || !strings.Contains(err.Error(), home) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

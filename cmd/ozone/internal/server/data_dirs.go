@@ -2,13 +2,12 @@ package server
 
 import (
 	"net"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // Folders for the data in images that people replace with ours.
@@ -32,8 +31,15 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 	if volumes := env.get("MINIO_VOLUMES"); len(args) == 0 {
 		args = strings.Fields(volumes)
 	}
-	if i := slices.IndexFunc(imageDirs, exists); len(args) == 0 && i >= 0 {
-		args = imageDirs[i : i+1]
+	for _, dir := range imageDirs {
+		if len(args) > 0 {
+			break
+		}
+		if found, err := presence.Exists(dir); err != nil {
+			return nil, err
+		} else if found {
+			args = []string{dir}
+		}
 	}
 	var dirs []string
 	for _, arg := range args {
@@ -45,14 +51,13 @@ func dataDirs(env *environment, args []string) ([]string, error) {
 	switch {
 	case len(dirs) == 0:
 		return nil, cli.Usagef("missing argument <DIR>, the folder for the data")
-	case len(dirs) == 1 && exists(filepath.Join(dirs[0], ".minio.sys")): // a store on several disks looks itself
+	case len(dirs) > 1: // a store on several disks looks for MinIO's data itself
+		return dirs, nil
+	}
+	isOfMinIO, err := presence.Exists(filepath.Join(dirs[0], ".minio.sys"))
+	if isOfMinIO {
 		return nil, ozerr.New(ozerr.InvalidArgument, "%s has data of MinIO, which only MinIO can read; "+
 			"use another folder, and copy the buckets with \"ozone s3 import\"", dirs[0])
 	}
-	return dirs, nil
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
+	return dirs, err
 }
