@@ -58,6 +58,7 @@ func (s *diskStore) diskOptions() disks.Options {
 	o := s.c.opts
 	return disks.Options{
 		Paths: o.DataDirs, TablesDir: o.TablesDir, Files: o.Host.Files, Fstab: o.Host.Fstab, Log: o.Log,
+		FormerFolders: o.FormerFolders,
 	}
 }
 

@@ -147,7 +147,7 @@ func (f *oneFolder) checkRightFolder(ctx context.Context) error {
 		return ozerr.New(ozerr.Unavailable, "%s has no data, and %v. Mount it, then start again. "+
 			"To use the folder as it is, create an empty file %q in it", f.c.DataDir(), err, disks.NewFile)
 	}
-	return disks.CheckNoneNearby(ctx, f.c.DataDir())
+	return disks.CheckNoneNearby(ctx, f.c.DataDir(), f.c.opts.FormerFolders)
 }
 
 // checkAlone returns an error if the folder belongs to a store on several disks.

@@ -27,6 +27,8 @@ type Options struct {
 	DataDir string
 	// DataDirs are 2 to 60 folders on different disks, in any order, which replace DataDir.
 	DataDirs []string
+	// FormerFolders are those of the last start of this service. No store is created in entirely different ones.
+	FormerFolders []string
 	// Machine makes this process one machine of a cluster, whose folders replace DataDirs; nil: the store is all here.
 	Machine *Machine
 	// TablesDir is an optional folder on a fast disk for om's tables, and requires DataDirs. Losing it

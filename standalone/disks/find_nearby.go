@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -58,15 +59,36 @@ func hasStore(dir string) bool {
 func (s *Set) checkNoneNearby(ctx context.Context) error {
 	found := s.findNearby(ctx)
 	if len(found) == 0 {
-		return ctx.Err()
+		return cmp.Or(ctx.Err(), s.checkNotForgotten())
 	}
 	return ozerr.New(ozerr.InvalidRequest, "there is a store in %s, but the command line names only folders without "+
 		"one. Nothing was changed. To keep its objects, name exactly its folders. To begin an empty store beside it, "+
 		"create an empty file %q in %s", strings.Join(found, " "), NewFile, s.o.Paths[0])
 }
 
-// CheckNoneNearby returns an error if there is a store up to two levels above or below a folder that has none.
-func CheckNoneNearby(ctx context.Context, dir string) error {
-	s := &Set{o: Options{Paths: []string{dir}, patience: defaultPatience()}}
+// CheckNoneNearby returns an error if there is a store up to two levels above or below a folder that has none, or if
+// the folder is not among the former ones, see Options.FormerFolders.
+func CheckNoneNearby(ctx context.Context, dir string, former []string) error {
+	s := &Set{o: Options{Paths: []string{dir}, FormerFolders: former, patience: defaultPatience()}}
 	return s.checkNoneNearby(ctx)
+}
+
+// forgottenFolders returns Options.FormerFolders if the command line names none of them. It does not look into them,
+// because their disks may not be mounted.
+func (s *Set) forgottenFolders() []string {
+	if slices.ContainsFunc(s.o.FormerFolders, func(dir string) bool { return slices.Contains(s.o.Paths, dir) }) {
+		return nil
+	}
+	return s.o.FormerFolders
+}
+
+// checkNotForgotten refuses to create an empty store if the service has run on other folders.
+func (s *Set) checkNotForgotten() error {
+	former := s.forgottenFolders()
+	if len(former) == 0 {
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidRequest, "this service has run on %s, but its settings now name only folders "+
+		"without a store. Nothing was changed. Correct MINIO_VOLUMES, and check the other settings too. To begin an "+
+		"empty store, create an empty file %q in %s", strings.Join(former, " "), NewFile, s.o.Paths[0])
 }

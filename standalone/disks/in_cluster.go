@@ -3,7 +3,9 @@ package disks
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -57,6 +59,9 @@ func Survey(ctx context.Context, o Options) (found Findings, err error) {
 	found.HasOwnDisks = !slices.ContainsFunc(s.answering(), (*Disk).isOnSystemDisk)
 	if len(used) == 0 {
 		found.Nearby = s.findNearby(ctx)
+		if len(found.Nearby) == 0 {
+			found.Nearby = s.forgottenFolders()
+		}
 	}
 	return found, ctx.Err()
 }
@@ -113,7 +118,10 @@ func (s *Set) Keys() map[string][]byte { return maps.Clone(s.keys) }
 
 // CheckNotInCluster returns an error if a folder belongs to a machine of a cluster.
 func CheckNotInCluster(dir string) error {
-	file, _ := sectors.ReadFile(filepath.Join(dir, labelFile)) // without a label, om notices that it has peers
+	file, err := sectors.ReadFile(filepath.Join(dir, labelFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	if l, _ := parseLabel(file); l.Role != nil {
 		return errInCluster(dir)
 	}

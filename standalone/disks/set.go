@@ -47,6 +47,8 @@ type Options struct {
 	Role *machines.Role
 	// DefaultFolders are where a single server on this machine has its data unless it is told otherwise. See Survey.
 	DefaultFolders []string
+	// FormerFolders are those of the last start of this service. No store is created in entirely different ones.
+	FormerFolders []string
 	// TablesDir is the folder that the user has chosen for om's tables, or "". A copy of the store must not share it.
 	TablesDir string
 

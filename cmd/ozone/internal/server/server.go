@@ -33,6 +33,7 @@ type options struct {
 	address, consoleAddress string
 	certsDir                string
 	configDir               string
+	foldersFile             string
 	quiet, json             bool
 	flagWarnings            []string
 }
@@ -89,6 +90,8 @@ created if necessary. If it is the only one, empty folders in it become buckets.
 		"`folder` with public.crt and private.key for HTTPS (default ~/.minio/certs)")
 	f.StringVar(&o.TablesDir, "metadata-dir", "",
 		"`folder` on an SSD for the metadata database, with several disks")
+	f.StringVar(&o.foldersFile, "folders-file", "",
+		"`file` that remembers the folders; no new store is created in others")
 	f.BoolVar(&o.quiet, "quiet", false, "print only warnings and errors")
 	f.BoolVar(&o.json, "json", false, "print log lines as JSON")
 	o.addHiddenFlags(f)
@@ -161,6 +164,9 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
+	if err := o.recordFolders(cluster.Folders()); err != nil { // a full system disk must not stop the store
+		fmt.Fprintln(s.Err, "WARNING: the folders of the store were not recorded:", err)
+	}
 	if !o.quiet {
 		printStarted(s.Err, cluster, c)
 	}
@@ -177,6 +183,9 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 	args []string) (only string, _ error) {
 	dirs, err := dataDirs(env, args)
 	if err != nil {
+		return "", err
+	}
+	if o.FormerFolders, err = o.formerFolders(); err != nil {
 		return "", err
 	}
 	o.Host.LaunchOM = cmdlocal.OMProcess(s)
@@ -249,7 +258,7 @@ func printWarnings(w io.Writer, env *environment, c *conf.Config) {
 		fmt.Fprintf(w, "WARNING: the administrator has the default credentials %s:%s; "+
 			"set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD\n", c.String(accessKeySetting), defaultCredential)
 	}
-	for _, warning := range append(c.WithoutEffect(standalone.WhyUnused), env.overridden...) {
+	for _, warning := range append(settingsWithoutEffect(c), env.overridden...) {
 		fmt.Fprintln(w, "WARNING:", warning)
 	}
 	if names := env.unsupported(); len(names) > 0 {
