@@ -74,6 +74,9 @@ func (s *Server) problems(now time.Time) (all []problems.Found) {
 		all = append(all, problems.Found{Kind: kind, Items: []string{file + " on " + s.name() + " " + when}})
 	}
 	all = slices.Concat(all, s.encryptionProblems(), s.vaultProblems(now), s.loadProblems(now), s.signOnProblems())
+	if losses := s.losses.Load(); losses != nil {
+		all = append(all, *losses...)
+	}
 	for _, address := range [...]string{s.HTTPAddr(), s.HTTPSAddr()} {
 		host, _, err := net.SplitHostPort(address)
 		if ip := net.ParseIP(host); s.cfg.Secure || s.cfg.ChosenMode || err != nil || (ip != nil && ip.IsLoopback()) {

@@ -67,6 +67,38 @@ func TestGatewayProblems(t *testing.T) {
 	})
 }
 
+func TestLostHTTPSIsReported(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	cluster := ozonetest.Start(t)
+	store := standalone.ClientOf(cluster)
+	plain := s3g.DefaultConfig()
+	plain.HTTPAddress = "127.0.0.1:0"
+	plain.HTTPSAddress = ""
+	plain.AdminAddress = ""
+	secure := plain
+	secure.HTTPSAddress = "127.0.0.1:0"
+	secure.CertFile = filepath.Join(t.TempDir(), "cert.pem")
+	secure.KeyFile = filepath.Join(t.TempDir(), "key.pem")
+	writeCertificate(t, secure, 365*24*time.Hour)
+	s, err := s3g.Open(secure, store, zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	testenv.EventuallyWithin(t, time.Minute, "HTTPS is recorded", func() (any, bool) {
+		state, err := iam.NewDirectory(store, time.Now).Peek(t.Context())
+		return err, state.ExpectsHTTPS()
+	})
+	s = restartGateway(t, cluster, s, plain)
+	statusOf(t, cluster).Follow(t, advice.Quotes{"https-lost": "Install the certificate again"}, func() {
+		_ = s.Close()
+		if s, err = s3g.Open(secure, store, zerolog.Nop()); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
 // restartGateway replaces a gateway by one with the same addresses.
 func restartGateway(t *testing.T, cluster *ozonetest.Cluster, old *s3g.Server, cfg s3g.Config) *s3g.Server {
 	t.Helper()

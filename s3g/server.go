@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,7 +42,7 @@ type Server struct {
 	audit    *audit.Sink  // nil: records go to the log
 	admin    *daemon.HTTP // nil without an address
 	cancel   context.CancelFunc
-	found    []problems.Found // by the last call of reportProblems; only watch uses it
+	found    []problems.Found // by the last call of reportProblems; only watch, and then flush, use it
 	expiring []problems.Found // likewise, those of access keys
 	reported bool             // om lists problems of this gateway; only watch uses it
 	watcher  sync.WaitGroup
@@ -50,6 +51,8 @@ type Server struct {
 	refusals   refusals // only watch uses it
 
 	stopAnnouncing func() // nil until the gateway has started
+
+	losses atomic.Pointer[[]problems.Found] // see watchLosses
 }
 
 // Open starts the S3 listeners, the admin pages and the regular checks over any store. Close stops them. Start adds
@@ -92,6 +95,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	s.gateway.health.check(ctx, store) // so that a store that responds is ready on return
 	s.watcher.Go(func() { s.watch(ctx) })
 	s.watcher.Go(func() { s.watchSignIn(ctx) })
+	s.watcher.Go(func() { s.watchLosses(ctx) })
 	s.watcher.Go(func() { s.gateway.accessLogs.Run(ctx) })
 	if !cfg.WithoutReplication {
 		s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
@@ -241,6 +245,7 @@ func (s *Server) flush() error {
 	defer cancel()
 	s.gateway.accessLogs.Flush(ctx)
 	s.saveUses(ctx)
+	s.withdrawLosses(ctx)
 	if s.audit == nil {
 		return nil
 	}

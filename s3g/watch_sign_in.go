@@ -14,7 +14,9 @@ func (s *Server) watchSignIn(ctx context.Context) {
 	service, probe := s.gateway.access.IAM, time.Tick(probeEvery)
 	recorded, agreed, failing := !s.cfg.Secure, false, false
 	for s.cfg.Secure || s.cfg.SingleSignOn.ConfigURL != "" {
-		recorded = recorded || (s.ready() == nil && s.recordSecrets(ctx))
+		if !recorded && s.ready() == nil {
+			recorded = service.RecordSecrets(ctx) == nil
+		}
 		service.CheckSignOn(ctx)
 		reason := service.SignOnTrouble()
 		if reason != "" && !failing && ctx.Err() == nil {
@@ -30,16 +32,6 @@ func (s *Server) watchSignIn(ctx context.Context) {
 		case <-probe:
 		}
 	}
-}
-
-// recordSecrets reports whether it has succeeded.
-func (s *Server) recordSecrets(ctx context.Context) bool {
-	ended, err := s.gateway.access.IAM.RecordSecrets(ctx)
-	if err == nil && len(ended) > 0 {
-		s.log.Warn().Strs("access_keys", ended).Msg("the root password has changed, so the additional access keys " +
-			`of root are inactive: enable those that you know with "mc admin user svcacct enable"`)
-	}
-	return err == nil
 }
 
 // compareRootPasswords records and reports whether all gateways have this gateway's root password. A revocation of root

@@ -7,6 +7,8 @@ const (
 	OpenMode              Kind = "open-mode"
 	CertificatesExpired   Kind = "certificates-expired"
 	CertificatesExpiring  Kind = "certificates-expiring"
+	HTTPSLost             Kind = "https-lost"
+	RootKeysEnded         Kind = "root-keys-ended"
 	VaultAccessExpiring   Kind = "vault-access-expiring"
 	AccessKeysExpiring    Kind = "access-keys-expiring"
 	SecretsUnreadable     Kind = "secrets-unreadable"
@@ -34,6 +36,21 @@ var accessEntries = [...]Entry{{
 	Title:    "TLS certificates expire soon",
 	Meaning:  "After that, clients refuse to connect to these servers.",
 	Advice:   "Replace the files. Servers load new certificates without a restart.",
+}, {
+	Kind:     HTTPSLost,
+	Severity: Warning,
+	Title:    "The store had HTTPS, and has started without it",
+	Meaning:  "Clients that use HTTPS fail, and the others send their data unencrypted.",
+	Advice: "Install the certificate again (docs/guides/https.md), and restart. If you want plain HTTP, run: " +
+		"ozone admin forget-https",
+}, {
+	Kind:     RootKeysEnded,
+	Severity: Warning,
+	Title:    "New root credentials have disabled access keys of root",
+	Meaning:  "Programs that use these keys are refused. After a break-in, the attacker may know or own the keys.",
+	Advice: `Enable those that you trust with "ozone mc admin user svcacct enable ALIAS KEY...", and delete each ` +
+		`other one with "ozone mc admin user svcacct rm ALIAS KEY". To enable the keys of a former name of root, ` +
+		"first restart with that MINIO_ROOT_USER.",
 }, {
 	Kind:     VaultAccessExpiring,
 	Severity: Warning,

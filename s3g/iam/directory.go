@@ -89,6 +89,11 @@ func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
 	return fresh, err
 }
 
+// Peek reads the newest state for a background task. Requests do not wait for it, and it ends with ctx.
+func (d *Directory) Peek(ctx context.Context) (*State, error) {
+	return d.readAfter(ctx, d.state.Load())
+}
+
 // refreshBriefly is refresh with a time limit.
 func (d *Directory) refreshBriefly(ctx context.Context) (*State, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), refreshTimeout)
@@ -98,7 +103,16 @@ func (d *Directory) refreshBriefly(ctx context.Context) (*State, error) {
 
 // refresh reads the changes since the last state. The caller holds refreshing.
 func (d *Directory) refresh(ctx context.Context) (*State, error) {
-	old, asked := d.state.Load(), d.now()
+	next, err := d.readAfter(ctx, d.state.Load())
+	if err == nil {
+		d.state.Store(next)
+	}
+	return next, err
+}
+
+// readAfter returns old with the changes since then, or old and an error.
+func (d *Directory) readAfter(ctx context.Context, old *State) (*State, error) {
+	asked := d.now()
 	changes, err := d.store.IAM(ctx, old.version)
 	if err == nil && changes.Recovery != old.recovery && !changes.Complete {
 		changes, err = d.store.IAM(ctx, 0)
@@ -108,7 +122,6 @@ func (d *Directory) refresh(ctx context.Context) (*State, error) {
 	}
 	next := old.with(changes)
 	next.read = asked
-	d.state.Store(next)
 	return next, nil
 }
 
@@ -176,6 +189,7 @@ func (tx *Tx) PutIdentity(i *Identity) {
 		i.Reactivated = i.reactivatedAfter(old, tx.Now)
 	}
 	tx.root.stamp(i)
+	i.pruneEndedKeys()
 	tx.put(string(i.Kind)+"/"+i.Name, i, i.AccessKeys)
 	tx.changed = append(tx.changed, i)
 }

@@ -65,6 +65,8 @@ type Identity struct {
 	OfRoot bool `json:",omitempty"`
 	// RootProof identifies the root password under which the access keys of root's user are active.
 	RootProof string `json:",omitempty"`
+	// EndedKeys are the ids of the access keys that are inactive only because root got another password.
+	EndedKeys []string `json:",omitempty"`
 	// LastUsed is when the access keys of a user last signed a request, by id. See last_use.go.
 	LastUsed map[string]time.Time `json:",omitempty"`
 	// Reactivated is when access keys of a user were last enabled again, by id. Their earlier sessions stay ended.

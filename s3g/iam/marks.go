@@ -24,12 +24,30 @@ const (
 	RoleSessionsMark = markKind + "role-sessions" // the sessions of roles that had begun until then have ended
 	signOnMark       = markKind + "client-secret" // single sign-on refuses older identity tokens
 	RootMark         = markKind + "root-password" // the store has recorded its first root password
+	httpsMark        = markKind + "https"         // a gateway has served HTTPS; zero after the operator gave it up
 )
 
 // MarkExport records in the history of IAM that the caller learns the secrets of all users.
 func (d *Directory) MarkExport(ctx context.Context) error {
 	return d.Update(ctx, func(tx *Tx) error {
 		tx.put(ExportMark, Mark{Time: tx.Now}, nil)
+		return nil
+	})
+}
+
+// ExpectsHTTPS reports whether a gateway has served HTTPS, and the operator has not given it up since.
+func (s *State) ExpectsHTTPS() bool { return !s.marks[httpsMark].Time.IsZero() }
+
+// ExpectHTTPS sets what State.ExpectsHTTPS reports.
+func (d *Directory) ExpectHTTPS(ctx context.Context, expected bool) error {
+	return d.Update(ctx, func(tx *Tx) error {
+		switch {
+		case expected == tx.ExpectsHTTPS():
+		case expected:
+			tx.put(httpsMark, Mark{Time: tx.Now}, nil)
+		default:
+			tx.put(httpsMark, Mark{}, nil)
+		}
 		return nil
 	})
 }
@@ -48,27 +66,21 @@ func (s *Service) clientSecretMark(state *State) Mark {
 }
 
 // RecordSecrets stores proofs of the root password and the client secret, so that the next start notices a change.
-// It returns the access keys of root that are inactive because the password has changed.
-func (s *Service) RecordSecrets(ctx context.Context) (ended []string, err error) {
-	err = s.dir.Update(ctx, func(tx *Tx) error {
+func (s *Service) RecordSecrets(ctx context.Context) error {
+	return s.dir.Update(ctx, func(tx *Tx) error {
 		mark := s.clientSecretMark(tx.State)
 		if s.cfg.SingleSignOn.ConfigURL != "" && !bytes.Equal(mark.Proof, tx.marks[signOnMark].Proof) {
 			tx.put(signOnMark, mark, nil)
 		}
 		s.recordRootPassword(tx)
-		ended = nil
+		// Another proof is not replaced, so a start with a mistyped password does no lasting harm.
 		switch u := tx.Identity(User, s.cfg.RootAccessKey); {
 		case u == nil || !u.OfRoot:
 		case u.RootProof == "": // of the release candidate
 			tx.PutIdentity(u.edit())
-		case u.RootProof != tx.root.proofFor(u): // not stored, so a start with a mistyped password does no lasting harm
-			for _, k := range u.AccessKeys {
-				ended = append(ended, k.ID)
-			}
 		}
 		return nil
 	})
-	return ended, err
 }
 
 // recordRootPassword notes the first use of a password, so a return to an earlier password does not count as a change.

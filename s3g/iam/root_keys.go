@@ -4,6 +4,7 @@
 package iam
 
 import (
+	"cmp"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
@@ -54,7 +55,10 @@ func (r *rootCredentials) endFormerKeys(i *Identity) {
 		i.Disabled = true
 	case r.differFrom(i):
 		i.AccessKeys = slices.Clone(i.AccessKeys)
-		for n := range i.AccessKeys {
+		for n, k := range i.AccessKeys {
+			if !k.Inactive {
+				i.EndedKeys = append(i.EndedKeys, k.ID)
+			}
 			i.AccessKeys[n].Inactive = true
 		}
 	}
@@ -70,4 +74,38 @@ func (r *rootCredentials) stamp(i *Identity) {
 		i.OfRoot, i.RootProof = false, ""
 		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return arn == AdministratorAccess })
 	}
+}
+
+// pruneEndedKeys forgets the ended keys that were enabled or deleted. A full document forgets all of them, because it
+// must stay possible to store it.
+func (i *Identity) pruneEndedKeys() {
+	i.EndedKeys = slices.DeleteFunc(slices.Clone(i.EndedKeys), func(id string) bool {
+		k := i.key(id)
+		return k == nil || !k.Inactive
+	})
+	if len(i.EndedKeys) > 0 && i.chargedSize() > maxCharged {
+		i.EndedKeys = nil
+	}
+}
+
+// RootKey is an additional access key of a present or former root.
+type RootKey struct {
+	ID, User string
+	Ended    bool // by another name or password of root
+}
+
+// RootKeys returns the additional access keys of root by id, except those that somebody has deactivated.
+func (s *State) RootKeys() (keys []RootKey) {
+	for _, u := range s.identities {
+		if !u.OfRoot {
+			continue
+		}
+		for _, k := range u.AccessKeys {
+			if !k.Inactive || slices.Contains(u.EndedKeys, k.ID) {
+				keys = append(keys, RootKey{ID: k.ID, User: u.Name, Ended: k.Inactive || u.Disabled})
+			}
+		}
+	}
+	slices.SortFunc(keys, func(a, b RootKey) int { return cmp.Compare(a.ID, b.ID) })
+	return keys
 }

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -188,12 +189,16 @@ func TestAdditionalKeysOfRootEndWithThePassword(t *testing.T) {
 		Name: "user/admin", Content: []byte(`{"Name":"admin","Path":"/","ID":"A","OfRoot":true}`),
 		Keys: []client.AccessKey{{ID: "trusted"}, {ID: "thiefs"}},
 	}
-	if _, err := start("leaked").RecordSecrets(t.Context()); err != nil || !works(start("leaked"), "trusted") {
+	if err := start("leaked").RecordSecrets(t.Context()); err != nil || !works(start("leaked"), "trusted") {
 		t.Fatalf("a restart ends the keys: %v", err)
 	}
 	s := start("another")
-	if ended, err := s.RecordSecrets(t.Context()); len(ended) != 2 || works(s, "trusted") {
-		t.Fatalf("only %v have ended: %v", ended, err)
+	if err := s.RecordSecrets(t.Context()); err != nil || works(s, "trusted") {
+		t.Fatalf("the key has not ended: %v", err)
+	}
+	want := []RootKey{{"thiefs", "admin", true}, {"trusted", "admin", true}}
+	if got := s.dir.state.Load().RootKeys(); !slices.Equal(got, want) {
+		t.Fatal(got)
 	}
 	serve(t, s, Request{Caller: root()}, "UpdateAccessKey", "AccessKeyId", "trusted", "Status", "Active")
 	notRestarted := start("leaked")
@@ -204,5 +209,9 @@ func TestAdditionalKeysOfRootEndWithThePassword(t *testing.T) {
 	}
 	if s = start("another"); !works(s, "trusted") || works(s, "thiefs") {
 		t.Error("activating one key does not activate exactly that key")
+	}
+	want[1].Ended = false
+	if got := s.dir.state.Load().RootKeys(); !slices.Equal(got, want) {
+		t.Errorf("after one key was activated: %v", got)
 	}
 }

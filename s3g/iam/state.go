@@ -39,6 +39,11 @@ func newState() *State {
 	}
 }
 
+// StateOf returns the state that consists of some stored documents, regardless of the root credentials.
+func StateOf(documents []client.IAMDocument) *State {
+	return newState().with(client.IAMChanges{Complete: true, Documents: documents})
+}
+
 // with returns the state after the changes.
 func (s *State) with(c client.IAMChanges) *State {
 	if c.Version == s.version && !c.Complete {

@@ -6,16 +6,19 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/s3g/backup"
 	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
 // Options describe the new store.
@@ -37,13 +40,14 @@ type Options struct {
 
 // Result says what was restored.
 type Result struct {
-	Objects, Bytes uint64   // versions, and bytes of all blocks
-	Lacking        uint64   // blocks that the backup does not have
-	MissingKeys    []string // ids of encryption keys that objects need, and that no keyring has
-	Changed        []string // buckets whose redundancy does not fit on the disks, and has become the default
-	Excluded       []string // buckets that the backup has left out, and that are empty
-	SingleCopies   bool     // some data have one copy, and will not get more by themselves
-	Load           float64  // the share of the free space that the data will take; 0 for a cluster
+	Objects, Bytes uint64     // versions, and bytes of all blocks
+	Lacking        uint64     // blocks that the backup does not have
+	MissingKeys    []string   // ids of encryption keys that objects need, and that no keyring has
+	Changed        []string   // buckets whose redundancy does not fit on the disks, and has become the default
+	Excluded       []string   // buckets that the backup has left out, and that are empty
+	SingleCopies   bool       // some data have one copy, and will not get more by themselves
+	Load           float64    // the share of the free space that the data will take; 0 for a cluster
+	IAM            *iam.State // without secrets
 }
 
 // Restore creates om's directory. It leaves nothing in it if it fails.
@@ -78,6 +82,7 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 			return err
 		}
 		e.apply(tx)
+		e.IAM = readIAM(tx)
 		switch {
 		case tx.Err() != nil:
 			return tx.Err()
@@ -92,6 +97,18 @@ func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Optio
 		return nil
 	})
 	return e.Result, err
+}
+
+func readIAM(tx *table.Txn) *iam.State {
+	var documents []client.IAMDocument
+	for name, row := range table.IAM.Scan(tx, nil, nil) {
+		d := client.IAMDocument{Name: string(name), Content: slices.Clone(row.Content)}
+		for _, k := range row.Keys {
+			d.Keys = append(d.Keys, client.AccessKey{ID: k.Id, Inactive: k.Inactive})
+		}
+		documents = append(documents, d)
+	}
+	return iam.StateOf(documents)
 }
 
 // beginning returns the time that numbers the new lineage. It follows the other lineages even if a clock is wrong.

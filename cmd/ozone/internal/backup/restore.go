@@ -358,7 +358,8 @@ func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restor
 	if !r.Attacked.IsZero() {
 		setting = "OZONE_BACKUP_TO= OZONE_BACKUP_FROM" // the shell may still name the repository as the target
 	}
-	b.WriteString("\nSettings, and keys that are kept in Vault, are not in the backup.\n")
+	b.WriteString(aboutRootKeys(result.IAM.RootKeys(), !r.Attacked.IsZero()))
+	b.WriteString(whatToBring(result.IAM.ExpectsHTTPS()))
 	switch {
 	case r.folders == nil:
 		fmt.Fprintf(&b, "Start this metadata server, then empty datanodes and other metadata servers, "+

@@ -125,9 +125,14 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 	h := cmp.Or(t.entities[e.id], &history{})
 	isStolen := !e.OfRoot && (d.Name == userPrefix+t.name || e.id == t.stolenUser)
 	for i, k := range e.AccessKeys {
-		if !k.Inactive && (isStolen || k.ID == t.name || t.known[k.ID] != nil) {
+		isOpen := !k.Inactive || slices.Contains(e.EndedKeys, k.ID)
+		isKnown := k.ID == t.name || t.known[k.ID] != nil
+		isExposed := isStolen || isKnown
+		if isOpen && isExposed {
 			p.step("%s: deactivate the access key %s", e.title(), k.ID)
 			e.AccessKeys[i].Inactive = true
+			// The status must not suggest enabling a revoked key.
+			e.EndedKeys = slices.DeleteFunc(e.EndedKeys, func(id string) bool { return id == k.ID })
 		}
 	}
 	if why := p.whyDisable(e, h, isStolen); why != "" {

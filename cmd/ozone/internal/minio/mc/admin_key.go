@@ -146,9 +146,14 @@ func (s *session) newKeyEditCommand() *cobra.Command {
 }
 
 func (s *session) newKeyStatusCommand(name, status string) *cobra.Command {
-	return s.adminCommand(name+" ALIAS ACCESSKEY", capital(name)+" an access key",
+	return s.adminCommand(name+" ALIAS ACCESSKEY...", capital(name)+" access keys",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			return s.changeKey(ctx, a, args[0], document{"newStatus": status})
+			for _, key := range args {
+				if err := s.changeKey(ctx, a, key, document{"newStatus": status}); err != nil {
+					return err
+				}
+			}
+			return nil
 		})
 }
 

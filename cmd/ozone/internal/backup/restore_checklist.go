@@ -1,0 +1,44 @@
+package backup
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
+)
+
+// whatToBring lists what a restored store lacks. release/helm/scripts/restore.sh cuts the output at its first words.
+func whatToBring(hadHTTPS bool) string {
+	list := "\nSettings, and keys that are kept in Vault, are not in the backup. Bring along:\n"
+	if hadHTTPS {
+		list += "  - the certificate and its key, because the store had HTTPS\n"
+	}
+	return list + `  - certificates of private authorities (certs/CAs)
+  - settings (/etc/ozone): single sign-on, proxies, domains, Vault, notifications, the audit log
+  - the root credentials; with new ones, Prometheus needs a new token
+
+`
+}
+
+// aboutRootKeys names the access keys that new root credentials end. After an attack, the operator must choose among
+// them, so the command is not ready to paste.
+func aboutRootKeys(keys []iam.RootKey, attacked bool) string {
+	if len(keys) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	var ids []string
+	b.WriteString("\nA new root password disables these access keys of root:\n")
+	for _, k := range keys {
+		fmt.Fprintf(&b, "  %s of %s\n", k.ID, k.User)
+		ids = append(ids, cli.ShellWord(k.ID))
+	}
+	if attacked {
+		b.WriteString("The attacker may know them, so choose a new password.\n")
+		ids = []string{"KEY..."}
+	}
+	fmt.Fprintf(&b, "Keep the name of root. When the store runs, enable the keys that you trust:\n"+
+		"  ozone mc admin user svcacct enable ALIAS %s\n", strings.Join(ids, " "))
+	return b.String()
+}

@@ -1,0 +1,66 @@
+package s3g
+
+import (
+	"context"
+
+	"github.com/mini-ozone/mini-ozone/internal/problems"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
+)
+
+// watchLosses finds what the store has lost by the settings of this start: HTTPS, or access keys of root. It returns
+// when the operator has dealt with all of that.
+func (s *Server) watchLosses(ctx context.Context) {
+	for {
+		if found, err := s.findLosses(ctx); err == nil { // otherwise om does not respond, and takes no report either
+			s.losses.Store(&found)
+			if len(found) == 0 {
+				return
+			}
+		}
+		if !ticks.Sleep(ctx, probeEvery) {
+			return
+		}
+	}
+}
+
+// findLosses also records that this gateway has HTTPS, for later starts.
+func (s *Server) findLosses(ctx context.Context) (found []problems.Found, _ error) {
+	if err := s.ready(); err != nil {
+		return nil, err
+	}
+	directory := s.gateway.access.IAM.Directory()
+	if s.HTTPSAddr() != "" {
+		if err := directory.ExpectHTTPS(ctx, true); err != nil {
+			return nil, err
+		}
+	}
+	state, err := directory.Peek(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if s.HTTPSAddr() == "" && state.ExpectsHTTPS() {
+		found = append(found, problems.Found{Kind: problems.HTTPSLost, Items: []string{"S3 at " + s.name()}})
+	}
+	if keys := endedRootKeys(state); s.cfg.Secure && len(keys) > 0 {
+		found = append(found, problems.Found{Kind: problems.RootKeysEnded, Items: keys})
+	}
+	return found, nil
+}
+
+// withdrawLosses takes the losses out of the status when the gateway stops. The next start looks again, but cannot
+// replace this report if HTTPS gives the gateway another port.
+func (s *Server) withdrawLosses(ctx context.Context) {
+	if losses := s.losses.Swap(nil); losses != nil && len(*losses) > 0 {
+		s.reportProblems(ctx)
+	}
+}
+
+func endedRootKeys(state *iam.State) (items []string) {
+	for _, k := range state.RootKeys() {
+		if k.Ended {
+			items = append(items, k.ID+" of "+k.User)
+		}
+	}
+	return items
+}
