@@ -90,6 +90,10 @@ func TestPresignedIsNoHealthCheck(t *testing.T) {
 	}
 }
 
+func (*switchedStore) PendingTargetTests(context.Context) ([]client.TargetTest, error) {
+	return nil, nil
+}
+
 func (*switchedStore) ReportProblems(context.Context, string, []problems.Found) error { return nil }
 
 func (*switchedStore) Load() client.Load { return client.Load{} }

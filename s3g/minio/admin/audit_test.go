@@ -129,7 +129,7 @@ func TestDefaultLogHasTheReasonOfADenial(t *testing.T) {
 		e.must("PUT "+adminPath+"add-user?accessKey=leaked", user)
 		e.status(leaked, "GET /one/b", "", http.StatusForbidden)
 	})
-	if !hasLine(log, `leaked GetObject one/b "decision":"denied" "reason":"no`) {
+	if !hasLine(log, `leaked GetObject one/b "decision":"denied" "reason":"neither`) {
 		t.Errorf("the log lacks the denial:\n%s", log)
 	}
 }
