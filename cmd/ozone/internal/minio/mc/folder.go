@@ -168,14 +168,11 @@ func (b objects) list(ctx context.Context, f func(string, entry) error) error {
 
 func (b objects) get(ctx context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
 	var options minio.PutObjectOptions
-	o, err := b.GetObject(ctx, b.bucket, b.key+name, minio.GetObjectOptions{VersionID: b.version})
+	o, err := b.download(ctx, b.key+name)
 	if err != nil {
 		return nil, options, 0, err
 	}
-	info, err := o.Stat()
-	if err != nil {
-		return nil, options, 0, errors.Join(err, o.Close())
-	}
+	info := o.info
 	options.UserMetadata = info.UserMetadata
 	for _, name := range headers {
 		setHeader(&options, name, info.Metadata.Get(name))

@@ -87,7 +87,7 @@ func (s *session) statObject(ctx context.Context, t target) error {
 func (s *session) newCatCommand() *cobra.Command {
 	cmd := s.bucketCommand("cat ALIAS/BUCKET/KEY...", "Print objects",
 		func(ctx context.Context, t target) error {
-			o, err := t.GetObject(ctx, t.bucket, t.key, minio.GetObjectOptions{VersionID: t.version})
+			o, err := t.download(ctx, t.key)
 			if err != nil {
 				return err
 			}
@@ -101,7 +101,7 @@ func (s *session) newHeadCommand() *cobra.Command {
 	var lines int
 	cmd := s.bucketCommand("head ALIAS/BUCKET/KEY...", "Print the first lines of objects",
 		func(ctx context.Context, t target) error {
-			o, err := t.GetObject(ctx, t.bucket, t.key, minio.GetObjectOptions{VersionID: t.version})
+			o, err := t.download(ctx, t.key)
 			if err != nil {
 				return err
 			}

@@ -1,0 +1,148 @@
+package mc
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"strings"
+	"sync"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+)
+
+var errDiffers = errors.New("the download differs from the object, perhaps because a proxy changes it")
+
+// download reads an object, and verifies its length and, if the store has one, the digest of its content.
+type download struct {
+	info   minio.ObjectInfo
+	reopen func() (io.ReadCloser, error)
+	want   []byte // the digest of the object
+
+	mu     sync.Mutex // net/http may still read for a failed upload when the next attempt begins
+	body   io.ReadCloser
+	digest hash.Hash // nil if there is none
+	offset int64
+	err    error // of the last Read
+}
+
+// download opens the object with this key.
+func (t target) download(ctx context.Context, key string) (*download, error) {
+	core := minio.Core{Client: t.Client}
+	options := minio.GetObjectOptions{VersionID: t.version}
+	options.Set("Accept-Encoding", "identity") // otherwise Caddy asks for gzip, and decompresses the object
+	options.Set("X-Amz-Checksum-Mode", "ENABLED")
+	body, info, _, err := core.GetObject(ctx, t.bucket, key, options)
+	if err != nil {
+		return nil, err
+	}
+	_ = options.SetMatchETag(info.ETag) // it fails only if there is no ETag
+	d := &download{info: info, body: body}
+	d.digest, d.want = digestOf(info)
+	d.reopen = func() (io.ReadCloser, error) {
+		body, _, _, err := core.GetObject(ctx, t.bucket, key, options)
+		return body, err
+	}
+	if d.digest != nil && info.Size > 0 {
+		return d, nil
+	}
+	// A proxy that changes a body also changes its Content-Length, but the response to HEAD has no body.
+	stored, err := t.StatObject(ctx, t.bucket, key, options)
+	if err != nil {
+		return nil, errors.Join(err, body.Close())
+	}
+	if stored.Size < 0 {
+		return nil, errors.Join(errors.New("the store or a proxy does not say how long the object is"), body.Close())
+	}
+	d.info.Size = stored.Size
+	return d, nil
+}
+
+// digestOf returns a hash function and its value for the whole content, or nil. Digests of the digests of parts are
+// of no use, because an imported object can have other parts than its ETag says.
+func digestOf(info minio.ObjectInfo) (hash.Hash, []byte) {
+	for algorithm, text := range map[minio.ChecksumType]string{
+		minio.ChecksumCRC64NVME: info.ChecksumCRC64NVME,
+		minio.ChecksumCRC32C:    info.ChecksumCRC32C,
+		minio.ChecksumCRC32:     info.ChecksumCRC32,
+	} {
+		sum, err := base64.StdEncoding.DecodeString(text)
+		isPresent := err == nil && len(sum) > 0
+		if isPresent && info.ChecksumMode == "FULL_OBJECT" {
+			return algorithm.Hasher(), sum
+		}
+	}
+	sum, err := hex.DecodeString(info.ETag)
+	looksLikeMD5 := err == nil && len(sum) == md5.Size
+	isOpaque := strings.HasPrefix(info.Metadata.Get(encrypt.SseGenericHeader), "aws:kms")
+	if looksLikeMD5 && !isOpaque {
+		return md5.New(), sum
+	}
+	return nil, nil
+}
+
+// Read withholds the last bytes of a download that differs: an upload of a known size would not read on to the error.
+func (d *download) Read(p []byte) (n int, _ error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.err != nil {
+		return 0, d.err
+	}
+	n, d.err = d.body.Read(p)
+	d.offset += int64(n)
+	if d.digest != nil {
+		d.digest.Write(p[:n])
+	}
+	if d.offset < d.info.Size && !errors.Is(d.err, io.EOF) {
+		return n, d.err
+	}
+	if d.err = d.verify(); d.err != nil {
+		return 0, d.err
+	}
+	d.err = io.EOF
+	return n, nil
+}
+
+// verify is called when the body has ended, or should have.
+func (d *download) verify() error {
+	surplus, err := io.Copy(io.Discard, io.LimitReader(d.body, 1))
+	switch {
+	case d.offset+surplus != d.info.Size:
+		return fmt.Errorf("%w: it is not %d bytes long", errDiffers, d.info.Size)
+	case d.digest != nil && !bytes.Equal(d.digest.Sum(nil), d.want):
+		return fmt.Errorf("%w: it has another checksum", errDiffers)
+	}
+	return err
+}
+
+// Seek can only return to the start, which minio-go does before each attempt of an upload.
+func (d *download) Seek(offset int64, whence int) (int64, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if offset != 0 || whence != io.SeekStart {
+		return 0, errors.ErrUnsupported
+	}
+	if d.offset == 0 || errors.Is(d.err, errDiffers) {
+		return 0, d.err
+	}
+	body, err := d.reopen()
+	if err != nil {
+		return 0, err
+	}
+	_ = d.body.Close() // its content is no longer needed
+	d.body = body
+	d.offset = 0
+	d.err = nil
+	if d.digest != nil {
+		d.digest.Reset()
+	}
+	return 0, nil
+}
+
+func (d *download) Close() error { return d.body.Close() }
