@@ -98,7 +98,8 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 			j.Report.AgeNs, j.Report.Text = nil, j.Report.Text+", with existing objects"
 		}
 		if t.LeftOut > 0 {
-			j.Report.Text += fmt.Sprintf(", but %d copies from other stores were left out", t.LeftOut)
+			j.Report.Text += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded",
+				t.LeftOut)
 		}
 		if t.LostDeletions {
 			j.Report.Text += "; the target may still have versions that were deleted here"

@@ -511,7 +511,7 @@ func TestThirdSiteIsNotUpToDateWithoutReplicas(t *testing.T) {
 	a.replicateTo(b.url)
 	a.put("key", "content")
 	a.settle(0)
-	if got := replication.Summary(b.target()); strings.Contains(got, "up to date") || !strings.Contains(got, "left out") {
+	if got := replication.Summary(b.target()); strings.Contains(got, "up to date") || !strings.Contains(got, "not forwarded") {
 		t.Error(got)
 	}
 }
@@ -534,7 +534,7 @@ func TestSecondDirectionSendsNoReplicas(t *testing.T) {
 	a.put("seeded", "newer")
 	b.replicateTo(a.url)
 	b.settle(1)
-	if !strings.Contains(replication.Summary(b.target()), "2 copies from other stores were left out") {
+	if !strings.Contains(replication.Summary(b.target()), "2 versions were received by replication") {
 		t.Error(replication.Summary(b.target()))
 	}
 	l.set(func() { l.down = false })

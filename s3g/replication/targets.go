@@ -151,8 +151,8 @@ func Summary(t client.Target) string {
 		state += fmt.Sprintf("; %d failed, such as %s", t.Failed, t.Failure)
 	}
 	if t.LeftOut > 0 {
-		state += fmt.Sprintf("; %d copies from other stores were left out: a resync sends those that the target lacks",
-			t.LeftOut)
+		state += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded: "+
+			"only a target that they did not come from needs a resync", t.LeftOut)
 	}
 	if t.LostDeletions {
 		state += "; it may still have versions that were deleted here"
