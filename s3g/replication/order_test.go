@@ -125,7 +125,10 @@ func TestUndoArrives(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			atBoth(t, func(t *testing.T, to *site) {
-				from, l := ozone(t).create(c.source), linkTo(to.create(c.copies))
+				from, l := ozone(t).create(c.source && c.copies), linkTo(to.create(c.copies))
+				if c.source {
+					check(t, from.s3.EnableVersioning(from.ctx, bucket))
+				}
 				from.replicateTo(l.url)
 				want, undo := from.beforeAccident(), from.snapshot()
 				from.settle(0)

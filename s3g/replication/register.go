@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,9 @@ import (
 
 // gatewayPatience is how long a command waits for its test. The gateway may have to finish other tests first.
 const gatewayPatience = 2 * (probeTimeout + findTargetsEvery)
+
+// testKeyPrefix begins the keys of the uploads that test a target. They are never completed.
+const testKeyPrefix = "replication-test-"
 
 // Register tests a target, finds out whether it can receive versions, and stores it. For id, see client.SetTarget.
 func (s *Service) Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
@@ -100,7 +104,43 @@ func (s *Service) test(ctx context.Context, source client.Bucket, a *client.Targ
 	a.Versions = false
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	return examine(ctx, s.Store, c, source, a)
+	if err := examine(ctx, s.Store, c, source, a); err != nil {
+		return err
+	}
+	targets, err := s.Store.ListTargets(ctx, source.Ref())
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(targets, func(t client.Target) bool { return t.URL == a.URL && t.Bucket == a.Bucket }) {
+		return nil // refusing a new key would also stop the objects that the target accepts
+	}
+	return checkProtections(ctx, c, source, a.Bucket)
+}
+
+// checkProtections verifies that a bucket accepts objects that are locked and encrypted like those of the source.
+func checkProtections(ctx context.Context, c *s3client.Client, source client.Bucket, bucket string) error {
+	try := func(o minio.PutObjectOptions) error {
+		key := testKeyPrefix + rand.Text()
+		upload, err := c.Core.NewMultipartUpload(ctx, bucket, key, o)
+		if err != nil {
+			return err
+		}
+		return c.Core.AbortMultipartUpload(ctx, bucket, key, upload)
+	}
+	if source.ObjectLock != nil {
+		if err := try(minio.PutObjectOptions{LegalHold: minio.LegalHoldEnabled}); err != nil {
+			return fmt.Errorf("the source has object lock, so the target needs it too, and a key that may set "+
+				"locks (%s)", describe(err))
+		}
+	}
+	if source.Encryption != nil {
+		header := map[string]string{s3client.EncryptionHeader: source.Encryption.Algorithm}
+		if err := try(minio.PutObjectOptions{UserMetadata: header}); err != nil {
+			return fmt.Errorf("the source has default encryption, so the target must be able to encrypt with %s (%s)",
+				source.Encryption.Algorithm, describe(err))
+		}
+	}
+	return nil
 }
 
 // examine fills in the region of an address, and whether the target receives versions. It begins and
@@ -112,7 +152,7 @@ func examine(ctx context.Context, store Store, c *s3client.Client, source client
 			return err
 		}
 	}
-	key := "replication-test-" + rand.Text()
+	key := testKeyPrefix + rand.Text()
 	upload, err := c.Core.NewMultipartUpload(ctx, a.Bucket, key, minio.PutObjectOptions{})
 	if err != nil {
 		return err

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/minio/minio-go/v7/pkg/sse"
+
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
@@ -43,4 +45,29 @@ func TestServerTestsANewTarget(t *testing.T) {
 	if got := to.versions(""); len(got) != 1 {
 		t.Errorf("the target has %v", got)
 	}
+}
+
+func TestNewTargetMustAcceptLocksAndEncryption(t *testing.T) {
+	t.Parallel()
+	plain := ozone(t, ozonetest.Set("mini.s3g.kms.static", "false")).create(false)
+	address := client.TargetAddress{URL: plain.url, Bucket: bucket, AccessKey: rootKey, Secret: rootSecret}
+	encrypt := func(s *site) *site {
+		check(t, s.s3.SetBucketEncryption(s.ctx, bucket, sse.NewConfigurationSSEKMS("")))
+		return s
+	}
+	for want, from := range map[string]*site{
+		"has object lock":        ozone(t).create(true),
+		"has default encryption": encrypt(ozone(t).create(false)),
+	} {
+		_, err := replication.Register(t.Context(), standalone.ClientOf(from.store), client.S3Bucket(bucket), 0, address)
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("a source that %s: %v", want, err)
+		}
+		from.replicateTo(ozone(t).create(true).url)
+	}
+
+	// The key of an existing target can always be changed.
+	from := ozone(t).create(false)
+	from.replicateTo(plain.url)
+	encrypt(from).replicateTo(plain.url)
 }

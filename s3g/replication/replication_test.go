@@ -329,7 +329,7 @@ func atBoth(t *testing.T, test func(*testing.T, *site)) {
 
 func TestMarkerAtSuspendedTargetFails(t *testing.T) {
 	atBoth(t, func(t *testing.T, to *site) {
-		from := ozone(t).create(true)
+		from := ozone(t).createVersioned()
 		check(t, to.create(false).s3.EnableVersioning(t.Context(), bucket))
 		from.replicateTo(to.url)
 		from.put("key", "content")
@@ -359,7 +359,7 @@ func TestGovernanceBecomesCompliance(t *testing.T) {
 // version stays at the target.
 func TestTargetWithObjectsOfItsOwn(t *testing.T) {
 	atBoth(t, func(t *testing.T, to *site) {
-		from := ozone(t).create(true)
+		from := ozone(t).createVersioned()
 		to.create(false).put("deleted here", "own")
 		from.put("deleted here", "other")
 		from.remove("deleted here", "")

@@ -14,7 +14,10 @@ func TestExactUndoSendsTheDeletionsThatATargetHasMissed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to := ozone(t).create(c.source), ozone(t).create(c.copies)
+			from, to := ozone(t).create(false), ozone(t).create(c.copies)
+			if c.source {
+				check(t, from.s3.EnableVersioning(from.ctx, bucket))
+			}
 			from.replicateTo(to.url)
 			from.put("old", "true")
 			undo := from.snapshot()

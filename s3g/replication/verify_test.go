@@ -42,7 +42,10 @@ func TestVerifyAcceptsTrueCopies(t *testing.T) {
 	for name, start := range stores {
 		for _, versions := range []struct{ source, target bool }{{true, true}, {true, false}, {false, false}} {
 			t.Run(fmt.Sprintf("%s %v %v", name, versions.source, versions.target), func(t *testing.T) {
-				from, to := ozone(t).create(versions.source), start(t).create(versions.target)
+				from, to := ozone(t).create(versions.target), start(t).create(versions.target)
+				if versions.source && !versions.target { // without object lock, which the target would need too
+					check(t, from.s3.EnableVersioning(from.ctx, bucket))
+				}
 				from.replicateTo(to.url)
 				from.write("", versions.target)
 				from.wantVerdict("")
@@ -209,7 +212,7 @@ func TestVerifyAdvisesNoDeletionOfKeptCopies(t *testing.T) {
 	t.Parallel()
 	for _, versions := range []bool{true, false} {
 		t.Run(fmt.Sprint("versions=", versions), func(t *testing.T) {
-			from, to := ozone(t).create(true), ozone(t).create(versions)
+			from, to := ozone(t).createVersioned(), ozone(t).create(versions)
 			target := from.replicateTo(to.url)
 			check(t, from.s3.RemoveBucketReplication(from.ctx, bucket))
 			keep := replication.RuleOptions{KeepsDeleted: true}
