@@ -49,7 +49,7 @@ func TestDocuments(t *testing.T) {
 			script := strings.NewReplacer("$PWD/bin", bin, "http://localhost:9878", store.Endpoint(),
 				"http://localhost:9000", store.Endpoint(),
 				".localhost:9878", ".localhost"+strings.TrimPrefix(store.Endpoint(), "http://127.0.0.1"),
-				"ofs://localhost/", "ofs://"+store.OMAddress()+"/").Replace("set -eux\n" + before + shellCode(t, "../../"+page) + after)
+				"ofs://localhost/", "ofs://"+store.OMAddress()+"/").Replace("set -eux\n" + before + codeBlocks(t, "../../"+page, "sh") + after)
 			cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
 			cmd.Dir = "../.."
 			cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "OZONE_CONF_DIR="+conf, "HOME="+conf)
@@ -58,22 +58,4 @@ func TestDocuments(t *testing.T) {
 			}
 		})
 	}
-}
-
-// shellCode returns the sh code blocks of a page.
-func shellCode(t *testing.T, page string) string {
-	t.Helper()
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var code strings.Builder
-	for _, block := range strings.Split(string(text), "\n```sh\n")[1:] {
-		commands, _, _ := strings.Cut(block, "```")
-		code.WriteString(commands)
-	}
-	if code.Len() == 0 {
-		t.Fatalf("%s has no commands", page)
-	}
-	return code.String()
 }

@@ -54,7 +54,7 @@ func TestReadme(t *testing.T) {
 		shell(project, "docker image prune --force --filter label="+goImageLabel) // the stage that has compiled
 	})
 
-	start, rest, _ := strings.Cut(shellCode(t, "../../README.md"), "\n")
+	start, rest, _ := strings.Cut(codeBlocks(t, "../../README.md", "sh"), "\n")
 	_, err = exec.LookPath("goofys")
 	mounts := err == nil
 	if !mounts {
