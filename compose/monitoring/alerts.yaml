@@ -27,7 +27,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Restart it. If its disk is lost, replace it: docs/guides/operate.md."
+          description: "Restart it. If its disk is lost, replace it: docs/guides/disks.md, or docs/guides/operate.md in a cluster."
       - alert: OzoneNoLeader
         expr: sum(ozone_om_leader) == 0
         for: 1m
