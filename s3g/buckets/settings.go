@@ -83,6 +83,8 @@ func (s *Service) setDocument(w http.ResponseWriter, r *request.Request, on *req
 func (s *Service) document(r *request.Request, on *request.Resource, kind string, none *s3err.Error) ([]byte, error) {
 	doc, err := s.store.GetBucketDocument(r.Context(), r.BucketRef(), kind, r.ExpectedOwner(on))
 	switch {
+	case err == nil && len(doc.Principals) > 0:
+		return s.access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
 	case !errors.Is(err, ozerr.DocumentNotFound):
 		return doc.Content, err
 	case none == nil:

@@ -214,9 +214,14 @@ func listIdentities(kind Kind) operation {
 		}
 		items := list{}
 		for _, i := range found {
-			if strings.HasPrefix(i.Path, c.Form.Get("PathPrefix")) {
-				items = append(items, i.shown(false))
+			if !strings.HasPrefix(i.Path, c.Form.Get("PathPrefix")) {
+				continue
 			}
+			item, err := c.shown(i, false)
+			if err != nil {
+				return nil, err
+			}
+			items = append(items, item)
 		}
 		return c.page(kind.title()+"s", items)
 	}

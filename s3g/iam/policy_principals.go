@@ -43,6 +43,9 @@ func (d *Directory) Principals(ctx context.Context, p *authz.Policy) (map[string
 
 // resolve returns the text of the entity that e means now.
 func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (string, error) {
+	if entity := resolvePermanent(e); entity != "" {
+		return entity, nil
+	}
 	last := e.Name[strings.LastIndexByte(e.Name, '/')+1:]
 	query := client.UserQuery{Name: e.Name}
 	switch e.Kind {

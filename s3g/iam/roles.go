@@ -52,8 +52,9 @@ func (c *call) trust(parameter string) (document string, trusted map[string]stri
 	return document, trusted, err
 }
 
-func getRole(_ *call, i *Identity) (fields, error) {
-	return fields{{"Role", i.shown(true)}}, nil
+func getRole(c *call, i *Identity) (fields, error) {
+	role, err := c.shown(i, true)
+	return fields{{"Role", role}}, err
 }
 
 func updateRole(c *call) (fields, error) {
@@ -73,13 +74,16 @@ func updateRole(c *call) (fields, error) {
 }
 
 func updateRoleDescription(c *call) (fields, error) {
-	var shown fields
+	var changed *Identity
 	err := c.change(Role, func(_ *Tx, i *Identity) error {
 		i.Description = c.Form.Get("Description")
-		shown = i.shown(true)
+		changed = i
 		return nil
 	})
-	return fields{{"Role", shown}}, err
+	if err != nil {
+		return nil, err
+	}
+	return getRole(c, changed)
 }
 
 func updateAssumeRolePolicy(c *call) (fields, error) {

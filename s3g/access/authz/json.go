@@ -21,6 +21,8 @@ type node struct {
 	kind   byte // '{', '[', 's'tring, 'n'umber, 'b'ool, '0' null
 	fields []field
 	text   string
+	// A string is between these offsets, after white space and a separator.
+	after, end int
 }
 
 type field struct {
@@ -48,6 +50,7 @@ func parseJSON(text []byte) (node, error) {
 }
 
 func readNode(d *json.Decoder, depth int) (node, error) {
+	after := int(d.InputOffset())
 	t, err := d.Token()
 	if err != nil {
 		return node{}, err
@@ -59,7 +62,7 @@ func readNode(d *json.Decoder, depth int) (node, error) {
 		}
 		return readFields(d, byte(t), depth+1)
 	case string:
-		return node{kind: 's', text: t}, nil
+		return node{kind: 's', text: t, after: after, end: int(d.InputOffset())}, nil
 	case json.Number:
 		return node{kind: 'n', text: t.String()}, nil
 	case bool:

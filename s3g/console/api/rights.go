@@ -75,9 +75,13 @@ func (c *Service) proposePolicy(r *request.Request, prefix string) (string, erro
 	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
 		return "", err
 	}
+	present, err := c.Access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
+	if err != nil {
+		return "", err
+	}
 	has := func(right string) bool { return strings.Contains(r.Query.Get("propose"), right) }
 	rights := authz.Rights{Read: has("Read"), List: has("List"), Write: has("Write")}
-	policy, err := authz.SetPublicRights(doc.Content, r.Bucket, prefix, rights)
+	policy, err := authz.SetPublicRights(present, r.Bucket, prefix, rights)
 	return string(policy), err
 }
 

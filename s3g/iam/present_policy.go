@@ -1,0 +1,93 @@
+// A stored policy is bound to the users and roles that its names meant then. As on AWS, it is shown with the new name
+// of a renamed one, and with the unique id of a deleted one.
+//
+// Invariant: storing the text that was shown binds the policy to the same entities again.
+
+package iam
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+)
+
+// uniqueID matches the id of a user, of a role, or of a session of a role.
+var uniqueID = regexp.MustCompile(`^(AIDA[A-Z0-9]{17}|AROA[A-Z0-9]{17}(:.+)?)$`)
+
+// ownerARN matches the ARN of a user of "ozone s3" as an account, which needs no such user to exist.
+var ownerARN = regexp.MustCompile(`^arn:aws:iam::([^:]+):root$`)
+
+// idOfNobody is shown for a name that meant nobody. A real id never has a zero.
+const idOfNobody = "AIDA00000000000000000"
+
+// permanentName returns a name that always means an entity, which is a result of Directory.resolve.
+func permanentName(entity string) string {
+	kind, name, _ := strings.Cut(entity, "/")
+	if authz.Kind(kind) == authz.Owner {
+		return "arn:aws:iam::" + name + ":root"
+	}
+	return cmp.Or(name, idOfNobody)
+}
+
+// resolvePermanent is the reverse of permanentName. It returns "" for another name.
+func resolvePermanent(e authz.Entity) string {
+	owner := ownerARN.FindStringSubmatch(e.Name)
+	switch {
+	case e.Kind != authz.User:
+	case uniqueID.MatchString(e.Name):
+		return authz.Entity{Kind: authz.ID, Name: e.Name}.String()
+	case owner != nil:
+		return authz.Entity{Kind: authz.Owner, Name: owner[1]}.String()
+	}
+	return ""
+}
+
+// PresentPolicy returns the text of a bucket policy or a trust policy with the names that hold now. bound is the result
+// of Principals from the time when the policy was stored. The text is unchanged unless a name has changed its meaning.
+func (d *Directory) PresentPolicy(ctx context.Context, text []byte, bound map[string]string) ([]byte, error) {
+	if len(bound) == 0 {
+		return text, nil
+	}
+	s, err := d.newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return authz.RenamePrincipals(text, func(key, value string) (string, error) {
+		named, _ := authz.NamedEntity(key, value)
+		entity, isBound := bound[named.String()]
+		if !isBound {
+			return value, nil
+		}
+		if now, err := d.resolve(ctx, s, named); err != nil || now == entity {
+			return value, err
+		}
+		arn := s.userARN(entity) // roles cannot be renamed
+		if renamed, isValid := authz.NamedEntity(key, arn); isValid {
+			if now, err := d.resolve(ctx, s, renamed); err != nil || now == entity {
+				return arn, err
+			}
+		}
+		return permanentName(entity), nil
+	})
+}
+
+// userARN returns the ARN of the user who is an entity, or "".
+func (s *State) userARN(entity string) string {
+	for _, u := range s.All(User) {
+		if u.entity().String() == entity {
+			return u.ARN()
+		}
+	}
+	return ""
+}
+
+// shown is Identity.shown with the present text of a role's trust policy.
+func (c *call) shown(i *Identity, complete bool) (fields, error) {
+	trust, err := c.dir.PresentPolicy(c.ctx, []byte(i.Trust), i.Trusted)
+	present := *i
+	present.Trust = string(trust)
+	return present.shown(complete), err
+}
