@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/security/browser"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets/cors"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
@@ -11,18 +12,26 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
+// admitsAnybody reports whether every web page knows credentials for the store.
+func (c *Config) admitsAnybody() bool {
+	return !c.Secure || c.RootSecretKey == identity.DefaultCredential
+}
+
 // checkBrowser refuses requests that browsers send for the wrong pages.
 func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *request.Resource) error {
 	switch {
 	// A service worker would stay in the browser, and could replace what the console shows.
 	case w.Isolate && r.Header.Get("Service-Worker") != "":
 		return s3err.AccessDenied.With("Objects at the address of the web console cannot be service workers.")
-	case g.cfg.Secure || r.Target.Level == request.Site || r.Method == http.MethodOptions || !browser.Sends(r.Header):
+	case !g.cfg.admitsAnybody(), r.Method == http.MethodOptions, !browser.Sends(r.Header):
 		return nil
 	}
 	if why := browser.RefuseHost(r.Header, r.Host, slices.Concat(g.cfg.WebHosts, g.cfg.Domains)); why != "" &&
 		!r.Client.TLS {
 		return s3err.AccessForbidden.With(why)
+	}
+	if r.Target.Level == request.Site { // other pages may use a website
+		return nil
 	}
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if reads && r.Target.Level == request.Query { // a link could change something
@@ -32,7 +41,8 @@ func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *reque
 	if page == "" || (reads && !includes(r.Header)) || g.allowsPage(r, on, page) {
 		return nil
 	}
-	return s3err.AccessForbidden.Withf("This store is in open mode, so pages of other websites cannot use it. "+
+	return s3err.AccessForbidden.Withf("This store is in open mode or has the default password, "+
+		"so pages of other websites cannot use it. "+
 		"To allow it for pages from %s, add a CORS rule to the bucket, or set mini.s3g.cors.origins.", page)
 }
 

@@ -45,6 +45,7 @@ func TestPagesInOpenMode(t *testing.T) {
 		{"GET /bucket/key", "", 403, [][]string{link, {"Sec-Fetch-Dest", "script"}}},
 		{"GET /", "", 403, [][]string{{"Host", "rebound.evil.example:9878", "Accept-Language", "en"}}},
 		{"GET /bucket/key", "", 403, [][]string{{"Host", "rebound.evil.example:9878", "Accept-Language", "en", "Referer", "http://other.evil.example/"}}},
+		{"GET /key", "", 403, [][]string{{"Host", "bucket.s3-website.evil.example", "Accept-Language", "en"}}},
 
 		{"GET /bucket/key", "", 200, [][]string{link, {"Sec-Fetch-Dest", "document"}}},
 		{"GET /bucket/key", "", 200, [][]string{link, {"Sec-Fetch-Dest", "image"}}},

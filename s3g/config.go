@@ -123,6 +123,7 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	c.Fill(&cfg)
 	cfg.Memory = memory.FromConf(c)
 	cfg.ChosenMode = c.AcceptsOpenMode()
+	cfg.LocalPagesOnly = cfg.admitsAnybody() && !c.IsSet("mini.s3g.cors.origins")
 	for i, d := range cfg.Domains {
 		cfg.Domains[i] = strings.ToLower(strings.Trim(d, "."))
 	}

@@ -32,6 +32,8 @@ type Defaults struct {
 	RecreateConflict bool     `conf:"ozone.s3g.bucket.recreate.conflict"`
 	DeleteUploads    bool     `conf:"mini.s3g.bucket.delete.uploads"`
 	CORSOrigins      []string `conf:"mini.s3g.cors.origins"`
+	// LocalPagesOnly keeps CORSOrigins from applying to pages of the internet.
+	LocalPagesOnly bool
 }
 
 // Service handles the operations on buckets and their settings.

@@ -10,6 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/security/browser"
 	"github.com/mini-ozone/mini-ozone/s3g/buckets/cors"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -45,6 +46,9 @@ func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.
 	}
 	if ok || (err != nil && !(errors.Is(err, ozerr.BucketNotFound) && s.openCORS != nil)) {
 		return rules, ok, err
+	}
+	if s.cfg.LocalPagesOnly && browser.Page(r.Header, r.Host) != "" {
+		return nil, false, nil
 	}
 	return s.openCORS, s.openCORS != nil, nil
 }

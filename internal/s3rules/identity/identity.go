@@ -45,3 +45,6 @@ func IsCanonicalID(s string) bool {
 func IsAccountID(s string) bool {
 	return len(s) == len(AccountID) && strings.Trim(s, "0123456789") == ""
 }
+
+// DefaultCredential is the access key and the secret key of "ozone server" until somebody chooses others, as in MinIO.
+const DefaultCredential = "minioadmin"

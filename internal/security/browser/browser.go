@@ -51,7 +51,7 @@ func RefuseHost(h http.Header, host string, known []string) string {
 	if from, err := url.Parse(h.Get("Origin")); err == nil && from.Host != "" && hostname(from.Host) != name {
 		return "" // a page with another origin, to which the browser does not show the response
 	}
-	return fmt.Sprintf("This server is in open mode and does not know the host name %s. "+
+	return fmt.Sprintf("This server is in open mode or has the default password, and does not know the host name %s. "+
 		"A website could use it to read everything here. If the name belongs to this server, add it to mini.web.hosts.",
 		name)
 }

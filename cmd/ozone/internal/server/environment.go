@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 )
 
 // environment holds the environment variables that configure the server, by name. It records
@@ -117,7 +118,7 @@ type credentials struct {
 // Credentials of a server without configured ones, and the least lengths of others. They are
 // those of MinIO, because scripts rely on them.
 const (
-	defaultCredential = "minioadmin"
+	defaultCredential = identity.DefaultCredential
 	minAccessKey      = 3
 	minSecretKey      = 8
 )

@@ -194,6 +194,44 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
+func TestDefaultPasswordIsOfNoUseToForeignPages(t *testing.T) {
+	const foreign = "https://evil.example"
+	for _, c := range []struct {
+		setting, origin string
+		isAllowed       bool
+	}{
+		{"mini.stop.timeout=9s", foreign, false},
+		{"mini.stop.timeout=9s", "http://localhost:3000", true},
+		{"mini.s3g.cors.origins=*", foreign, true},
+		{"mini.s3g.root.secret.key=a-chosen-password", foreign, true},
+	} {
+		s := &cli.Session{Environment: cli.Environment{Err: io.Discard}}
+		store, err := start(t.Context(), s, testConfig(t, c.setting), options{address: "127.0.0.1:0"}, []string{t.TempDir()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, method := range []string{"GET", "PUT"} {
+			r, _ := http.NewRequestWithContext(t.Context(), method, store.Endpoint()+"/bucket", nil)
+			r.Header = http.Header{"Origin": {c.origin}, "Sec-Fetch-Site": {"cross-site"}}
+			response, err := http.DefaultClient.Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			body, _ := io.ReadAll(response.Body)
+			_ = response.Body.Close()
+			if mayRead := response.Header.Get("Access-Control-Allow-Origin") != ""; mayRead != c.isAllowed {
+				t.Errorf("%+v: the page may read the answer to %s: %v", c, method, mayRead)
+			}
+			if method == "PUT" && strings.Contains(string(body), "AccessForbidden") == c.isAllowed {
+				t.Errorf("%+v: a change gets %s", c, body)
+			}
+		}
+		if err := store.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestFoldersOfARepository(t *testing.T) {
 	dir := t.TempDir()
 	files := fstest.MapFS{"uploads/.gitkeep": {}, "fixtures/a.txt": {}, "datanode-1/datanode.id": {}}
