@@ -80,9 +80,19 @@ func (c *call) requestedDetails() (AccessKeyDetails, error) {
 		if err != nil || !expires.After(c.now()) {
 			return d, invalid("The expiry of an access key must be a time in the future.")
 		}
-		d.Expires = expires.UTC()
+		d.Expires = StorableExpiry(expires)
 	}
 	return d, nil
+}
+
+// StorableExpiry returns the expiry of a key in UTC. West of Greenwich, the end of the year 9999 is in a year that JSON
+// cannot express, so it comes some hours earlier.
+func StorableExpiry(t time.Time) time.Time {
+	latest := time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
+	if t.After(latest) {
+		return latest
+	}
+	return t.UTC()
 }
 
 // plainKeys counts the keys without details. AWS's limit is only for those, because MinIO has none for the others.

@@ -11,6 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/console/loadchart"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
@@ -61,7 +62,9 @@ func (c *Service) ChangeDisks(w http.ResponseWriter, r *request.Request, on *req
 // why, as "ozone s3 explain" shows it.
 func (c *Service) ExplainAccess(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	d, err := access.Explain(r.Context(), c.Store, r.Query.Get("user"), r.Query.Get("action"), r.Query.Get("resource"))
-	if err != nil {
+	if iam.HasCode(err, "NoSuchEntity") {
+		return s3err.Argument("user", r.Query.Get("user"), "There is no such user or role.")
+	} else if err != nil {
 		return err
 	}
 	return request.WriteJSON(w, d)

@@ -51,7 +51,7 @@ func expiry(t time.Time) time.Time {
 	if t.Unix() <= 0 {
 		return time.Time{}
 	}
-	return t.UTC()
+	return iam.StorableExpiry(t)
 }
 
 // needsFor returns what the caller needs besides the usual permissions to get a key of a user: for the

@@ -348,3 +348,10 @@ func TestUnavailableOperations(t *testing.T) {
 		}
 	}
 }
+
+func TestOddInputIsNoServerError(t *testing.T) {
+	e := newEndpoint(t)
+	e.must("POST /?Action=CreateUser&UserName=bob", "")
+	e.must("POST /?Action=CreateAccessKey&UserName=bob&Expiration=9999-12-31T23:59:59-05:00", "")
+	e.status(administrator, "GET /?ozone-explain&user=nobody&action=s3:GetObject&resource=one/b", "", http.StatusBadRequest)
+}
