@@ -370,3 +370,13 @@ func TestDenialsWithoutEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestFolderWithAWildcardCanOnlyBeClosed(t *testing.T) {
+	if text, err := authz.SetPublicRights(nil, "bucket", "faq?/", authz.Rights{Read: true}); err == nil {
+		t.Errorf("got %s, which also opens faqs/", text)
+	}
+	open := policy(stmt(`"Resource":"arn:aws:s3:::bucket/faq?/*"`))
+	if text, err := authz.SetPublicRights([]byte(open), "bucket", "faq?/", authz.Rights{}); text != nil || err != nil {
+		t.Errorf("got %s and %v, want no policy", text, err)
+	}
+}

@@ -16,6 +16,9 @@ func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]b
 		return nil, err
 	}
 	arn, prefix := bucketARN+bucket, strings.TrimRight(prefix, "*")
+	if rights != (Rights{}) && IsPattern(prefix) { // closing must always work
+		return nil, malformed(PatternRefusal)
+	}
 	replaced := func(pattern string) bool {
 		return strings.TrimRight(pattern, "*") == prefix || (rights == Rights{} && strings.HasPrefix(pattern, prefix))
 	}
@@ -33,6 +36,15 @@ func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]b
 	}
 	return json.Marshal(p)
 }
+
+// IsPattern reports whether a policy would take a folder's name for more than that folder.
+func IsPattern(prefix string) bool {
+	return strings.ContainsAny(prefix, "*?") || strings.Contains(prefix, "${")
+}
+
+// PatternRefusal says why such a folder is not made public.
+const PatternRefusal = "In a policy, a name with *, ? or ${ also stands for other folders. " +
+	"Rename the folder, or edit the bucket policy."
 
 // editedPolicy is a policy whose simple statements for everyone have been taken out of Statement.
 type editedPolicy struct {

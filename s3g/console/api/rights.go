@@ -67,9 +67,8 @@ func (c *Service) namesPublicObject(r *request.Request, b authz.Bucket, prefix s
 }
 
 func (c *Service) proposePolicy(r *request.Request, prefix string) (string, error) {
-	if strings.ContainsAny(prefix, "*?") || strings.Contains(prefix, "${") {
-		return "", s3err.InvalidRequest.With("In a policy, a name with *, ? or ${ also stands for other folders. " +
-			"Rename the folder, or edit the bucket policy.")
+	if authz.IsPattern(prefix) { // unlike with mc, a final * belongs to the name
+		return "", s3err.InvalidRequest.With(authz.PatternRefusal)
 	}
 	doc, err := c.Store.GetBucketDocument(r.Context(), r.BucketRef(), client.DocumentPolicy, "")
 	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
