@@ -73,6 +73,10 @@ func knownKey(key string) bool {
 func (p *Policy) CheckDenials() error {
 	for i := range p.statements {
 		s := &p.statements[i]
+		namesNothing := slices.ContainsFunc(s.resources, func(p pattern) bool { return p.source == bucketARN })
+		if deniesResources := !s.allow && !s.notResource; deniesResources && namesNothing {
+			return malformed("The resource %s names nothing, so the Deny would have no effect", bucketARN)
+		}
 		for _, c := range s.conditions {
 			if !s.allow && !s.available(stem(c.key)) && !c.holds(&Question{ConditionKeys: noKeys{}}, false) {
 				return malformed("Requests for these actions never have a value for the condition key %s here, "+

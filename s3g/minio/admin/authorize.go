@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 
+	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
@@ -36,8 +37,12 @@ func (c *call) allNeeds(op *operation) []need {
 		n.alias = cmp.Or(n.alias, aliases[n.action])
 		needs = append(needs, n)
 	}
+	alias := op.alias
+	if alias == "admin:EnableUser" && c.Query.Get("status") == api.Disabled {
+		alias = "admin:DisableUser" // MinIO never asks for this action, so its Deny has no effect there
+	}
 	for _, action := range op.needs {
-		needs = append(needs, need{action: action, policy: c.Form.Get("PolicyArn"), alias: op.alias})
+		needs = append(needs, need{action: action, policy: c.Form.Get("PolicyArn"), alias: alias})
 	}
 	return needs
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -354,4 +355,19 @@ func TestOddInputIsNoServerError(t *testing.T) {
 	e.must("POST /?Action=CreateUser&UserName=bob", "")
 	e.must("POST /?Action=CreateAccessKey&UserName=bob&Expiration=9999-12-31T23:59:59-05:00", "")
 	e.status(administrator, "GET /?ozone-explain&user=nobody&action=s3:GetObject&resource=one/b", "", http.StatusBadRequest)
+}
+
+func TestDenialsHaveAnEffect(t *testing.T) {
+	e := newEndpoint(t)
+	for _, name := range []string{"leaked", "other"} {
+		e.must("PUT "+adminPath+"add-user?accessKey="+name, e.encrypted(administrator, `{"secretKey":"`+password+`","status":"enabled"}`))
+	}
+	e.must("PUT "+adminPath+"add-canned-policy?name=p", `{"Version":"2012-10-17","Statement":[
+		{"Effect":"Allow","Action":["admin:*"]},{"Effect":"Deny","Action":["admin:DisableUser"]}]}`)
+	e.must("PUT "+adminPath+"set-user-or-group-policy?userOrGroup=leaked&policyName=p", "")
+	e.status(leaked, "PUT "+adminPath+"set-user-status?accessKey=other&status=enabled", "", http.StatusOK)
+	e.status(leaked, "PUT "+adminPath+"set-user-status?accessKey=other&status=disabled", "", http.StatusForbidden)
+
+	ofNothing := url.QueryEscape(`{"Statement":{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::"}}`)
+	e.status(administrator, "POST /?Action=PutUserPolicy&UserName=other&PolicyName=p&PolicyDocument="+ofNothing, "", http.StatusBadRequest)
 }
