@@ -93,8 +93,11 @@ func (s *statement) coversPath(q *Question, bucket, key string) bool {
 	case key == "":
 		path = bucket
 	}
+	isAboutManyKeys := q.EveryKey || q.someRequest
+	isAnyKey := isAboutManyKeys && strings.HasSuffix(key, AnyKey) // and not the one key "*", which ${*} names
 	return s.covers(q, func(p string) bool {
-		return s.matchesResource(q, p, path) || p == strings.TrimSuffix(path, "/")
+		isSameName := !isAnyKey && p == strings.TrimSuffix(path, "/")
+		return s.matchesResource(q, p, path) || isSameName
 	})
 }
 

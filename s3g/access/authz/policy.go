@@ -127,6 +127,9 @@ func (s *statement) covers(q *Question, matches func(pattern string) bool) bool 
 	}
 	unknown := false
 	for i := range s.resources {
+		if q.someRequest && s.resources[i].differsByRequest() { // it applies to some requests, but not to all
+			return s.allow
+		}
 		p, ok := q.expand(&s.resources[i])
 		if ok && matches(p) {
 			return !s.notResource

@@ -380,3 +380,23 @@ func TestFolderWithAWildcardCanOnlyBeClosed(t *testing.T) {
 		t.Errorf("got %s and %v, want no policy", text, err)
 	}
 }
+
+func TestVariablesInNotResource(t *testing.T) {
+	bucketWith := func(text string) authz.Bucket {
+		p, err := authz.Parse([]byte(text), "bucket")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return authz.Bucket{Name: "bucket", Policy: p}
+	}
+	open := bucketWith(policy(stmt(`"NotResource":"arn:aws:s3:::bucket/${aws:UserAgent}"`)))
+	if !open.PublicAccess("", new(authz.Budget)).Any() {
+		t.Error("a bucket that every browser can read is shown as private")
+	}
+	denial := policy(stmt(""), stmt(`"Effect":"Deny","NotResource":"arn:aws:s3:::bucket/${*}"`))
+	q := authz.Question{Action: "s3:GetObject", Key: authz.AnyKey, EveryKey: true, Object: &authz.Object{}, ConditionKeys: keys{}}
+	q.Bucket = bucketWith(strings.Replace(denial, "2012-10-17", "2012-10-17-MinIO", 1))
+	if q.Decide().Allowed {
+		t.Error("every key may be read, although all but one are denied")
+	}
+}

@@ -30,3 +30,13 @@ func (c *condition) holdsForSomeRequest(q *Question, allow bool) bool {
 	}
 	return allow
 }
+
+// differsByRequest reports whether a pattern has a variable that the caller alone does not determine.
+func (p pattern) differsByRequest() bool {
+	return slices.ContainsFunc(p.vars, func(v variable) bool {
+		name := strings.TrimPrefix(v.name, MinIOKey)
+		isOfRequest := strings.HasPrefix(name, "aws:") || strings.HasPrefix(name, "s3:")
+		isOfCaller := slices.Contains(narrowing, name) || strings.HasPrefix(name, "aws:principal")
+		return isOfRequest && !isOfCaller
+	})
+}
