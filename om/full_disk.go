@@ -210,7 +210,7 @@ func (s *Server) lookAtSpace() {
 // room returns an error if a change would make the metadata grow and om's disk has no room. In a bucket
 // with an undo window, that includes deletions: deleting without keeping past versions would let anyone who
 // can fill the disk destroy objects permanently. Every change first takes space in the log. So at the
-// level Critical, only an administrator's requests to free history are accepted.
+// level Critical, only an administrator's requests to free history are accepted, and those that take rights away.
 func (s *Server) room(req *ompb.Request) error {
 	rewrites := req.GetRestoreKeys() != nil || req.GetReplaceLocks() != nil
 	if rewrites { // a few pages of versions can use up a small reserve within a second
@@ -227,13 +227,16 @@ func (s *Server) room(req *ompb.Request) error {
 	if _, leads := s.node.Leading(); !leads {
 		return nil // the log returns NotLeader with the leader's address
 	}
+	if s.takesRightsAway(req) { // the key that has filled the disk must be shut out
+		return nil
+	}
 	set := req.GetSetBucket()
 	grows := rewrites || req.Operation().GetGrows() ||
 		set.GetAcl() != nil ||
 		(len(set.GetDocument().GetContent()) > 0 && set.GetDocument().GetKind() != "lifecycle") ||
 		(req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req) && isCritical)
 	err := s.node.View(func(tx *table.Txn) error {
-		if state.ChangesOnlyRights(tx, req) { // the key that has filled the disk must be shut out
+		if state.ChangesOnlyRights(tx, req) {
 			grows = isCritical
 		}
 		grows = grows || state.AddsToUndoWindow(tx, req)
@@ -245,13 +248,19 @@ func (s *Server) room(req *ompb.Request) error {
 	return s.space.room(s.member.Voters() > 1 && !s.space.noSuccessor.Load())
 }
 
+// takesRightsAway reports whether a request is exempt from the limits. If the tables cannot be read, it is not.
+func (s *Server) takesRightsAway(req *ompb.Request) bool {
+	takes, err := raftnode.Read(s.node, func(tx *table.Txn) bool { return state.TakesRightsAway(tx, req) })
+	return err == nil && takes
+}
+
 // rescues reports whether a change restores or protects objects after an attack, which may have filled the disk.
 // The deletions of an exact undo restore nothing, and would copy the attacker's rows into the history.
 func rescues(req *ompb.Request) bool {
 	if undo := req.GetRestoreKeys(); undo != nil {
 		return undo.ByAdministrator && !slices.ContainsFunc(undo.Keys, (*ompb.KeyToRestore).GetDelete)
 	}
-	return req.UndoesSetting || req.GetUndeleteBucket() != nil || req.GetCreateSnapshot() != nil
+	return req.GetUndeleteBucket() != nil || req.GetCreateSnapshot() != nil
 }
 
 // forkRowBytes is the space that a key of a fork is expected to take, with room for badger's compactions.

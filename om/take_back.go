@@ -24,7 +24,8 @@ func (s *Server) takeBack(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	return &ompb.Response{Result: &ompb.Response_ReleasedLocks{ReleasedLocks: released}}, err
 }
 
-// chargeSettings returns an error if the user of a request floods the history of settings. Undos are exempt.
+// chargeSettings returns an error if the user of a request floods the history of settings. Undos are exempt,
+// and so are requests that take rights away.
 func (s *Server) chargeSettings(req *ompb.Request) error {
 	ofBucket := req.GetSetBucket() != nil || req.GetChangeTargets() != nil || req.GetSetQuota() != nil
 	ofIAM := req.GetChangeIam() != nil && req.HasSigner()
@@ -35,5 +36,9 @@ func (s *Server) chargeSettings(req *ompb.Request) error {
 		return nil // the log returns NotLeader with the leader's address
 	}
 	_, _, low := s.space.figures()
-	return s.settings.Charge(req, time.Now(), low)
+	err := s.settings.Charge(req, time.Now(), low)
+	if err != nil && s.takesRightsAway(req) {
+		return nil
+	}
+	return err
 }

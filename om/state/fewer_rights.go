@@ -1,0 +1,126 @@
+// No limit refuses a request that takes rights away. A thief must not be able to flood the store with such requests, so
+// each of them has to remove something that only a limited request can add again.
+
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// TakesRightsAway reports whether a request disables, detaches, deletes or closes something that can give access.
+func TakesRightsAway(tx *table.Txn, req *ompb.Request) bool {
+	if req.UndoesSetting { // needs the admin key
+		return true
+	}
+	switch op := req.Op.(type) {
+	case *ompb.Request_ChangeIam:
+		return reducesIAM(tx, op.ChangeIam.GetDocuments())
+	case *ompb.Request_SetUser:
+		return ChangesOnlyRights(tx, req)
+	case *ompb.Request_DeleteUser:
+		return table.Users.Has(tx, []byte(op.DeleteUser.GetName()))
+	}
+	ref := cmp.Or(req.GetSetBucket().GetRef(), req.GetChangeTargets().GetRef(), req.GetSetKeyAcl().GetRef(),
+		req.GetSetKeyTags().GetRef())
+	if ref == nil {
+		return false
+	}
+	c := &call{tx: tx, req: req}
+	b, err := c.sharedBucket(ref, "")
+	return err == nil && c.closesIn(b)
+}
+
+func (c *call) closesIn(b *ompb.BucketInfo) bool {
+	switch op := c.req.Op.(type) {
+	case *ompb.Request_SetKeyAcl:
+		v, err := c.existingObject(b, op.SetKeyAcl.Key, op.SetKeyAcl.VersionId)
+		return err == nil && grantsLess(v.Owner, v.Acl, op.SetKeyAcl.Acl)
+	case *ompb.Request_SetKeyTags: // a policy can depend on tags
+		v, err := c.existingObject(b, op.SetKeyTags.Key, op.SetKeyTags.VersionId)
+		return err == nil && len(op.SetKeyTags.Tags) < len(v.Meta.GetTags())
+	case *ompb.Request_ChangeTargets:
+		targets := c.targets(b.Id)
+		if rules := op.ChangeTargets.GetRules(); rules != nil {
+			return len(rules.Rules) < len(targets.RulesSetting(nil).GetRules().GetRules())
+		}
+		isNamed := func(t *ompb.ReplicationTarget) bool { return t.Id == op.ChangeTargets.Target }
+		return op.ChangeTargets.GetRemove() && slices.ContainsFunc(targets.GetTargets(), isNamed)
+	}
+	return c.closesBucket(b, c.req.GetSetBucket())
+}
+
+func (c *call) closesBucket(b *ompb.BucketInfo, set *ompb.SetBucket) bool {
+	switch set.Change.(type) {
+	case *ompb.SetBucket_Acl, *ompb.SetBucket_NoAcl:
+		return grantsLess(b.Owner, b.Acl, set.GetAcl())
+	case *ompb.SetBucket_ObjectOwnership:
+		return set.GetObjectOwnership() == "BucketOwnerEnforced" && b.ObjectOwnership != "BucketOwnerEnforced"
+	case *ompb.SetBucket_PublicAccessBlock: // only the switches that are on take bytes
+		return proto.Size(set.GetPublicAccessBlock()) > proto.Size(b.PublicAccessBlock)
+	case *ompb.SetBucket_Document:
+		d := set.GetDocument()
+		old := table.Documents.Get(c.tx, table.DocumentKey(b.Id, d.GetKind()))
+		if d.GetKind() == "policy" && len(d.Content) > 0 {
+			return countStrings(d.Content) < countStrings(old.GetContent())
+		}
+		return old != nil && len(d.GetContent()) == 0
+	}
+	return false
+}
+
+func grantsLess(owner string, from, to *ompb.ACL) bool {
+	toOthers := func(acl *ompb.ACL) (n int) {
+		for _, g := range acl.GetGrants() {
+			if g.GetId() != identity.CanonicalID(owner) {
+				n++
+			}
+		}
+		return n
+	}
+	return toOthers(to) < toOthers(from)
+}
+
+// reducesIAM reports whether some of the documents get a lower rank, and none gets a higher one.
+func reducesIAM(tx *table.Txn, documents []*ompb.IAMDocument) (reduces bool) {
+	for _, d := range documents {
+		old := rankOf(table.IAM.Get(tx, []byte(d.GetName())))
+		if old == nil && userOfDocument(tx, d.GetName()) != nil { // has the default rights, and no further keys
+			old = []int{0, 0, 1, math.MaxInt}
+		}
+		order := slices.Compare(rankOf(d), old)
+		if order > 0 {
+			return false
+		}
+		reduces = reduces || order < 0
+	}
+	return reduces
+}
+
+// rankOf returns the number of access keys of a document, that of the active ones, 1 unless it is disabled, and the
+// number of its strings. A missing document has the lowest rank, nil.
+func rankOf(d *ompb.IAMDocument) []int {
+	if len(d.GetContent()) == 0 {
+		return nil
+	}
+	var status struct{ Disabled bool }
+	_ = json.Unmarshal(d.Content, &status) // any other content counts as enabled
+	enabled := 1
+	if status.Disabled {
+		enabled = 0
+	}
+	active := slices.DeleteFunc(slices.Clone(d.Keys), (*ompb.AccessKey).GetInactive)
+	return []int{len(d.Keys), len(active), enabled, countStrings(d.Content)}
+}
+
+// countStrings measures JSON regardless of its layout. A policy inside a string counts with its own strings.
+func countStrings(document []byte) int { return bytes.Count(document, []byte(`"`)) / 2 }
