@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -38,10 +39,14 @@ func (c *Client) DisableInIAM(ctx context.Context, ifVersion uint64, documents [
 // position in the query. No policy is checked, so gateways must not offer this operation.
 func (c *Client) VisitOpenings(ctx context.Context, ref BucketRef, query *ompb.ListOpenings,
 	visit func(*ompb.Openings)) error {
+	query.ComparesBytes = true
 	for query.Ref, query.From = bucketRefTo(ref), nil; ; {
 		resp, err := c.submit(ctx, ompb.New(query))
 		if err != nil {
 			return err
+		}
+		if !resp.GetOpenings().GetComparesBytes() {
+			return ozerr.New(ozerr.NotSupported, "upgrade all metadata servers first")
 		}
 		visit(resp.GetOpenings())
 		query.From = resp.GetOpenings().GetNext()
@@ -49,4 +54,18 @@ func (c *Client) VisitOpenings(ctx context.Context, ref BucketRef, query *ompb.L
 			return nil
 		}
 	}
+}
+
+// RestoreSetting gives a setting the value that it had before the change with an OpenSetting.ChangeIndex. No policy is
+// checked, so gateways must not offer this operation.
+func (c *Client) RestoreSetting(ctx context.Context, ref BucketRef, name string, change uint64) error {
+	resp, err := c.submit(ctx, ompb.New(&ompb.UndoSettings{Ref: bucketRefTo(ref), Setting: name, ChangeIndex: change}))
+	if err != nil {
+		return err
+	}
+	steps := resp.GetSettingsUndo().GetSteps()
+	if len(steps) == 0 {
+		return ozerr.New(ozerr.NotSupported, "upgrade all metadata servers first")
+	}
+	return ozerr.FromProto(steps[0].Error)
 }

@@ -2,13 +2,13 @@ package state
 
 import (
 	"crypto/sha256"
-	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/undoplan"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -34,8 +34,12 @@ func (c *call) isCreatedBy(b *ompb.BucketInfo, suspects ompb.Suspects) bool {
 func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
 	page, h := &ompb.Openings{Created: c.isCreatedBy(b, suspects), Next: []byte{uploadsTable}}, c.history(b)
 	page.Expires = page.Created && h.ExpiresNs != 0 && h.Snapshots == h.ExpiringSnapshots
+	page.HasWrites = page.Created
+	page.HasPublicAcl = undoplan.IsPublicACL(b.Acl)
 	for _, name := range bucketsetting.Names() {
-		if open := c.openSetting(b, name, suspects); open.Items != nil {
+		open, written := c.openSetting(b, name, suspects)
+		page.HasWrites = page.HasWrites || written
+		if open != nil {
 			page.Settings = append(page.Settings, open)
 		}
 	}
@@ -47,54 +51,61 @@ func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *omp
 	return page
 }
 
-// openSetting follows the history of a setting.
-func (c *call) openSetting(b *ompb.BucketInfo, name string, suspects ompb.Suspects) *ompb.OpenSetting {
-	open := &ompb.OpenSetting{Name: name, Present: Setting(c.tx, b, name)}
+// openSetting follows the history of a setting. open is nil unless it differs from what suspects have replaced.
+func (c *call) openSetting(b *ompb.BucketInfo, name string,
+	suspects ompb.Suspects) (open *ompb.OpenSetting, written bool) {
 	var ledger blame.Ledger
-	var items []blame.Item
+	replacedAt := map[string]uint64{}
+	listed := map[string]bool{} // an undo can bring these values back
 	// A row has the value before its change, so the result of a change is known only at the next row.
-	bySuspect, byUndo := (name == bucketsetting.ACL || name == "tagging") && c.isCreatedBy(b, suspects), false
+	value := fingerprint(SettingBefore(c.tx, b, name, 0))
+	isSetAtCreation := name == bucketsetting.ACL || name == "tagging"
+	bySuspect := isSetAtCreation && c.isCreatedBy(b, suspects)
+	byUndo := false
 	advance := func(to *ompb.Setting) {
-		next := settingItems(b, name, to)
-		if !byUndo {
-			ledger.Note(items, next, bySuspect)
+		next := fingerprint(to)
+		earlier, _ := ledger.Earlier(value)
+		if byUndo {
+			bySuspect = listed[next] && next != earlier
 		}
-		items = next
+		ledger.Note(value, next, bySuspect)
+		written = written || bySuspect
+		_, listed[next] = ledger.Earlier(next)
+		value = next
 	}
 	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(b.Id, name), nil) {
 		advance(change.Before)
-		if suspects.Include(change.By) && !change.ByUndo && !bySuspect {
-			open.Before = change.Before
-		}
-		bySuspect, byUndo = suspects.Include(change.By), change.ByUndo
+		replacedAt[value] = change.By.Index()
+		bySuspect = suspects.Include(change.By)
+		byUndo = change.ByUndo
 	}
-	advance(open.Present)
-	open.Items = changedItems(&ledger, items)
-	return open
+	present := Setting(c.tx, b, name)
+	advance(present)
+	earlier, differs := ledger.Earlier(value)
+	if !differs {
+		return nil, written
+	}
+	return &ompb.OpenSetting{
+		Name: name, Present: present, Before: SettingBefore(c.tx, b, name, replacedAt[earlier]),
+		ChangeIndex: replacedAt[earlier], ChangedSince: ledger.ChangedSince,
+	}, written
 }
 
-// settingItems splits the value of a setting into the parts that are listed separately.
-func settingItems(b *ompb.BucketInfo, name string, value *ompb.Setting) (items []blame.Item) {
-	switch document := value.GetProperty().GetDocument(); {
-	case name == "policy":
-		return blame.Statements(string(document.GetContent()))
-	case name == bucketsetting.ACL:
-		return grantItems(b, b.Owner, value.GetProperty().GetAcl())
-	case name == bucketsetting.Targets:
-		for _, t := range value.GetTargets().GetTargets() {
-			items = append(items, blame.Item{Value: t.Address.Url + "/" + t.Address.Bucket})
-		}
-	case name == bucketsetting.Rules:
-		for _, rule := range value.GetRules().GetRules() {
-			items = append(items, blame.Item{Value: fingerprint(rule)})
-		}
-	case document == nil || len(document.Content) > 0:
-		items = append(items, blame.Item{Value: fingerprint(value), IsDocument: document != nil, IsSingle: true})
+// SettingBefore returns the value of a setting before its change at a raft index, or nil if the history has no such
+// change. The index 0 stands for the creation of the bucket, before which nothing was set.
+func SettingBefore(tx *table.Txn, b *ompb.BucketInfo, name string, index uint64) *ompb.Setting {
+	if index == 0 {
+		return Setting(tx, &ompb.BucketInfo{}, name)
 	}
-	return items
+	rows := append(table.VersionsKey(b.Id, name), table.U64(index)...)
+	for _, change := range table.SettingChanges.Scan(tx, rows, nil) {
+		return change.Before
+	}
+	return nil
 }
 
 func fingerprint(m proto.Message) string {
 	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m) // the message comes from a row
-	return fmt.Sprintf("%x", sha256.Sum256(content))
+	sum := sha256.Sum256(content)
+	return string(sum[:])
 }

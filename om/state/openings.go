@@ -3,16 +3,17 @@
 package state
 
 import (
-	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"maps"
-	"path"
 	"slices"
+	"strings"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/om/undoplan"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -35,6 +36,9 @@ func (c *call) recordsAuthors() bool { return FeatureLevel(c.tx) >= authorsLevel
 func (c *call) mayBeSuspect() bool { return c.req.HasSigner() || c.req.User == "" }
 
 func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
+	if !r.ComparesBytes {
+		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
+	}
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "")
 	if err != nil {
 		return nil, err
@@ -49,6 +53,7 @@ func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 	} else {
 		page = c.openVersions(b, r)
 	}
+	page.ComparesBytes = true
 	return &ompb.Response{Result: &ompb.Response_Openings{Openings: page}}, nil
 }
 
@@ -61,8 +66,13 @@ func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []by
 			page.Next = slices.Concat(from[:1], row[8:])
 			break
 		}
-		hasLabels := len(grantItems(b, u.Owner, u.Acl))+len(u.Meta.GetTags()) > 0
-		if u.CreatedBy != nil && suspects.Include(u.CreatedBy) && (hasLabels || u.LegalHold || u.Retention != nil) {
+		hasLabels := len(aclText(u.Owner, u.Acl))+len(u.Meta.GetTags()) > 0
+		if u.CreatedBy == nil || !suspects.Include(u.CreatedBy) {
+			continue
+		}
+		page.HasWrites = true
+		hasLocks := u.LegalHold || u.Retention != nil
+		if hasLabels || hasLocks {
 			key, id := splitUploadRow(row)
 			page.Versions = append(page.Versions, &ompb.OpenVersion{Key: key, UploadId: hex.EncodeToString(id)})
 		}
@@ -74,7 +84,6 @@ func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []by
 func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
 	number := min(r.From[0], pastTable)
 	rows := []table.KeyTable{table.Keys, table.Versions, table.Past}[number]
-	mayBeShared := number != pastTable && table.Documents.Get(c.tx, table.DocumentKey(b.Id, "policy")) != nil
 	page, searched, since := &ompb.Openings{}, 0, c.indexAt(r.SinceNs)
 	it := rows.Iter(c.tx, table.U64(b.Id))
 	defer it.Close()
@@ -84,14 +93,16 @@ func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Open
 			return page
 		}
 		v := rows.Brief(c.tx, it.Key())
-		if v == nil || v.DeleteMarker {
+		if v == nil {
 			continue
 		}
-		if mayBeShared && max(v.AddedIndex, v.CurrentSince) > since && slices.Contains(r.Writers, v.MadeCurrentBy()) {
-			page.Written++
+		page.HasWrites = page.HasWrites || mayHaveWritten(r, v, since)
+		if number == pastTable {
+			page.HasWrites = page.HasWrites || c.mayHaveRemoved(r, b, it.Key())
 		}
-		switch open := openLabels(b, v, r.Suspects); {
-		case len(open.Grants) == 0 && open.Tags == nil:
+		page.HasPublicAcl = page.HasPublicAcl || undoplan.IsPublicACL(v.Acl)
+		switch open := openLabels(v, r.Suspects); {
+		case open.Acl == nil && open.TagSet == nil:
 		case number == pastTable:
 			page.PastVersions++
 		default:
@@ -104,53 +115,98 @@ func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Open
 	return page
 }
 
+// mayBeWriter includes all roles and web identities, because a version does not record which key has begun a session.
+func mayBeWriter(r *ompb.ListOpenings, actor string) bool {
+	isSession := strings.HasPrefix(actor, ompb.RolePrefix) || strings.Contains(actor, " ")
+	return isSession || slices.Contains(r.Writers, actor)
+}
+
+// mayHaveWritten counts every append after the raft index since, because a brief version lacks their authors.
+func mayHaveWritten(r *ompb.ListOpenings, v *ompb.KeyInfo, since uint64) bool {
+	switch {
+	case v.Appends != nil && v.Generation > since,
+		v.AddedIndex > since && mayBeWriter(r, v.Author()),
+		v.CurrentSince > since && mayBeWriter(r, v.MadeCurrentBy()):
+		return true
+	}
+	return slices.ContainsFunc(v.LabelChanges, func(l *ompb.LabelChange) bool { return isSuspectChange(l, r.Suspects) })
+}
+
+func (c *call) mayHaveRemoved(r *ompb.ListOpenings, b *ompb.BucketInfo, pastRow []byte) bool {
+	position := pastRow[len(pastRow)-len(table.PositionKey(0, 0)):]
+	removal := table.Removals.Get(c.tx, append(table.U64(b.Id), position...))
+	return removal.GetTimeNs() >= r.SinceNs && mayBeWriter(r, removal.GetUser())
+}
+
 // openLabels follows the changes of the ACL and the tags of a version.
-func openLabels(b *ompb.BucketInfo, v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
-	var grants, tags blame.Ledger
+func openLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
+	var acl, tags blame.Ledger
 	for i, change := range v.LabelChanges {
-		after, bySuspect := labelsOf(v), isSuspectChange(change, suspects)
+		after := labelsOf(v)
 		if i+1 < len(v.LabelChanges) {
 			after = v.LabelChanges[i+1].Before
 		}
-		granted := grantItems(b, v.Owner, change.Before.GetAcl())
-		if change.Merged && bySuspect { // one of the merged changes may have made v private
-			granted = nil
+		bySuspect := isSuspectChange(change, suspects)
+		note := func(ledger *blame.Ledger, from, to string) {
+			if from == to {
+				return
+			}
+			ledger.Note(from, to, bySuspect)
+			if !suspects.Include(lastAuthor(change)) { // a merged change may end with a repair
+				ledger.Note(to, to, false)
+			}
 		}
-		grants.Note(granted, grantItems(b, v.Owner, after.GetAcl()), bySuspect)
-		tags.Note(tagItems(change.Before), tagItems(after), bySuspect)
+		granted := aclText(v.Owner, change.Before.GetAcl())
+		if change.Merged && bySuspect { // one of the merged changes may have made v private
+			acl = blame.Ledger{}
+			granted = ""
+		}
+		note(&acl, granted, aclText(v.Owner, after.GetAcl()))
+		note(&tags, tagsText(change.Before), tagsText(after))
 	}
 	return &ompb.OpenVersion{
-		Key: v.Key, VersionId: versionName(v), Grants: blame.Values(grants.Added(grantItems(b, v.Owner, v.Acl))),
-		Tags: changedItems(&tags, tagItems(labelsOf(v))),
+		Key: v.Key, VersionId: versionName(v),
+		Acl: changedValue(acl, aclText(v.Owner, v.Acl)), TagSet: changedValue(tags, tagsText(labelsOf(v))),
 	}
 }
 
-// grantItems returns the grants of an ACL to others than the owners, unless the bucket has disabled ACLs.
-func grantItems(b *ompb.BucketInfo, owner string, acl *ompb.ACL) (items []blame.Item) {
-	for _, g := range acl.GetGrants() {
-		toOwner := g.Id == identity.CanonicalID(owner) || g.Id == identity.CanonicalID(b.Owner)
-		if !toOwner && b.ObjectOwnership != "BucketOwnerEnforced" {
-			items = append(items, blame.Item{Value: g.Permission + " to " + cmp.Or(g.Id, path.Base(g.Uri))})
+// aclText returns an ACL as OpenVersion has it.
+func aclText(owner string, acl *ompb.ACL) string {
+	type object = map[string]any
+	if acl == nil {
+		return ""
+	}
+	ownerID := identity.CanonicalID(owner)
+	grants := []object{}
+	for _, g := range acl.Grants {
+		isDefault := g.Id == ownerID && g.Permission == "FULL_CONTROL"
+		if isDefault && len(acl.Grants) == 1 {
+			return ""
 		}
+		grantee := object{"Type": "CanonicalUser", "ID": g.Id}
+		if g.Id == "" {
+			grantee = object{"Type": "Group", "URI": g.Uri}
+		}
+		grants = append(grants, object{"Grantee": grantee, "Permission": g.Permission})
 	}
-	return items
+	text, _ := json.Marshal(object{"Owner": object{"ID": ownerID}, "Grants": grants}) // strings cannot fail
+	return string(text)
 }
 
-func tagItems(labels *ompb.Labels) (items []blame.Item) {
+func tagsText(labels *ompb.Labels) string {
+	tags := []map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(labels.GetTags())) {
-		text, _ := json.Marshal(struct{ Key, Value string }{key, labels.Tags[key]}) // strings cannot fail
-		items = append(items, blame.Item{Name: key, Value: string(text), IsSingle: true})
+		tags = append(tags, map[string]string{"Key": key, "Value": labels.Tags[key]})
 	}
-	return items
+	text, _ := json.Marshal(tags) // strings cannot fail
+	return string(text)
 }
 
-// changedItems returns nil if no change of a suspect is in effect.
-func changedItems(ledger *blame.Ledger, present []blame.Item) *ompb.ChangedItems {
-	added, removed := ledger.Added(present), ledger.Removed(present)
-	if len(added)+len(removed) == 0 {
+// changedValue returns nil if no change of a suspect is in effect.
+func changedValue(ledger blame.Ledger, present string) *ompb.ChangedValue {
+	earlier, differs := ledger.Earlier(present)
+	if !differs {
 		return nil
 	}
-	return &ompb.ChangedItems{
-		Added: blame.Values(added), Removed: blame.Values(removed), Others: blame.Values(blame.Without(present, added)),
-	}
+	return &ompb.ChangedValue{Earlier: earlier, Present: present, ChangedSince: ledger.ChangedSince}
 }

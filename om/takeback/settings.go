@@ -85,10 +85,13 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 	if r.DeletedId != 0 {
 		return p.SettingsUndo, s.inBucket(r.Ref, p.addDifferences)
 	}
-	if r.At == nil {
+	plan := p.addSteps
+	if r.Setting != "" {
+		plan = p.addNamedStep
+	} else if r.At == nil {
 		return p.SettingsUndo, s.inBucket(r.Ref, p.addUsers)
 	}
-	if err := s.inBucket(r.Ref, p.addSteps); err != nil {
+	if err := s.inBucket(r.Ref, plan); err != nil {
 		return nil, err
 	}
 	for _, step := range p.steps {
@@ -107,6 +110,18 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 		p.AfterIndex = tx.Index()
 		return nil
 	})
+}
+
+// addNamedStep plans to give one setting exactly the value that it had before a change.
+func (p *settingsPlan) addNamedStep(tx *table.Txn, b *ompb.BucketInfo) error {
+	name := p.request.Setting
+	to := state.SettingBefore(tx, b, name, p.request.ChangeIndex)
+	if to == nil || !slices.Contains(bucketsetting.Names(), name) {
+		return ozerr.New(ozerr.InvalidArgument, "the history has no such change of the setting %.40q", name)
+	}
+	p.bucket = b
+	p.steps = []step{{&ompb.SettingsUndo_Step{Setting: name}, state.Setting(tx, b, name), to}}
+	return nil
 }
 
 // addDifferences compares b with a deleted bucket. Earlier values count too, because an attacker can give the old

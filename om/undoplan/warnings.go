@@ -34,13 +34,14 @@ func (p *planner) addWarnings(current *ompb.UndoStep) {
 	if p.stored.relabelled || p.isRelabelled(current.GetVersion()) {
 		p.warn(undowarning.Relabelled)
 	}
-	if v := current.GetVersion(); p.isRelabelled(v) && !current.Restore.Delete && hasPublicACL(v) {
+	if v := current.GetVersion(); p.isRelabelled(v) && !current.Restore.Delete && IsPublicACL(v.GetAcl()) {
 		p.warn(undowarning.Published)
 	}
 }
 
-func hasPublicACL(v *ompb.KeyInfo) bool {
-	for _, grant := range v.GetAcl().GetGrants() {
+// IsPublicACL reports whether an ACL, which may be nil, grants something to everybody or to all signed callers.
+func IsPublicACL(acl *ompb.ACL) bool {
+	for _, grant := range acl.GetGrants() {
 		if grant.GetUri() == identity.AllUsers || grant.GetUri() == identity.AuthenticatedUsers {
 			return true
 		}

@@ -20679,14 +20679,17 @@ func (x *SettingChange) GetIam() *IAMChange {
 // UndoSettings gives the settings of a bucket the values of a moment. The fields are as in PlanUndo. Only an exact undo
 // turns off versioning and object lock.
 type UndoSettings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
-	At            *At                    `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"` // unset: only name the users of the whole history
-	Until         *At                    `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
-	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
-	Exact         bool                   `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
-	DryRun        bool                   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	DeletedId     uint64                 `protobuf:"varint,7,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // only name the settings in which this deleted bucket differs, or has differed in its history
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Ref       *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	At        *At                    `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"` // unset: only name the users of the whole history
+	Until     *At                    `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
+	By        string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	Exact     bool                   `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`
+	DryRun    bool                   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DeletedId uint64                 `protobuf:"varint,7,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // only name the settings in which this deleted bucket differs, or has differed in its history
+	// In place of at: give only this setting exactly the value that it had before a change.
+	Setting       string `protobuf:"bytes,8,opt,name=setting,proto3" json:"setting,omitempty"`
+	ChangeIndex   uint64 `protobuf:"varint,9,opt,name=change_index,json=changeIndex,proto3" json:"change_index,omitempty"` // the raft index of that change; 0: the creation of the bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20766,6 +20769,20 @@ func (x *UndoSettings) GetDryRun() bool {
 func (x *UndoSettings) GetDeletedId() uint64 {
 	if x != nil {
 		return x.DeletedId
+	}
+	return 0
+}
+
+func (x *UndoSettings) GetSetting() string {
+	if x != nil {
+		return x.Setting
+	}
+	return ""
+}
+
+func (x *UndoSettings) GetChangeIndex() uint64 {
+	if x != nil {
+		return x.ChangeIndex
 	}
 	return 0
 }
@@ -21527,9 +21544,10 @@ type ListOpenings struct {
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	DeletedId     uint64                 `protobuf:"varint,2,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // in place of ref: the id of a deleted bucket
 	Suspects      []*Suspect             `protobuf:"bytes,3,rep,name=suspects,proto3" json:"suspects,omitempty"`
-	From          []byte                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`                       // Openings.next of the previous page
-	Writers       []string               `protobuf:"bytes,5,rep,name=writers,proto3" json:"writers,omitempty"`                 // the users of the suspects, because a version does not record the access key
-	SinceNs       int64                  `protobuf:"varint,6,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"` // for writers
+	From          []byte                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`                                         // Openings.next of the previous page
+	Writers       []string               `protobuf:"bytes,5,rep,name=writers,proto3" json:"writers,omitempty"`                                   // the users of the suspects, because a version does not record the access key
+	SinceNs       int64                  `protobuf:"varint,6,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`                   // for writers
+	ComparesBytes bool                   `protobuf:"varint,7,opt,name=compares_bytes,json=comparesBytes,proto3" json:"compares_bytes,omitempty"` // unset in version 1.0.0, which would misread the response
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21606,6 +21624,13 @@ func (x *ListOpenings) GetSinceNs() int64 {
 	return 0
 }
 
+func (x *ListOpenings) GetComparesBytes() bool {
+	if x != nil {
+		return x.ComparesBytes
+	}
+	return false
+}
+
 type Openings struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Created          bool                   `protobuf:"varint,1,opt,name=created,proto3" json:"created,omitempty"`                                          // a suspect has created the bucket
@@ -21613,9 +21638,11 @@ type Openings struct {
 	DeletedSnapshots []string               `protobuf:"bytes,3,rep,name=deleted_snapshots,json=deletedSnapshots,proto3" json:"deleted_snapshots,omitempty"` // which have not expired yet
 	Settings         []*OpenSetting         `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty"`
 	Versions         []*OpenVersion         `protobuf:"bytes,5,rep,name=versions,proto3" json:"versions,omitempty"`
-	PastVersions     uint64                 `protobuf:"varint,6,opt,name=past_versions,json=pastVersions,proto3" json:"past_versions,omitempty"` // in the history, with grants or tags of a suspect
-	Written          uint64                 `protobuf:"varint,7,opt,name=written,proto3" json:"written,omitempty"`                               // versions that the writers have added to a bucket with a policy
-	Next             []byte                 `protobuf:"bytes,8,opt,name=next,proto3" json:"next,omitempty"`                                      // empty on the last page
+	PastVersions     uint64                 `protobuf:"varint,6,opt,name=past_versions,json=pastVersions,proto3" json:"past_versions,omitempty"`     // in the history, with grants or tags of a suspect
+	Next             []byte                 `protobuf:"bytes,8,opt,name=next,proto3" json:"next,omitempty"`                                          // empty on the last page
+	HasWrites        bool                   `protobuf:"varint,9,opt,name=has_writes,json=hasWrites,proto3" json:"has_writes,omitempty"`              // the suspects may have written or removed something
+	HasPublicAcl     bool                   `protobuf:"varint,10,opt,name=has_public_acl,json=hasPublicAcl,proto3" json:"has_public_acl,omitempty"`  // of the bucket or of a version
+	ComparesBytes    bool                   `protobuf:"varint,11,opt,name=compares_bytes,json=comparesBytes,proto3" json:"compares_bytes,omitempty"` // as in the request
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -21692,13 +21719,6 @@ func (x *Openings) GetPastVersions() uint64 {
 	return 0
 }
 
-func (x *Openings) GetWritten() uint64 {
-	if x != nil {
-		return x.Written
-	}
-	return 0
-}
-
 func (x *Openings) GetNext() []byte {
 	if x != nil {
 		return x.Next
@@ -21706,30 +21726,51 @@ func (x *Openings) GetNext() []byte {
 	return nil
 }
 
-// ChangedItems are the parts of a value, such as the statements of a policy, by what suspects have done to them.
-type ChangedItems struct {
+func (x *Openings) GetHasWrites() bool {
+	if x != nil {
+		return x.HasWrites
+	}
+	return false
+}
+
+func (x *Openings) GetHasPublicAcl() bool {
+	if x != nil {
+		return x.HasPublicAcl
+	}
+	return false
+}
+
+func (x *Openings) GetComparesBytes() bool {
+	if x != nil {
+		return x.ComparesBytes
+	}
+	return false
+}
+
+// ChangedValue is a value that suspects have written, and that differs from the one before.
+type ChangedValue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Added         []string               `protobuf:"bytes,1,rep,name=added,proto3" json:"added,omitempty"`
-	Removed       []string               `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
-	Others        []string               `protobuf:"bytes,3,rep,name=others,proto3" json:"others,omitempty"` // the rest of the present value
+	Earlier       string                 `protobuf:"bytes,1,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	Present       string                 `protobuf:"bytes,2,opt,name=present,proto3" json:"present,omitempty"`
+	ChangedSince  bool                   `protobuf:"varint,3,opt,name=changed_since,json=changedSince,proto3" json:"changed_since,omitempty"` // by somebody else
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ChangedItems) Reset() {
-	*x = ChangedItems{}
+func (x *ChangedValue) Reset() {
+	*x = ChangedValue{}
 	mi := &file_ompb_om_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ChangedItems) String() string {
+func (x *ChangedValue) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ChangedItems) ProtoMessage() {}
+func (*ChangedValue) ProtoMessage() {}
 
-func (x *ChangedItems) ProtoReflect() protoreflect.Message {
+func (x *ChangedValue) ProtoReflect() protoreflect.Message {
 	mi := &file_ompb_om_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -21741,38 +21782,39 @@ func (x *ChangedItems) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ChangedItems.ProtoReflect.Descriptor instead.
-func (*ChangedItems) Descriptor() ([]byte, []int) {
+// Deprecated: Use ChangedValue.ProtoReflect.Descriptor instead.
+func (*ChangedValue) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{229}
 }
 
-func (x *ChangedItems) GetAdded() []string {
+func (x *ChangedValue) GetEarlier() string {
 	if x != nil {
-		return x.Added
+		return x.Earlier
 	}
-	return nil
+	return ""
 }
 
-func (x *ChangedItems) GetRemoved() []string {
+func (x *ChangedValue) GetPresent() string {
 	if x != nil {
-		return x.Removed
+		return x.Present
 	}
-	return nil
+	return ""
 }
 
-func (x *ChangedItems) GetOthers() []string {
+func (x *ChangedValue) GetChangedSince() bool {
 	if x != nil {
-		return x.Others
+		return x.ChangedSince
 	}
-	return nil
+	return false
 }
 
 type OpenSetting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Items         *ChangedItems          `protobuf:"bytes,2,opt,name=items,proto3" json:"items,omitempty"`
-	Before        *Setting               `protobuf:"bytes,3,opt,name=before,proto3" json:"before,omitempty"` // the value before the suspects' latest series of changes
+	Before        *Setting               `protobuf:"bytes,3,opt,name=before,proto3" json:"before,omitempty"`
 	Present       *Setting               `protobuf:"bytes,4,opt,name=present,proto3" json:"present,omitempty"`
+	ChangeIndex   uint64                 `protobuf:"varint,5,opt,name=change_index,json=changeIndex,proto3" json:"change_index,omitempty"`    // for UndoSettings
+	ChangedSince  bool                   `protobuf:"varint,6,opt,name=changed_since,json=changedSince,proto3" json:"changed_since,omitempty"` // by somebody else
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21814,13 +21856,6 @@ func (x *OpenSetting) GetName() string {
 	return ""
 }
 
-func (x *OpenSetting) GetItems() *ChangedItems {
-	if x != nil {
-		return x.Items
-	}
-	return nil
-}
-
 func (x *OpenSetting) GetBefore() *Setting {
 	if x != nil {
 		return x.Before
@@ -21835,13 +21870,28 @@ func (x *OpenSetting) GetPresent() *Setting {
 	return nil
 }
 
+func (x *OpenSetting) GetChangeIndex() uint64 {
+	if x != nil {
+		return x.ChangeIndex
+	}
+	return 0
+}
+
+func (x *OpenSetting) GetChangedSince() bool {
+	if x != nil {
+		return x.ChangedSince
+	}
+	return false
+}
+
 type OpenVersion struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	VersionId     string                 `protobuf:"bytes,2,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
-	UploadId      string                 `protobuf:"bytes,3,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"` // in place of the other fields: an unfinished upload with grants, tags or locks
-	Grants        []string               `protobuf:"bytes,4,rep,name=grants,proto3" json:"grants,omitempty"`                     // that suspects have added, in words
-	Tags          *ChangedItems          `protobuf:"bytes,5,opt,name=tags,proto3" json:"tags,omitempty"`                         // each as in the JSON of the AWS CLI; unset: no suspect has changed any
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Key       string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	VersionId string                 `protobuf:"bytes,2,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`
+	UploadId  string                 `protobuf:"bytes,3,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"` // in place of the other fields: an unfinished upload with grants, tags or locks
+	// In the JSON of the AWS CLI, in which a private ACL is "". Unset: no change of a suspect is in effect.
+	Acl           *ChangedValue `protobuf:"bytes,6,opt,name=acl,proto3" json:"acl,omitempty"`
+	TagSet        *ChangedValue `protobuf:"bytes,7,opt,name=tag_set,json=tagSet,proto3" json:"tag_set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21897,16 +21947,16 @@ func (x *OpenVersion) GetUploadId() string {
 	return ""
 }
 
-func (x *OpenVersion) GetGrants() []string {
+func (x *OpenVersion) GetAcl() *ChangedValue {
 	if x != nil {
-		return x.Grants
+		return x.Acl
 	}
 	return nil
 }
 
-func (x *OpenVersion) GetTags() *ChangedItems {
+func (x *OpenVersion) GetTagSet() *ChangedValue {
 	if x != nil {
-		return x.Tags
+		return x.TagSet
 	}
 	return nil
 }
@@ -24946,7 +24996,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x02by\x18\x01 \x01(\v2\x10.ozone.om.AuthorR\x02by\x12)\n" +
 	"\x06before\x18\x02 \x01(\v2\x11.ozone.om.SettingR\x06before\x12\x17\n" +
 	"\aby_undo\x18\x03 \x01(\bR\x06byUndo\x12%\n" +
-	"\x03iam\x18\x04 \x01(\v2\x13.ozone.om.IAMChangeR\x03iamJ\x04\b\x05\x10\x06\"\xd5\x01\n" +
+	"\x03iam\x18\x04 \x01(\v2\x13.ozone.om.IAMChangeR\x03iamJ\x04\b\x05\x10\x06\"\x92\x02\n" +
 	"\fUndoSettings\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1c\n" +
 	"\x02at\x18\x02 \x01(\v2\f.ozone.om.AtR\x02at\x12\"\n" +
@@ -24955,7 +25005,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x05exact\x18\x05 \x01(\bR\x05exact\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"deleted_id\x18\a \x01(\x04R\tdeletedId\"\xfe\x03\n" +
+	"deleted_id\x18\a \x01(\x04R\tdeletedId\x12\x18\n" +
+	"\asetting\x18\b \x01(\tR\asetting\x12!\n" +
+	"\fchange_index\x18\t \x01(\x04R\vchangeIndex\"\xfe\x03\n" +
 	"\fSettingsUndo\x121\n" +
 	"\x05steps\x18\x01 \x03(\v2\x1b.ozone.om.SettingsUndo.StepR\x05steps\x121\n" +
 	"\x05users\x18\x02 \x03(\v2\x1b.ozone.om.SettingsUndo.UserR\x05users\x12\x1c\n" +
@@ -25047,7 +25099,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"access_key\x18\x01 \x01(\tR\taccessKey\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x17\n" +
 	"\afrom_ns\x18\x03 \x01(\x03R\x06fromNs\x12\x19\n" +
-	"\buntil_ns\x18\x04 \x01(\x03R\auntilNs\"\xcc\x01\n" +
+	"\buntil_ns\x18\x04 \x01(\x03R\auntilNs\"\xf3\x01\n" +
 	"\fListOpenings\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1d\n" +
 	"\n" +
@@ -25055,32 +25107,38 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bsuspects\x18\x03 \x03(\v2\x11.ozone.om.SuspectR\bsuspects\x12\x12\n" +
 	"\x04from\x18\x04 \x01(\fR\x04from\x12\x18\n" +
 	"\awriters\x18\x05 \x03(\tR\awriters\x12\x19\n" +
-	"\bsince_ns\x18\x06 \x01(\x03R\asinceNs\"\xa4\x02\n" +
+	"\bsince_ns\x18\x06 \x01(\x03R\asinceNs\x12%\n" +
+	"\x0ecompares_bytes\x18\a \x01(\bR\rcomparesBytes\"\xfc\x02\n" +
 	"\bOpenings\x12\x18\n" +
 	"\acreated\x18\x01 \x01(\bR\acreated\x12\x18\n" +
 	"\aexpires\x18\x02 \x01(\bR\aexpires\x12+\n" +
 	"\x11deleted_snapshots\x18\x03 \x03(\tR\x10deletedSnapshots\x121\n" +
 	"\bsettings\x18\x04 \x03(\v2\x15.ozone.om.OpenSettingR\bsettings\x121\n" +
 	"\bversions\x18\x05 \x03(\v2\x15.ozone.om.OpenVersionR\bversions\x12#\n" +
-	"\rpast_versions\x18\x06 \x01(\x04R\fpastVersions\x12\x18\n" +
-	"\awritten\x18\a \x01(\x04R\awritten\x12\x12\n" +
-	"\x04next\x18\b \x01(\fR\x04next\"V\n" +
-	"\fChangedItems\x12\x14\n" +
-	"\x05added\x18\x01 \x03(\tR\x05added\x12\x18\n" +
-	"\aremoved\x18\x02 \x03(\tR\aremoved\x12\x16\n" +
-	"\x06others\x18\x03 \x03(\tR\x06others\"\xa7\x01\n" +
+	"\rpast_versions\x18\x06 \x01(\x04R\fpastVersions\x12\x12\n" +
+	"\x04next\x18\b \x01(\fR\x04next\x12\x1d\n" +
+	"\n" +
+	"has_writes\x18\t \x01(\bR\thasWrites\x12$\n" +
+	"\x0ehas_public_acl\x18\n" +
+	" \x01(\bR\fhasPublicAcl\x12%\n" +
+	"\x0ecompares_bytes\x18\v \x01(\bR\rcomparesBytesJ\x04\b\a\x10\b\"g\n" +
+	"\fChangedValue\x12\x18\n" +
+	"\aearlier\x18\x01 \x01(\tR\aearlier\x12\x18\n" +
+	"\apresent\x18\x02 \x01(\tR\apresent\x12#\n" +
+	"\rchanged_since\x18\x03 \x01(\bR\fchangedSince\"\xc7\x01\n" +
 	"\vOpenSetting\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
-	"\x05items\x18\x02 \x01(\v2\x16.ozone.om.ChangedItemsR\x05items\x12)\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x06before\x18\x03 \x01(\v2\x11.ozone.om.SettingR\x06before\x12+\n" +
-	"\apresent\x18\x04 \x01(\v2\x11.ozone.om.SettingR\apresent\"\x9f\x01\n" +
+	"\apresent\x18\x04 \x01(\v2\x11.ozone.om.SettingR\apresent\x12!\n" +
+	"\fchange_index\x18\x05 \x01(\x04R\vchangeIndex\x12#\n" +
+	"\rchanged_since\x18\x06 \x01(\bR\fchangedSinceJ\x04\b\x02\x10\x03\"\xc2\x01\n" +
 	"\vOpenVersion\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x02 \x01(\tR\tversionId\x12\x1b\n" +
-	"\tupload_id\x18\x03 \x01(\tR\buploadId\x12\x16\n" +
-	"\x06grants\x18\x04 \x03(\tR\x06grants\x12*\n" +
-	"\x04tags\x18\x05 \x01(\v2\x16.ozone.om.ChangedItemsR\x04tags\"G\n" +
+	"\tupload_id\x18\x03 \x01(\tR\buploadId\x12(\n" +
+	"\x03acl\x18\x06 \x01(\v2\x16.ozone.om.ChangedValueR\x03acl\x12/\n" +
+	"\atag_set\x18\a \x01(\v2\x16.ozone.om.ChangedValueR\x06tagSetJ\x04\b\x04\x10\x05J\x04\b\x05\x10\x06\"G\n" +
 	"\bCopyFork\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x99\x01\n" +
@@ -25417,7 +25475,7 @@ var file_ompb_om_proto_goTypes = []any{
 	(*Suspect)(nil),                   // 231: ozone.om.Suspect
 	(*ListOpenings)(nil),              // 232: ozone.om.ListOpenings
 	(*Openings)(nil),                  // 233: ozone.om.Openings
-	(*ChangedItems)(nil),              // 234: ozone.om.ChangedItems
+	(*ChangedValue)(nil),              // 234: ozone.om.ChangedValue
 	(*OpenSetting)(nil),               // 235: ozone.om.OpenSetting
 	(*OpenVersion)(nil),               // 236: ozone.om.OpenVersion
 	(*CopyFork)(nil),                  // 237: ozone.om.CopyFork
@@ -25959,10 +26017,10 @@ var file_ompb_om_proto_depIdxs = []int32{
 	231, // 465: ozone.om.ListOpenings.suspects:type_name -> ozone.om.Suspect
 	235, // 466: ozone.om.Openings.settings:type_name -> ozone.om.OpenSetting
 	236, // 467: ozone.om.Openings.versions:type_name -> ozone.om.OpenVersion
-	234, // 468: ozone.om.OpenSetting.items:type_name -> ozone.om.ChangedItems
-	218, // 469: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
-	218, // 470: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
-	234, // 471: ozone.om.OpenVersion.tags:type_name -> ozone.om.ChangedItems
+	218, // 468: ozone.om.OpenSetting.before:type_name -> ozone.om.Setting
+	218, // 469: ozone.om.OpenSetting.present:type_name -> ozone.om.Setting
+	234, // 470: ozone.om.OpenVersion.acl:type_name -> ozone.om.ChangedValue
+	234, // 471: ozone.om.OpenVersion.tag_set:type_name -> ozone.om.ChangedValue
 	14,  // 472: ozone.om.CopyFork.ref:type_name -> ozone.om.BucketRef
 	207, // 473: ozone.om.BucketHistory.schedule:type_name -> ozone.om.SnapshotSchedule
 	19,  // 474: ozone.om.BucketHistory.deleted:type_name -> ozone.om.BucketInfo

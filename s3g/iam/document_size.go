@@ -6,8 +6,6 @@ package iam
 import (
 	"encoding/json"
 	"net/http"
-
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 )
 
 const (
@@ -32,7 +30,7 @@ func (i *Identity) chargedSize() int {
 	charged.RootProof = ""
 	// A revocation encodes the trust policy anew, which escapes characters that the caller has not escaped.
 	if i.Kind == Role {
-		charged.Trust = blame.WithStatements(i.Trust, blame.Values(blame.Statements(i.Trust)))
+		charged.Trust, _ = RevokedTrust(i.Trust)
 	}
 	content, _ := json.Marshal(&charged) // Tx.put has encoded the same values
 	size := len(content)

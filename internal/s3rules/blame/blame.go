@@ -1,78 +1,42 @@
-// Package blame says which parts of a setting, a set of tags or an entity of IAM are the work of suspects.
+// Package blame says whether a value, such as a policy, still differs from what it was before suspects wrote it.
+// It compares bytes, and knows nothing of their meaning.
 package blame
 
-import (
-	"cmp"
-	"maps"
-	"slices"
-)
-
-// Item is a part of a value that can be added or removed by itself, such as a grant or a statement of a policy.
-type Item struct {
-	Kind, Name, Value string
-	// IsDocument is set if people edit the value. What replaces a suspect's document may still contain that document.
-	IsDocument bool
-	// IsSingle is set if no other item can have the same Kind and Name, as for a tag.
-	IsSingle bool
-}
-
-// SameName reports whether one item can stand in place of another.
-func (i Item) SameName(other Item) bool { return i.Kind == other.Kind && i.Name == other.Name }
+import "slices"
 
 // Ledger follows the changes of one value. The zero Ledger is ready for use.
 type Ledger struct {
-	added   map[Item]bool // also if the item is gone, because an undo can bring it back
-	removed map[Item]bool
+	// ChangedSince is set if somebody else has changed the value after a suspect.
+	ChangedSince bool
+
+	earlier  []string // the value before each series of changes by suspects that nobody has reverted
+	inSeries bool     // the latest change belongs to the last of those series
 }
 
-// Note takes the next change into account. The changes of an undo must be left out, because they have no author.
-func (l *Ledger) Note(before, after []Item, bySuspect bool) {
-	if l.added == nil {
-		l.added, l.removed = map[Item]bool{}, map[Item]bool{}
+// Note takes the next change into account.
+func (l *Ledger) Note(before, after string, bySuspect bool) {
+	if bySuspect && !l.inSeries {
+		l.earlier = append(l.earlier, before)
 	}
-	gone := Without(before, after)
-	for _, item := range Without(after, before) {
-		inherits := item.IsDocument && slices.ContainsFunc(gone, func(old Item) bool {
-			return l.added[old] && old.SameName(item)
-		})
-		l.added[item] = (bySuspect || inherits) && !l.removed[item]
-		maps.DeleteFunc(l.removed, func(old Item, _ bool) bool { // a value that is not suspect supersedes older ones
-			return old == item || (item.IsSingle && !l.added[item] && old.SameName(item))
-		})
+	l.inSeries = bySuspect
+	first := 0
+	if bySuspect { // with a still older value, a suspect would revert the work of somebody else
+		first = len(l.earlier) - 1
 	}
-	for _, item := range gone {
-		if bySuspect && !l.added[item] {
-			l.removed[item] = true
-		} else {
-			delete(l.removed, item)
+	if i := slices.Index(l.earlier[first:], after); i >= 0 {
+		l.earlier = l.earlier[:first+i]
+		l.inSeries = false
+	}
+	hasOtherAuthor := l.ChangedSince || !bySuspect
+	l.ChangedSince = hasOtherAuthor && len(l.earlier) > 0
+}
+
+// Earlier returns the oldest value that suspects have replaced and that differs from the present one, if there is any.
+func (l Ledger) Earlier(present string) (value string, differs bool) {
+	for _, value := range l.earlier {
+		if value != present {
+			return value, true
 		}
-		if !bySuspect && item.IsSingle && !item.IsDocument { // the owner has chosen to have none of its values
-			maps.DeleteFunc(l.removed, func(old Item, _ bool) bool { return old.SameName(item) })
-		}
 	}
-}
-
-// Added returns the present items that suspects have added.
-func (l *Ledger) Added(present []Item) []Item {
-	return slices.DeleteFunc(slices.Clone(present), func(item Item) bool { return !l.added[item] })
-}
-
-// Removed returns the items that suspects have removed, and that are still missing.
-func (l *Ledger) Removed(present []Item) []Item {
-	return Without(slices.SortedFunc(maps.Keys(l.removed), func(a, b Item) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value))
-	}), present)
-}
-
-// Without returns the items of all that are not among some.
-func Without(all, some []Item) []Item {
-	return slices.DeleteFunc(slices.Clone(all), func(item Item) bool { return slices.Contains(some, item) })
-}
-
-// Values returns the values of items.
-func Values(items []Item) (values []string) {
-	for _, item := range items {
-		values = append(values, item.Value)
-	}
-	return values
+	return "", false
 }

@@ -6,35 +6,32 @@ import (
 )
 
 func TestLedger(t *testing.T) {
-	// A history is the first value, and then each change by the thief, the owner or an undo. Capitals are documents.
+	// A history has the changes of the value a. The result is the earlier value, with a star if it was changed since.
 	for history, want := range map[string]string{
-		"a thief:ab owner:abc":           "+b -",
-		"a thief:b":                      "+b -a",
-		"a thief:b thief:a":              "+ -",
-		"a thief: thief:a thief:":        "+ -a",
-		"a thief:ab owner:a undo:ab":     "+b -",
-		"a thief:ab owner:a owner:ab":    "+ -",
-		"a thief: undo:a owner: thief:a": "+a -",
-		"A thief:B owner:C":              "+C -A",
-		"A thief:B owner:A":              "+ -",
-		"A thief:AB owner:A owner:AC":    "+ -",
+		"owner:b":                         "",
+		"thief:b thief:c":                 "a",
+		"thief:":                          "a",
+		"thief:b thief:a":                 "",
+		"thief:b owner:c":                 "a*",
+		"thief:b owner:a owner:c":         "",
+		"thief:b owner:c thief:d":         "a*",
+		"thief:b owner:c thief:a":         "c*",
+		"thief:b owner:c thief:d owner:a": "",
+		"thief:b owner:a owner:c thief:d": "c",
 	} {
 		var ledger Ledger
-		var present []Item
-		for step := range strings.FieldsSeq("owner:" + history) {
-			author, letters, _ := strings.Cut(step, ":")
-			var next []Item
-			for _, letter := range letters {
-				next = append(next, Item{Value: string(letter), IsDocument: letter < 'a'})
-			}
-			if author != "undo" {
-				ledger.Note(present, next, author == "thief")
-			}
+		present := "a"
+		for step := range strings.FieldsSeq(history) {
+			author, next, _ := strings.Cut(step, ":")
+			ledger.Note(present, next, author == "thief")
 			present = next
 		}
-		added, removed := Values(ledger.Added(present)), Values(ledger.Removed(present))
-		if got := "+" + strings.Join(added, "") + " -" + strings.Join(removed, ""); got != want {
-			t.Errorf("%s: %s, want %s", history, got, want)
+		got, _ := ledger.Earlier(present)
+		if ledger.ChangedSince {
+			got += "*"
+		}
+		if got != want {
+			t.Errorf("%s: %q, want %q", history, got, want)
 		}
 	}
 }

@@ -33,6 +33,7 @@ func NewCommand(s *cli.Session) *cobra.Command {
 		newLocksCommand(s),
 		newRewrapCommand(s),
 		newRevokeCommand(s),
+		newRestoreSettingCommand(s),
 		newForgetHTTPSCommand(s),
 		newTokenCommand(s),
 	)

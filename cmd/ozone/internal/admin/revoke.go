@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +28,7 @@ func newRevokeCommand(s *cli.Session) *cobra.Command {
 		Short: "Disable a stolen key, and list what it has changed",
 		Long: `Disable a user or an access key, its sessions, and the users, keys and roles that it has created or
 whose secrets it knows. Then list their changes that are still in effect, each with the command that
-closes it. Nothing is reverted or deleted. The command fails while the list has something to close.
+puts the earlier value back. Nothing is reverted or deleted. The command fails while it prints such commands.
 
   ozone admin revoke app --since 10:05 --dry-run
   ozone admin revoke app --since "3h ago"`,
@@ -80,13 +79,15 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 	if err := r.makePlan(ctx, time.Now()); err != nil {
 		return err
 	}
+	var failed error
 	if !dryRun {
 		if len(r.plan.Steps) > 0 && !yes && !cli.AskYes(r.s) {
 			return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
 		}
-		if err := r.disable(ctx); err != nil {
-			return err
-		}
+		failed = r.disable(ctx)
+	}
+	if len(r.plan.Disabled) > 0 {
+		fmt.Fprintf(r.s.Out, "Disabled: %s.\n", cli.OneLine(strings.Join(r.plan.Disabled, ", ")))
 	}
 	if at, ok := r.plan.RootLockedOut(); ok {
 		fmt.Fprintf(r.s.Out, "The root password of %s is trusted. If the theft was later, change the password again.\n",
@@ -94,23 +95,25 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 	}
 	found, err := r.list(ctx)
 	printFindings(r.s.Out, found)
-	switch err = cmp.Or(r.checkRefused(), err, r.checkHistory()); {
+	switch err = errors.Join(failed, r.checkRefused(), err, r.checkHistory()); {
 	case dryRun || err != nil:
 		return r.s.Done(err, "Nothing was changed.\n")
 	case len(closable(found)) > 0:
 		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
 			"run the commands above, except for changes that you want to keep, and then repeat this command")
 	case len(found) > 0:
-		return r.s.Done(nil, "The key is locked out, but the changes above may still give access. Check them.\n")
+		return r.s.Done(nil, "The changes above may still give access. Check them.\n")
 	}
-	return r.s.Done(nil, "The access is closed.\n")
+	return r.s.Done(nil, "Found no policy, ACL or setting that differs from before the key wrote it.\n")
 }
 
 // makePlan also prints the new steps.
-func (r *revocation) makePlan(ctx context.Context, began time.Time) (err error) {
-	if r.plan, err = theft.NewPlan(ctx, r.c.Client, r.name, r.since, began); err != nil {
+func (r *revocation) makePlan(ctx context.Context, began time.Time) error {
+	plan, err := theft.NewPlan(ctx, r.c.Client, r.name, r.since, began)
+	if err != nil {
 		return err
 	}
+	r.plan = plan
 	for _, step := range r.plan.Steps {
 		if !slices.Contains(r.shown, step) {
 			r.shown = append(r.shown, step)
@@ -130,7 +133,7 @@ func (r *revocation) disable(ctx context.Context) error {
 		}
 		r.refused, err = r.plan.CarryOut(ctx, r.c.Client)
 		if err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
-			return err
+			return fmt.Errorf("the thief may not be locked out, so repeat the command: %w", err)
 		}
 		changedNothing := len(r.refused) == r.plan.Changes()
 		if changedNothing && hasWaited {
@@ -139,8 +142,8 @@ func (r *revocation) disable(ctx context.Context) error {
 		// The dates of sessions are whole seconds.
 		hasWaited = changedNothing && ticks.Sleep(ctx, theft.GatewayLag+time.Second)
 	}
-	if err := r.checkRefused(); err != nil { // each pass has ended the sessions of a role that it could not disable
-		return err
+	if len(r.refused) > 0 { // each pass has ended the sessions of a role that it could not disable
+		return nil
 	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
 		"disable the listed users or change the root password, and repeat the command")

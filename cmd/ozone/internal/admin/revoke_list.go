@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -19,7 +20,8 @@ func (r *revocation) list(ctx context.Context) ([]theft.Finding, error) {
 	if err != nil {
 		return found, err
 	}
-	signIns, err := r.plan.SignIns(len(found)+len(r.shown) > 0, r.lockedOut)
+	// A bucket may be named for the writes of any session, so only the other findings show that the name exists.
+	signIns, err := r.plan.SignIns(len(closable(found))+len(r.shown) > 0, r.lockedOut)
 	found = append(signIns, found...)
 	if err != nil || len(closable(found)) > 0 || len(r.plan.Steps) > 0 {
 		return found, err
@@ -38,9 +40,9 @@ func (r *revocation) search(ctx context.Context, plan *theft.Plan, withLocks boo
 			locks, failed = r.locksIn(ctx, b)
 		}
 		if failed != nil {
-			err = cmp.Or(err, fmt.Errorf("bucket %s may still be open, so repeat the command: %w", b.Name, failed))
+			err = errors.Join(err, fmt.Errorf("bucket %s was not searched, so repeat the command: %w", b.Name, failed))
 		}
-		found = append(append(found, changes...), locks...)
+		found = append(append(found, locks...), changes...) // object lock cannot be turned off before the release
 	}
 	return found, err
 }
@@ -73,7 +75,7 @@ func (r *revocation) locksUntil(ctx context.Context, b client.Bucket, end time.T
 			who = "--user " + cli.ShellQuote(n.User)
 		}
 		found = append(found, theft.Finding{
-			Class: theft.Harm, Text: "bucket " + b.Name + ": changed locks, which are final after a day",
+			Class: theft.ToRevert, Text: "bucket " + b.Name + ": changed locks, which are final after a day",
 			Commands: []string{"ozone admin locks release " + who + period},
 		})
 	}
@@ -102,9 +104,8 @@ func closable(found []theft.Finding) []theft.Finding {
 
 func printFindings(out io.Writer, found []theft.Finding) {
 	headings := [...]string{
-		theft.Access:  "Changes that may give or deny others access:",
-		theft.Harm:    "Changes that may harm objects:",
-		theft.ToCheck: "Changes to check yourself:",
+		theft.ToRevert: "Changes to revert, unless they are legitimate (an earlier value may allow more):",
+		theft.ToCheck:  "Changes to check yourself:",
 	}
 	slices.SortStableFunc(found, func(a, b theft.Finding) int { return cmp.Compare(a.Class, b.Class) })
 	for i, f := range found {

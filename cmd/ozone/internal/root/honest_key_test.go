@@ -18,11 +18,11 @@ func TestHonestKey(t *testing.T) {
 	a.need(a.send(app, "PUT /photos/logo?acl", "", "X-Amz-Acl", "private"))
 	a.need(a.send(app, "DELETE /photos?policy", ""))
 	before := a.contents()
-	out := a.operator().ozone("admin revoke app -y"+since, "", 255, "user app: disable", "the policy allows less")
+	out := a.operator().ozone("admin revoke app -y"+since, "", 255, "user app: disable", "photos: changed policy")
 	if after := a.contents(); after != before {
 		t.Error(difference(before, after))
 	}
-	a.need(out, !strings.Contains(out, "closed") && !strings.Contains(out, "logo"))
+	a.need(out, !strings.Contains(out, "closed"))
 
 	_, works := a.send(app, "GET /photos/logo", "")
 	a.need("the key still works", !works)

@@ -98,5 +98,5 @@ func TestRoleWithAPaddedTrustPolicyCanBeRevoked(t *testing.T) {
 			break
 		}
 	}
-	a.operator().ozone("admin revoke app -y"+since, "", 0, "role r: disable", "The access is closed")
+	a.operator().ozone("admin revoke app -y"+since, "", 0, "role r: disable", "Disabled: role r")
 }

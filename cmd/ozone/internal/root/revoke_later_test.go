@@ -109,7 +109,7 @@ func TestRevokeNamesCopiesAndWhatAnUndoCanReopen(t *testing.T) {
 	a.need(a.send(thief, "PUT /letters/leak", "x", "X-Amz-Acl", "public-read"))
 	w.ozone("sh snapshot create /s3v/letters open", "", 0)
 	a.need(a.send(thief, "DELETE /letters/leak", ""))
-	out := w.ozone(revoke, "", 0, "forgotten: its policy may share 1 version", "letters: an undo can bring back 1 version")
+	out := w.ozone(revoke, "", 0, "forgotten: the key may have written", "letters: an undo can bring back 1 version")
 	a.need(out, !strings.Contains(out, "closed"))
 	w.ozone("undo letters --at open --yes", "", 0)
 	w.ozone(revoke, "", 255, "leak grants READ to AllUsers")

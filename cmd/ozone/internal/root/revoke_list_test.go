@@ -39,7 +39,7 @@ func TestRevokeRestoresTheDenialsOfDeletedGroupsAndPolicies(t *testing.T) {
 	iam(thief, "DetachGroupPolicy", "GroupName", "staff", "PolicyArn", managed)
 	iam(thief, "DeletePolicy", "PolicyArn", managed)
 	iam(thief, "DeleteGroup", "GroupName", "staff")
-	a.closeAll("admin revoke app -y"+since, "others access:\n  user guest: removed group staff")
+	a.closeAll("admin revoke app -y"+since, "user guest: removed group staff")
 	for _, key := range []string{"a", "b", "c"} {
 		if _, reads := a.send(a.guest, "GET /photos/"+key, ""); reads != (key == "c") {
 			t.Errorf("%s can be read: %v", key, reads)
@@ -47,7 +47,7 @@ func TestRevokeRestoresTheDenialsOfDeletedGroupsAndPolicies(t *testing.T) {
 	}
 }
 
-func TestRevokeFailsOnlyForTagsOnWhichSomethingDepends(t *testing.T) {
+func TestRevokeListsAllTags(t *testing.T) {
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
 	a.need(a.send(a.root, "PUT /letters", ""))
@@ -55,13 +55,8 @@ func TestRevokeFailsOnlyForTagsOnWhichSomethingDepends(t *testing.T) {
 	for i := range 30 {
 		a.need(a.send(a.loot[0], fmt.Sprint("PUT /letters/", i), "x", "X-Amz-Tagging", "a=b"))
 	}
-	w.ozone(revoke, "", 0, "yourself:\n  bucket letters: changed tags of 30 versions")
-	a.need(a.send(a.root, "PUT /letters?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter>"+
-		"<Tag><Key>a</Key><Value>b</Value></Tag></Filter><Expiration><Days>3</Days></Expiration></Rule></LifecycleConfiguration>"))
-	w.ozone(revoke, "", 255, "may harm objects")
-	a.need(a.query(a.root, "iam", "PutUserPolicy", "UserName", "guest", "PolicyName", "p", "PolicyDocument",
-		allow(`"Action":"s3:GetObject","Resource":"*","Condition":{"StringEquals":{"s3:ExistingObjectTag/a":"b"}}`)))
-	out := w.ozone(revoke, "", 255, "others access")
+	w.ozone(revoke, "", 255, "bucket letters: changed tags of 30 versions")
+	out := w.ozone(revoke+" --verbose", "", 255)
 	a.need(out, strings.Count(out, "put-object-tagging") == 30)
 }
 
@@ -89,7 +84,7 @@ func TestRepeatedRevokeIgnoresThePrintedRepairs(t *testing.T) {
 	a.need(a.query(thief, "iam", "UpdateAssumeRolePolicy", "RoleName", "job",
 		"PolicyDocument", allow(`"Principal":{"AWS":"*"},"Action":"sts:*"`)))
 	out := a.closeAll("admin revoke app -y"+since, "changed active access key lim", "end the sessions")
-	a.need(out, out == "The access is closed.\n")
+	a.need(out, !strings.Contains(out, "role"))
 }
 
 func TestRevokedSessionsStayEnded(t *testing.T) {
@@ -109,14 +104,44 @@ func TestRevokedSessionsStayEnded(t *testing.T) {
 	}
 }
 
-func TestRevokeSaysIfACommandAlsoRemovesEarlierRules(t *testing.T) {
+func TestRevokeListsAPolicyThatDiffersInAnyByte(t *testing.T) {
 	t.Parallel()
 	a := newAttack(t, 1, "readwrite")
-	opens := func(resources string) string {
-		return allow(`"Principal":"*","Action":"s3:GetObject","Resource":["arn:aws:s3:::photos/pub/*"` + resources + "]")
+	policy := allow(`"Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"`)
+	a.need(a.send(a.root, "PUT /photos?policy", policy))
+	revoke := "admin revoke app --dry-run" + sinceNow()
+	for _, version := range []string{`17-MinIO"`, `17" `} {
+		a.need(a.send(a.loot[0], "PUT /photos?policy", strings.Replace(policy, `17"`, version, 1)))
+		out := a.operator().ozone(revoke, "", 0, "photos: changed policy")
+		a.need(out, !strings.Contains(out, "somebody else"))
+		a.need(a.send(a.root, "DELETE /photos?policy", ""))
+		a.runPrinted(a.operator().ozone(revoke, "", 0, "somebody else has changed it since"))
+		restored := a.need(a.send(a.root, "GET /photos?policy", ""))
+		a.need(restored, restored == policy)
+		out = a.operator().ozone(revoke, "", 0)
+		a.need(out, !strings.Contains(out, "changed policy"))
 	}
-	a.need(a.send(a.root, "PUT /photos?policy", opens("")))
+}
+
+func TestRevokeNamesThePublicBucketsInWhichTheKeyHasWritten(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	for _, bucket := range []string{"appended", "uncovered", "reduced", "untouched"} {
+		a.need(a.send(a.root, "PUT /"+bucket, ""))
+		a.need(a.send(a.root, "PUT /"+bucket+"/a", "x", "X-Amz-Acl", "public-read"))
+	}
+	a.need(a.send(a.root, "PUT /private", ""))
+	a.need(a.send(a.root, "PUT /reduced/b", "x"))
+	a.need(a.mc(a.root, "version enable store/uncovered"))
+	a.need(a.send(a.root, "DELETE /uncovered/a", ""))
+	ids := elements(a.need(a.send(a.root, "GET /uncovered?versions", "")), "VersionId")
+	marker := strings.Replace(strings.Join(ids, ""), "null", "", 1)
+	thief := a.loot[0]
 	since := sinceNow()
-	a.need(a.send(a.loot[0], "PUT /photos?policy", opens(`,"arn:aws:s3:::photos/private/*"`)))
-	a.operator().ozone("admin revoke app --dry-run"+since, "", 0, "also removes what is left of the earlier value")
+	a.need(a.send(thief, "PUT /appended/a", "y", "X-Amz-Write-Offset-Bytes", "1"))
+	a.need(a.send(thief, "DELETE /uncovered/a?versionId="+marker, ""))
+	a.need(a.send(thief, "DELETE /reduced/b", ""))
+	a.need(a.send(thief, "PUT /private/a", "x"))
+	out := a.operator().ozone("admin revoke app --dry-run"+since, "", 0, "appended:", "uncovered:", "reduced:")
+	a.need(out, strings.Count(out, "may let strangers read") == 3)
 }

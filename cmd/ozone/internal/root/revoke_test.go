@@ -25,7 +25,7 @@ func (a *attack) wantElements(document, name string, want ...string) {
 	}
 }
 
-func TestRevokeKeepsTheWorkOfOthers(t *testing.T) {
+func TestRevokeSaysWhatOthersHaveChangedSince(t *testing.T) {
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")
 	thief, w := a.loot[0], a.operator()
@@ -43,14 +43,15 @@ func TestRevokeKeepsTheWorkOfOthers(t *testing.T) {
 	w.ozone("admin revoke ap --dry-run"+since, "", 255, "no user, role or permanent access key")
 	w.ozone("admin revoke app"+since, "no\n", 255, "user app: disable", "nothing was changed")
 	a.need(a.send(signer{}, "GET /photos/a", ""))
-	a.runPrinted(w.ozone("admin revoke "+thief.AccessKey+since, "yes\n", 255, "deactivate the access key"))
+	a.runPrinted(w.ozone("admin revoke "+thief.AccessKey+since, "yes\n", 255, "deactivate the access key",
+		"earlier grants nothing instead of READ to AllUsers\n", `"1"}] instead of []; somebody else has changed it since`))
 
 	_, public := a.send(signer{}, "GET /photos/earlier", "")
-	a.need("a private object is public again", !public)
-	a.wantElements(a.need(a.send(a.root, "GET /photos/a?tagging", "")), "Key", "year")
+	a.need("the earlier ACL is not back", public)
+	a.wantElements(a.need(a.send(a.root, "GET /photos/a?tagging", "")), "Key")
 	a.wantElements(a.need(a.send(a.root, "GET /photos/b?tagging", "")), "Key")
 	a.wantElements(a.need(a.query(a.root, "iam", "ListAttachedUserPolicies", "UserName", "bob")), "PolicyName", "readonly")
-	if out := w.ozone("admin revoke --dry-run "+thief.AccessKey+since, "", 0); strings.Contains(out, "Changes that may") {
+	if out := w.ozone("admin revoke --dry-run "+thief.AccessKey+since, "", 0); strings.Contains(out, "Changes to revert") {
 		t.Errorf("a repetition finds %s", out)
 	}
 }
@@ -119,7 +120,7 @@ func TestRevokeListsRemovedProtections(t *testing.T) {
 	}
 	a.need(a.send(signer{}, "GET /forgotten/logo", ""))
 	out := a.closeAll("admin revoke app -y" + since)
-	a.need(out, out == "The access is closed.\n")
+	a.need(out, strings.Contains(out, "Disabled: access key "+thief.AccessKey+", user app."))
 	_, public := a.send(signer{}, "GET /forgotten/logo", "")
 	a.need("the denial is still missing", !public)
 	a.wantElements(a.need(a.send(a.root, "GET /photos?ownershipControls", "")), "ObjectOwnership", "BucketOwnerEnforced")
@@ -181,7 +182,8 @@ func TestRevokeLeavesNothingThatHarmsObjectsLater(t *testing.T) {
 	rules, _ := a.send(a.root, "GET /photos?lifecycle", "")
 	a.wantElements(rules, "Code", "NoSuchLifecycleConfiguration")
 	a.wantElements(a.need(a.send(a.root, "GET /photos?versioning", "")), "Status", "Enabled")
-	a.wantElements(a.need(a.send(a.root, "GET /forgotten?object-lock", "")), "Mode")
+	lock, _ := a.send(a.root, "GET /forgotten?object-lock", "")
+	a.wantElements(lock, "Code", "ObjectLockConfigurationNotFoundError")
 	retention, _ := a.send(a.root, "GET /forgotten/honest?retention", "")
 	a.wantElements(retention, "Mode")
 }

@@ -24,6 +24,7 @@ const (
 	tagItem        = "tag"
 	keyItem        = "active access key"
 	contentItem    = "content"
+	trustItem      = "trust policy"
 	clientItem     = "client id"
 	thumbprintItem = "thumbprint"
 )
@@ -49,59 +50,59 @@ func parse(d client.IAMDocument) (e entity) {
 
 func (e entity) title() string { return string(e.Kind) + " " + e.Name }
 
-// reference returns the Item.Name with which others refer to a group or a policy.
-func (e entity) reference() string {
-	switch e.Kind {
-	case iam.Group:
-		return e.Name
-	case "policy":
-		return e.policy.ARN()
-	}
-	return ""
-}
+// item is a part of an entity that is written by itself.
+type item struct{ kind, name string }
 
-// items returns everything about an entity that can decide a request.
-func (e entity) items() []blame.Item {
-	items := slices.DeleteFunc(blame.Statements(e.Trust), func(s blame.Item) bool { return s.Value == denyEverybody })
-	add := func(kind, name, value string) {
-		if name+value != "" {
-			items = append(items, blame.Item{Kind: kind, Name: name, Value: value, IsSingle: true,
-				IsDocument: kind == inlineItem || kind == contentItem})
-		}
+// items returns the value of everything about an entity that can decide a request. What is absent has the value "".
+func (e entity) items() map[item]string {
+	items := map[item]string{
+		{kind: nameItem}:     e.Path + e.Name,
+		{kind: boundaryItem}: e.Boundary,
+		{kind: contentItem}:  e.policy.Document(),
+		{kind: trustItem}:    e.Trust,
 	}
-	addNames := func(kind string, names []string) {
+	for kind, names := range map[string][]string{
+		attachedItem: e.Attached, groupItem: e.Groups,
+		clientItem: e.provider.ClientIDs, thumbprintItem: e.provider.Thumbprints,
+	} {
 		for _, name := range names {
-			add(kind, name, "")
+			items[item{kind, name}] = name
 		}
 	}
-	add(nameItem, "", e.Path+e.Name)
-	add(boundaryItem, "", e.Boundary)
-	add(contentItem, "", e.policy.Document())
-	addNames(attachedItem, e.Attached)
-	addNames(groupItem, e.Groups)
-	addNames(clientItem, e.provider.ClientIDs)
-	addNames(thumbprintItem, e.provider.Thumbprints)
-	if !e.isDisabled() {
-		add(enabledItem, "enabled", "")
+	if !e.Disabled {
+		items[item{enabledItem, "enabled"}] = "yes"
 	}
-	for _, name := range slices.Sorted(maps.Keys(e.Inline)) {
-		add(inlineItem, name, e.Inline[name])
+	for name, policy := range e.Inline {
+		items[item{inlineItem, name}] = policy
 	}
 	for _, tag := range e.Tags {
-		add(tagItem, tag.Key, tag.Value)
+		items[item{tagItem, tag.Key}] = string(encode([]iam.Tag{tag}))
 	}
 	for _, k := range e.AccessKeys {
 		if limits := e.AccessKeyDetails[k.ID]; !k.Inactive {
-			add(keyItem, k.ID, limits.Policy+limits.Expires.String())
+			items[item{keyItem, k.ID}] = limits.Policy + limits.Expires.String()
 		}
 	}
 	return items
 }
 
+// differing returns the items that have different values in a and b.
+func differing(a, b map[item]string) []item {
+	all := maps.Clone(a)
+	maps.Copy(all, b)
+	return slices.DeleteFunc(sorted(all), func(i item) bool { return a[i] == b[i] })
+}
+
+func sorted[V any](items map[item]V) []item {
+	return slices.SortedFunc(maps.Keys(items), func(a, b item) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
+	})
+}
+
 // history is what the thief has done to an entity.
 type history struct {
-	blame.Ledger
-	title                     string
+	ledgers                   map[item]blame.Ledger
+	original                  entity // before the thief's first change
 	touched, created, deleted bool
 }
 
@@ -122,17 +123,17 @@ func (t *trace) addDeletion(by *ompb.Author, change *ompb.IAMChange) {
 func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool) *history {
 	before, after := parse(client.IAMDocumentFrom(change.Before)), parse(client.IAMDocumentFrom(change.After))
 	id := cmp.Or(after.id, before.id)
-	h := cmp.Or(t.entities[id], &history{})
+	if before.id == "" {
+		before = t.deleted[deletion{id, by.Index()}]
+	}
+	h := cmp.Or(t.entities[id], &history{ledgers: map[item]blame.Ledger{}})
 	if hostile && !h.touched {
-		t.originals[before.reference()] = before
+		h.original = before
 	}
 	t.entities[id], h.touched = h, h.touched || hostile
 	if after.id == "" {
-		h.title, h.deleted = before.title(), hostile && before.id != ""
+		h.deleted = hostile && before.id != ""
 		return h
-	}
-	if before.id == "" {
-		before = t.deleted[deletion{id, by.Index()}]
 	}
 	if before.id == "" { // root and the users of "ozone s3" exist before they get a document
 		h.created = hostile && after.Owner == "" && !after.OfRoot
@@ -141,6 +142,15 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 			before.Attached = []string{iam.AdministratorAccess}
 		}
 	}
-	h.Note(before.items(), after.items(), hostile)
+	if change.ByRevocation { // the statement that disables a role is nobody's edit
+		after.Trust = before.Trust
+	}
+	from := before.items()
+	to := after.items()
+	for _, i := range differing(from, to) {
+		ledger := h.ledgers[i]
+		ledger.Note(from[i], to[i], hostile)
+		h.ledgers[i] = ledger
+	}
 	return h
 }

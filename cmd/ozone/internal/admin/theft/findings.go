@@ -13,9 +13,8 @@ type Class int
 
 // The classes, in the order of the list.
 const (
-	Access  Class = iota // may give or deny others access
-	Harm                 // may cost objects, or hinder their use
-	ToCheck              // nothing has to be closed, or no command closes it
+	ToRevert Class = iota // the revocation is not finished
+	ToCheck               // only the operator can judge it, or no command reverts it
 )
 
 // Finding is a change of the thief that is still in effect.
@@ -29,12 +28,20 @@ func toCheck(format string, args ...any) Finding {
 	return Finding{Class: ToCheck, Text: fmt.Sprintf(format, args...)}
 }
 
-// finding returns a finding of a class, or one to check if there is no command.
-func finding(class Class, text string, commands ...string) Finding {
+// finding returns a finding to revert, or one to check if there is no command.
+func finding(text string, commands ...string) Finding {
 	if len(commands) == 0 {
-		class = ToCheck
+		return Finding{Class: ToCheck, Text: text}
 	}
-	return Finding{class, text, commands}
+	return Finding{ToRevert, text, commands}
+}
+
+// remark returns what a finding says if its command would also revert the work of others.
+func remark(changedSince bool) string {
+	if changedSince {
+		return "; somebody else has changed it since"
+	}
+	return ""
 }
 
 // about puts a subject in front of the texts of findings.

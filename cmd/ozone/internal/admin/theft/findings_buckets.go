@@ -1,11 +1,11 @@
 package theft
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -13,22 +13,23 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/expiration"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketsetting"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// fewVersions is how many versions of a bucket get a line each for their ACLs.
+// fewVersions is how many versions of a bucket get a line each for their ACLs, and for their tags.
 const fewVersions = 3
 
 // bucketSearch collects the findings in one bucket.
 type bucketSearch struct {
 	name, path   string
 	everyVersion bool
-	tagClass     Class
+	ignoresACLs  bool
 
-	found, acls                     []Finding
-	granting, tagged, past, written int // numbers of versions
+	found, last, acls, tags []Finding
+	granting, tagged, past  int // numbers of versions
+	hasWrites, mayBePublic  bool
 }
 
 // InBucket returns the thief's changes of a bucket that are still in effect. deletedID is 0 for a present bucket. Many
@@ -36,14 +37,17 @@ type bucketSearch struct {
 func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, deletedID uint64,
 	everyVersion bool) ([]Finding, error) {
 	query := &ompb.ListOpenings{DeletedId: deletedID, Suspects: p.suspects, SinceNs: p.trace.since.UnixNano()}
+	query.Writers = []string{identity.Anonymous}
 	for _, s := range p.suspects {
-		query.Writers = append(query.Writers, cmp.Or(s.User, p.trace.owners[s.AccessKey], s.AccessKey))
+		user := cmp.Or(s.User, p.trace.owners[s.AccessKey], s.AccessKey)
+		if parse(p.present[userPrefix+user]).OfRoot {
+			user = ompb.Root
+		}
+		query.Writers = append(query.Writers, user)
 	}
 	s := &bucketSearch{name: b.Name, path: cli.ShellWord("/" + b.Volume + "/" + cmp.Or(b.LinkSource, b.Name)),
-		everyVersion: everyVersion}
-	if deletedID == 0 {
-		s.tagClass = p.classOfTags(ctx, c, b)
-	}
+		everyVersion: everyVersion, ignoresACLs: b.ObjectOwnership == "BucketOwnerEnforced"}
+	_, s.mayBePublic = b.Documents["policy"] // whatever the policy says
 	err := c.VisitOpenings(ctx, client.S3Bucket(b.Name), query, s.addPage)
 	found := s.result()
 	if deletedID != 0 && len(found) > 0 {
@@ -53,100 +57,138 @@ func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, 
 	return about("bucket "+b.Name, found), err
 }
 
-// classOfTags says what the tags of objects can do in a bucket. A setting that cannot be read may depend on tags.
-func (p *Plan) classOfTags(ctx context.Context, c *client.Client, b client.Bucket) Class {
-	asksTags := func(policy []byte) bool { return bytes.Contains(bytes.ToLower(policy), []byte("existingobjecttag")) }
-	isUnread := func(err error) bool { return err != nil && !errors.Is(err, ozerr.DocumentNotFound) }
-	for _, d := range p.present {
-		if asksTags(d.Content) {
-			return Access
-		}
-	}
-	policy, err := c.GetBucketDocument(ctx, client.S3Bucket(b.Name), "policy", "")
-	if isUnread(err) || asksTags(policy.Content) {
-		return Access
-	}
-	lifecycle, err := c.GetBucketDocument(ctx, client.S3Bucket(b.Name), "lifecycle", "")
-	rules, _ := expiration.Decode(lifecycle.Content) // only valid rules are stored
-	hasTags := func(r *expiration.Rule) bool { return len(r.Tags) > 0 }
-	if isUnread(err) || slices.ContainsFunc(rules.GetRules(), hasTags) {
-		return Harm
-	}
-	return ToCheck
-}
-
 func (s *bucketSearch) addPage(page *ompb.Openings) {
 	if page.Created {
 		s.found = append(s.found, toCheck("created; it may have copies of other objects"))
 	}
 	if page.Expires {
-		s.found = append(s.found, finding(Harm, "the fork expires with all its objects, unless it has a snapshot",
+		s.found = append(s.found, finding("the fork expires with all its objects, unless it has a snapshot",
 			"ozone sh snapshot create "+s.path))
 	}
 	for _, name := range page.DeletedSnapshots {
-		s.found = append(s.found, finding(Harm, "the deleted snapshot "+name+" expires, unless it is renamed",
+		s.found = append(s.found, finding("the deleted snapshot "+name+" expires, unless it is renamed",
 			"ozone sh snapshot rename "+s.path+" "+cli.ShellWord(name)+" "+cli.ShellWord("kept-"+name)))
 	}
 	for _, setting := range page.Settings {
-		if setting.Name == "policy" { // comes first, because a denial can block the other commands
-			s.found = slices.Insert(s.found, 0, s.policyFinding(setting))
-		} else {
-			s.found = append(s.found, s.settingFinding(setting))
-		}
+		s.addSetting(setting)
 	}
 	for _, v := range page.Versions {
 		s.addVersion(v)
 	}
-	s.past, s.written = s.past+int(page.PastVersions), s.written+int(page.Written)
+	s.past += int(page.PastVersions)
+	s.hasWrites = s.hasWrites || page.HasWrites
+	s.mayBePublic = s.mayBePublic || page.HasPublicAcl
+}
+
+func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
+	text := "changed " + open.Name
+	if from, to := settingText(open.Before), settingText(open.Present); from != to {
+		text += fmt.Sprintf(" from %s to %s", cmp.Or(from, "none"), cmp.Or(to, "none"))
+	}
+	f := finding(text+remark(open.ChangedSince), fmt.Sprintf("ozone admin restore-setting %s %s %d",
+		cli.ShellWord(s.name), cli.ShellWord(open.Name), open.ChangeIndex))
+	switch earlier := open.Before.GetProperty().GetVersioning(); {
+	case earlier == "" && open.Present.GetProperty().GetVersioning() == "Suspended":
+		s.found = append(s.found, toCheck("%s; it cannot be turned off entirely", f.Text))
+	case open.Name == bucketsetting.Versioning && earlier != "Enabled", // object lock and replication prevent that
+		open.Name == bucketsetting.PublicAccessBlock,                            // may still block open ACLs
+		open.Before.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced": // then no ACL can be put back
+		s.last = append(s.last, f)
+	default:
+		s.found = append(s.found, f)
+	}
+}
+
+// settingText returns a setting for people, or "" if it is stored in a form that they cannot read.
+func settingText(value *ompb.Setting) string {
+	property := value.GetProperty()
+	words := []string{property.GetVersioning() + property.GetObjectOwnership()}
+	if document := property.GetDocument(); document.GetKind() == "policy" {
+		return string(document.Content)
+	}
+	for _, g := range property.GetAcl().GetGrants() {
+		words = append(words, g.Permission+":"+cmp.Or(g.Id, path.Base(g.Uri)))
+	}
+	for _, t := range value.GetTargets().GetTargets() {
+		words = append(words, t.Address.Url+"/"+t.Address.Bucket)
+	}
+	return strings.TrimSpace(strings.Join(words, " "))
 }
 
 func (s *bucketSearch) addVersion(v *ompb.OpenVersion) {
 	if v.UploadId != "" {
-		s.found = append(s.found, finding(Access, v.Key+" has an unfinished upload with grants, tags or locks",
+		s.found = append(s.found, finding(v.Key+" has an unfinished upload with grants, tags or locks",
 			s.aws("abort-multipart-upload", "key", v.Key, "upload-id", v.UploadId)))
 	}
-	if len(v.Grants) > 0 {
+	if v.Acl != nil {
 		s.granting++
-		if s.granting <= fewVersions || s.everyVersion {
-			s.acls = append(s.acls, finding(Access, v.Key+" grants "+strings.Join(v.Grants, ", "),
-				s.aws("put-object-acl", "key", v.Key, "version-id", v.VersionId, "acl", "private")))
+		earlier := []string{"access-control-policy", v.Acl.Earlier}
+		if v.Acl.Earlier == "" {
+			earlier = []string{"acl", "private"}
 		}
+		text := fmt.Sprintf("%s grants %s instead of %s", v.Key, grantsIn(v.Acl.Present), grantsIn(v.Acl.Earlier))
+		s.acls = s.appendFew(s.acls, finding(text+remark(v.Acl.ChangedSince),
+			s.aws("put-object-acl", append(earlier, "key", v.Key, "version-id", v.VersionId)...)))
 	}
-	if v.Tags != nil && s.tagClass == ToCheck && !s.everyVersion {
+	if tags := v.TagSet; tags != nil {
 		s.tagged++
-	} else if v.Tags != nil {
-		text := fmt.Sprintf("%s has the tags %s in place of %s", v.Key, v.Tags.Added, v.Tags.Removed)
-		earlier := `{"TagSet":[` + strings.Join(slices.Concat(v.Tags.Others, v.Tags.Removed), ",") + "]}"
-		s.found = append(s.found, finding(s.tagClass, text,
-			s.aws("put-object-tagging", "key", v.Key, "version-id", v.VersionId, "tagging", earlier)))
+		text := fmt.Sprintf("%s has the tags %s instead of %s", v.Key, tags.Present, tags.Earlier)
+		s.tags = s.appendFew(s.tags, finding(text+remark(tags.ChangedSince), s.aws("put-object-tagging",
+			"key", v.Key, "version-id", v.VersionId, "tagging", `{"TagSet":`+tags.Earlier+"}")))
 	}
 }
 
+func (s *bucketSearch) appendFew(found []Finding, f Finding) []Finding {
+	if len(found) < fewVersions || s.everyVersion {
+		return append(found, f)
+	}
+	return found
+}
+
+// grantsIn returns in words what the ACL of an OpenVersion grants to others than the owner.
+func grantsIn(text string) string {
+	type grantee struct{ ID, URI string }
+	var acl struct {
+		Owner  grantee
+		Grants []struct {
+			Grantee    grantee
+			Permission string
+		}
+	}
+	_ = json.Unmarshal([]byte(text), &acl) // a private ACL is ""
+	var words []string
+	for _, g := range acl.Grants {
+		if g.Grantee != acl.Owner {
+			words = append(words, g.Permission+" to "+cmp.Or(g.Grantee.ID, path.Base(g.Grantee.URI)))
+		}
+	}
+	return cmp.Or(strings.Join(words, ", "), "nothing")
+}
+
 func (s *bucketSearch) result() []Finding {
-	if s.granting > len(s.acls) {
+	if s.ignoresACLs && s.granting > 0 {
+		s.acls = []Finding{toCheck("changed ACLs of %s, which cannot be put back while ACLs are turned off",
+			english.Plural(s.granting, "version", ""))}
+	} else if s.granting > len(s.acls) {
 		text := fmt.Sprintf("%d versions have new grants (%s, and so on); --verbose prints a command for each, "+
 			"and these turn off all ACLs of the bucket", s.granting, s.acls[0].Text)
-		s.acls = []Finding{finding(Access, text, s.disableACLs()...)}
+		s.acls = []Finding{finding(text, s.aws("put-bucket-acl", "acl", "private"), s.aws(
+			"put-bucket-ownership-controls", "ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]"))}
 	}
-	found := slices.Concat(s.found, s.acls)
-	if s.tagged > 0 {
-		found = append(found, toCheck("changed tags of %s, on which no policy or lifecycle rule depends; "+
-			"--verbose prints a command for each", english.Plural(s.tagged, "version", "")))
+	if s.tagged > len(s.tags) {
+		text := fmt.Sprintf("changed tags of %d versions; --verbose prints a command for each", s.tagged)
+		s.tags = []Finding{{Class: ToRevert, Text: text}}
 	}
-	if s.written > 0 {
-		found = append(found, toCheck(`its policy may share %s that the key's users have written or copied there; `+
-			`"ozone undo" rolls the bucket back`, english.Plural(s.written, "version", "")))
+	found := slices.Concat(s.found, s.acls, s.tags, s.last)
+	if s.hasWrites && s.mayBePublic {
+		found = append(found, toCheck("the key may have written here, and a policy or an ACL may let strangers read; "+
+			`"ozone undo" rolls the bucket back`))
 	}
 	if s.past > 0 {
 		found = append(found, toCheck("an undo can bring back %s with the key's grants or tags, "+
 			"so repeat this command after an undo", english.Plural(s.past, "version", "")))
 	}
 	return found
-}
-
-func (s *bucketSearch) disableACLs() []string {
-	return []string{s.aws("put-bucket-acl", "acl", "private"),
-		s.aws("put-bucket-ownership-controls", "ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]")}
 }
 
 // aws returns a command of the AWS CLI for this bucket.

@@ -1,16 +1,15 @@
 package theft
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
@@ -18,7 +17,7 @@ import (
 // operator's word that the thief cannot.
 func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 	t := p.trace
-	add := func(subject, text string) { found = append(found, Finding{Class: Access, Text: subject + ": " + text}) }
+	add := func(subject, text string) { found = append(found, Finding{ToRevert, subject + ": " + text, nil}) }
 	for _, gateway := range t.oldGateways {
 		add("gateway "+gateway, "the root password is not new; change it, and restart")
 	}
@@ -26,7 +25,7 @@ func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 	switch unknown := user.id == "" && !t.isRole && !hasChanges; {
 	case t.isRoot, t.owners[t.name] != "", user.id != "" && !user.OfRoot:
 	case unknown && lockedOut && isWebIdentity(t.name):
-		return []Finding{toCheck("%s: nothing is open under exactly this name", t.name)}, nil
+		return []Finding{toCheck("%s: nothing to revert under exactly this name", t.name)}, nil
 	case unknown:
 		return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
 			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
@@ -49,14 +48,22 @@ func (p *Plan) InIAM() (found []Finding) {
 	for _, e := range p.entities {
 		delete(gone, e.id)
 		if h := t.entities[e.id]; h != nil && e.Kind == "policy" {
-			ofPolicies = append(ofPolicies, about(e.title(), t.findings(e, h))...)
+			ofPolicies = append(ofPolicies, about(e.title(), e.findings(h))...)
 		} else if h != nil {
-			found = append(found, about(e.title(), t.findings(e, h))...)
+			found = append(found, about(e.title(), e.findings(h))...)
 		}
 	}
+	var deleted []Finding // come first, and policies before groups, because the other commands refer to them
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
-		if h := gone[id]; h.deleted && !h.created {
-			found = append(found, toCheck("%s: deleted", h.title))
+		h := gone[id]
+		if !h.deleted || h.created {
+			continue
+		}
+		f := finding(h.original.title()+": deleted", p.createAgain(h.original)...)
+		if h.original.Kind == "policy" {
+			deleted = slices.Insert(deleted, 0, f)
+		} else {
+			deleted = append(deleted, f)
 		}
 	}
 	if t.exported {
@@ -66,116 +73,98 @@ func (p *Plan) InIAM() (found []Finding) {
 		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, revoke that name too",
 			t.name, by.User, time.Unix(0, by.DateNs).Format(time.DateTime)))
 	}
-	return append(found, ofPolicies...)
+	return slices.Concat(deleted, found, ofPolicies)
 }
 
-func (t *trace) findings(e entity, h *history) (found []Finding) {
+func (e entity) findings(h *history) (found []Finding) {
 	switch {
 	case h.created && e.Kind == "oidc-provider":
-		return []Finding{finding(Access, "created", e.aws("delete-open-id-connect-provider"))}
+		return []Finding{finding("created", e.aws("delete-open-id-connect-provider"))}
 	case h.created && e.Kind == "policy": // a token of single sign-on can name any policy
-		return []Finding{finding(Access, "created", append(e.deleteOldVersions(), e.aws("delete-policy"))...)}
+		return []Finding{finding("created", append(e.deleteOldVersions(), e.aws("delete-policy"))...)}
 	}
-	added, removed := h.Added(e.items()), h.Removed(e.items())
-	for _, item := range added {
-		verb, earlier := "new", ""
-		if i := slices.IndexFunc(removed, item.SameName); i >= 0 {
-			verb, earlier = "changed", removed[i].Value
+	present := e.items()
+	var renamed []Finding // comes last, because the other commands use the present name
+	for _, i := range sorted(h.ledgers) {
+		earlier, differs := h.ledgers[i].Earlier(present[i])
+		verb := "changed"
+		switch {
+		case !differs:
+			continue
+		case earlier == "":
+			verb = "new"
+		case present[i] == "":
+			verb = "removed"
 		}
-		if item.Kind != blame.Statement {
-			found = append(found, finding(Access, describe(verb, item), e.closeItem(item, earlier)...))
+		text := strings.TrimSpace(verb+" "+i.kind+" "+i.name) + remark(h.ledgers[i].ChangedSince)
+		if f := finding(text, e.restore(i, earlier, present[i])...); i.kind == nameItem {
+			renamed = append(renamed, f)
+		} else {
+			found = append(found, f)
 		}
 	}
-	for _, item := range removed {
-		if item.Kind != blame.Statement && !slices.ContainsFunc(added, item.SameName) {
-			found = append(found, finding(Access, describe("removed", item), t.restoreLimits(e, item)...))
-		}
-	}
-	return append(found, e.trustFindings(added, removed)...)
+	return append(found, renamed...)
 }
 
-// restoreLimits returns the commands that deny again what a removed item has denied. They use inline policies, because
-// a group or a managed policy may be gone, and may also allow something.
-func (t *trace) restoreLimits(e entity, removed blame.Item) (commands []string) {
-	if removed.Kind == boundaryItem {
-		return e.closeItem(removed, removed.Value)
-	}
-	for _, policy := range t.policiesOf(removed) {
-		denials := denialsAmong(blame.Values(blame.Statements(policy)))
-		document := blame.WithStatements(policy, denials)
-		inline := removed
-		if removed.Kind != inlineItem {
-			inline = blame.Item{Kind: inlineItem, Name: fmt.Sprintf("denials-%.4x", sha256.Sum256([]byte(document)))}
-		}
-		if len(denials) > 0 && e.Inline[inline.Name] != document {
-			commands = append(commands, e.closeItem(inline, document)...)
+// createAgain returns the commands that bring back a deleted policy or group, unless another one has its name.
+func (p *Plan) createAgain(e entity) (commands []string) {
+	switch {
+	case slices.ContainsFunc(p.entities, func(other entity) bool { return other.title() == e.title() }):
+	case e.Kind == "policy":
+		return []string{command("aws iam create-policy", "policy-name", e.Name, "path", e.Path,
+			"policy-document", e.policy.Document())}
+	case e.Kind == iam.Group:
+		commands = []string{e.aws("create-group", "path", e.Path)}
+		empty := entity{Identity: iam.Identity{Path: e.Path, Name: e.Name}}.items()
+		earlier := e.items()
+		for _, i := range differing(empty, earlier) {
+			commands = append(commands, e.restore(i, earlier[i], empty[i])...)
 		}
 	}
 	return commands
 }
 
-// policiesOf returns the policies that an item has imposed before the thief's changes.
-func (t *trace) policiesOf(item blame.Item) (policies []string) {
-	switch item.Kind {
-	case inlineItem, contentItem:
-		return []string{item.Value}
-	case groupItem, attachedItem:
-		if t.originals[item.Name].Disabled {
-			return []string{`{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"*","Resource":"*"}}`}
-		}
-		for _, part := range t.originals[item.Name].items() {
-			policies = append(policies, t.policiesOf(part)...)
-		}
-	}
-	return policies
-}
-
-func describe(verb string, item blame.Item) string {
-	return strings.TrimSpace(verb + " " + item.Kind + " " + item.Name)
-}
-
-// trustFindings returns nothing for a role that the thief has created, because that role stays disabled.
-func (e entity) trustFindings(added, removed []blame.Item) []Finding {
-	statements := func(items []blame.Item) []string {
-		isOther := func(item blame.Item) bool { return item.Kind != blame.Statement }
-		return blame.Values(slices.DeleteFunc(items, isOther))
-	}
-	rest := statements(slices.Concat(blame.Without(e.items(), added), removed))
-	if len(statements(slices.Concat(added, removed))) == 0 || len(rest) == 0 {
-		return nil
-	}
-	return []Finding{finding(Access, "changed trust policy; the earlier one also enables the role again",
-		e.aws("update-assume-role-policy", "policy-document", blame.WithStatements(e.Trust, rest)))}
-}
-
-// closeItem returns the commands that remove an item or give it its earlier value, or nil if there are none.
-func (e entity) closeItem(item blame.Item, earlier string) []string {
+// restore returns the commands that give an item its earlier value, or nil if there are none. No command enables a
+// user or an access key, because the thief may know the secret.
+func (e entity) restore(i item, earlier, present string) []string {
 	one := func(operation string, flags ...string) []string { return []string{e.aws(operation, flags...)} }
-	switch kind, hasTags := string(e.Kind), e.Kind == iam.User || e.Kind == iam.Role; {
-	case item.Kind == attachedItem:
-		return one("detach-"+kind+"-policy", "policy-arn", item.Name)
-	case item.Kind == inlineItem && earlier == "":
-		return one("delete-"+kind+"-policy", "policy-name", item.Name)
-	case item.Kind == inlineItem:
-		return one("put-"+kind+"-policy", "policy-name", item.Name, "policy-document", earlier)
-	case item.Kind == boundaryItem && earlier != "":
-		return one("put-"+kind+"-permissions-boundary", "permissions-boundary", earlier)
-	case item.Kind == groupItem:
-		return one("remove-user-from-group", "group-name", item.Name)
-	case item.Kind == tagItem && hasTags && earlier == "":
-		return one("untag-"+kind, "tag-keys", string(encode([]string{item.Name})))
-	case item.Kind == tagItem && hasTags:
-		return one("tag-"+kind, "tags", string(encode([]iam.Tag{{Key: item.Name, Value: earlier}})))
-	case item.Kind == clientItem:
-		return one("remove-client-id-from-open-id-connect-provider", "client-id", item.Name)
-	case item.Kind == contentItem && earlier != "":
-		return e.restoreContent(earlier)
-	case item.Kind == keyItem:
-		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(item.Name)}
-	case item.Kind == enabledItem && e.Kind != iam.Role:
-		return []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
+	kind := string(e.Kind)
+	var remove, put []string
+	switch hasTags := e.Kind == iam.User || e.Kind == iam.Role; {
+	case i.kind == attachedItem:
+		remove = one("detach-"+kind+"-policy", "policy-arn", i.name)
+		put = one("attach-"+kind+"-policy", "policy-arn", i.name)
+	case i.kind == inlineItem:
+		remove = one("delete-"+kind+"-policy", "policy-name", i.name)
+		put = one("put-"+kind+"-policy", "policy-name", i.name, "policy-document", earlier)
+	case i.kind == boundaryItem:
+		remove = one("delete-" + kind + "-permissions-boundary")
+		put = one("put-"+kind+"-permissions-boundary", "permissions-boundary", earlier)
+	case i.kind == groupItem:
+		remove = one("remove-user-from-group", "group-name", i.name)
+		put = one("add-user-to-group", "group-name", i.name)
+	case i.kind == tagItem && hasTags:
+		remove = one("untag-"+kind, "tag-keys", string(encode([]string{i.name})))
+		put = one("tag-"+kind, "tags", earlier)
+	case i.kind == clientItem:
+		remove = one("remove-client-id-from-open-id-connect-provider", "client-id", i.name)
+		put = one("add-client-id-to-open-id-connect-provider", "client-id", i.name)
+	case i.kind == trustItem:
+		put = one("update-assume-role-policy", "policy-document", earlier)
+	case i.kind == contentItem:
+		put = e.restoreContent(earlier)
+	case i.kind == nameItem && e.Kind == iam.Group: // the commands for its members need the earlier name
+		folder, name := path.Split(earlier)
+		put = one("update-group", "new-path", folder, "new-group-name", name)
+	case i.kind == keyItem && present != "":
+		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
+	case i.kind == enabledItem:
+		remove = []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
 	}
-	return nil
+	if earlier == "" {
+		return remove
+	}
+	return put
 }
 
 // restoreContent returns the commands that give a managed policy an earlier document.

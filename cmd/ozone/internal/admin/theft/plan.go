@@ -12,7 +12,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/s3rules/blame"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -23,12 +22,10 @@ const GatewayLag = 3 * time.Second
 
 const documentsPerRequest = 20
 
-// denyEverybody is the statement of a trust policy that disables a role.
-const denyEverybody = `{"Action":"sts:*","Effect":"Deny","Principal":"*","Sid":"Revoked"}`
-
 // Plan is what remains to be disabled. An administrator can enable all of it again.
 type Plan struct {
 	Steps     []string  // for people; none: nothing remains
+	Disabled  []string  // the credentials of the thief that are disabled already
 	KnownFrom time.Time // the history has no earlier changes
 
 	trace     *trace
@@ -133,9 +130,13 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 			e.AccessKeys[i].Inactive = true
 			// The status must not suggest enabling a revoked key.
 			e.EndedKeys = slices.DeleteFunc(e.EndedKeys, func(id string) bool { return id == k.ID })
+		} else if isExposed {
+			p.Disabled = append(p.Disabled, "access key "+k.ID)
 		}
 	}
-	if why := p.whyDisable(e, h, isStolen); why != "" {
+	if why := p.whyDisable(e, h, isStolen); why != "" && e.isDisabled() {
+		p.Disabled = append(p.Disabled, e.title())
+	} else if why != "" {
 		p.step("%s: disable, because %s", e.title(), why)
 		e.disable()
 	}
@@ -148,28 +149,29 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 
 // whyDisable returns "" if an entity stays as it is.
 func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
-	isOfTrust := func(item blame.Item) bool { return item.Kind == blame.Statement }
+	_, hasOtherTrust := h.ledgers[item{kind: trustItem}].Earlier(e.Trust)
 	switch {
-	case e.isDisabled(), e.OfRoot, e.Kind != iam.User && e.Kind != iam.Role:
+	case e.OfRoot, e.Kind != iam.User && e.Kind != iam.Role:
 	case isStolen:
 		return "you have named it"
 	case h.created:
 		return "the key has created it"
 	case e.Kind == iam.User && slices.Contains(p.exposed, e.Name):
 		return "the key has set or read its password"
-	case slices.ContainsFunc(slices.Concat(h.Added(e.items()), h.Removed(e.items())), isOfTrust):
+	case hasOtherTrust:
 		return "the key has changed who may assume it"
 	}
 	return ""
 }
 
 func (e entity) isDisabled() bool {
-	return e.Disabled || slices.Contains(blame.Values(blame.Statements(e.Trust)), denyEverybody)
+	_, isRevoked := iam.RevokedTrust(e.Trust)
+	return e.Disabled || isRevoked
 }
 
 func (e *entity) disable() {
 	if e.Kind == iam.Role {
-		e.Trust = blame.WithStatements(e.Trust, append(blame.Values(blame.Statements(e.Trust)), denyEverybody))
+		e.Trust, _ = iam.RevokedTrust(e.Trust)
 	} else {
 		e.Disabled = true
 	}
@@ -197,8 +199,8 @@ func encode(entity any) []byte {
 
 // CarryOut makes the changes. A document that om refuses does not keep the others from being stored: refused has a
 // sentence for each such document. The error is ozerr.PreconditionFailed if IAM has changed meanwhile, so that the rest
-// needs a new plan.
-func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string, err error) {
+// needs a new plan. After any other error, the remaining documents are still sent.
+func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string, failed error) {
 	batches := slices.Collect(slices.Chunk(p.documents, documentsPerRequest))
 	for len(batches) > 0 {
 		batch := batches[0]
@@ -207,15 +209,17 @@ func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string
 		switch {
 		case err == nil:
 			p.version = version
-		case !errors.Is(err, ozerr.InvalidArgument):
+		case errors.Is(err, ozerr.PreconditionFailed):
 			return refused, err
+		case !errors.Is(err, ozerr.InvalidArgument):
+			failed = cmp.Or(failed, err)
 		case len(batch) > 1: // om does not say which document it has refused
 			batches = slices.Insert(batches, 0, slices.Collect(slices.Chunk(batch, 1))...)
 		default:
 			refused = append(refused, fmt.Sprintf("%s cannot be disabled (%v)", parse(batch[0]).title(), err))
 		}
 	}
-	return refused, nil
+	return refused, failed
 }
 
 // Changes returns how many users, roles and other documents the plan changes.

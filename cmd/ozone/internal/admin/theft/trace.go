@@ -30,7 +30,6 @@ type trace struct {
 	known      map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
 	entities   map[string]*history      // by entity.id: the entities that have changed since the theft
 	deleted    map[deletion]entity      // see addDeletion
-	originals  map[string]entity        // by entity.reference: as they were before the thief's first change
 	issuers    []*ompb.Author           // who has given the stolen name a secret since the theft
 	exported   bool                     // the thief has read all secrets
 	// trustChanged is the time of the thief's last change of a role or an identity provider.
@@ -47,7 +46,7 @@ type trace struct {
 // follow reads the history twice, because a key may have been used before the first change that names its user.
 func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
 	t.owners, t.known = map[string]string{}, map[string]*ompb.Suspect{}
-	t.entities, t.deleted, t.originals = map[string]*history{}, map[deletion]entity{}, map[string]entity{}
+	t.entities, t.deleted = map[string]*history{}, map[deletion]entity{}
 	t.suspect(t.name, t.since.UnixNano())
 	if isWebIdentity(t.name) {
 		t.suspects[0].AccessKey, t.suspects[0].User = "", t.name
@@ -67,8 +66,6 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	for _, d := range present {
 		t.addKeys(d)
 		t.addRole(d)
-		e := parse(d)
-		t.originals[e.reference()] = e
 	}
 	t.addWebIdentities()
 	return c.VisitIAMHistory(ctx, t.since, t.visit)

@@ -1,0 +1,27 @@
+package iam
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// denyEverybody is the statement of a trust policy that disables a role.
+const denyEverybody = `{"Action":"sts:*","Effect":"Deny","Principal":"*","Sid":"Revoked"}`
+
+// RevokedTrust returns a trust policy with the statement that disables its role, and whether it had that statement.
+func RevokedTrust(trust string) (revoked string, wasRevoked bool) {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal([]byte(trust), &fields) != nil {
+		return trust, false
+	}
+	var statements []json.RawMessage
+	if json.Unmarshal(fields["Statement"], &statements) != nil { // a single statement needs no list
+		statements = []json.RawMessage{fields["Statement"]}
+	}
+	if slices.ContainsFunc(statements, func(s json.RawMessage) bool { return string(s) == denyEverybody }) {
+		return trust, true
+	}
+	fields["Statement"], _ = json.Marshal(append(statements, json.RawMessage(denyEverybody))) // all parts are JSON
+	text, _ := json.Marshal(fields)
+	return string(text), false
+}
