@@ -108,6 +108,8 @@ func errorOf(err error) *Error {
 		return &Error{http.StatusConflict, "EntityAlreadyExists", "The user or the access key already exists."}
 	case ozerr.InvalidRequest:
 		return &Error{http.StatusBadRequest, "ValidationError", "The request has an invalid value."}
+	case ozerr.QuotaExceeded:
+		return &Error{http.StatusConflict, "LimitExceeded", "This user has changed too many settings. Try again later."}
 	case ozerr.DiskFull:
 		return &Error{http.StatusServiceUnavailable, "ServiceUnavailable", "The disk of the server is full."}
 	}

@@ -1,9 +1,12 @@
 package root
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 
@@ -21,6 +24,14 @@ func TestRightsAreTakenFromAFullRecordWithoutABudget(t *testing.T) {
 	const tag = "TagUser Tags.member.1.Key a Tags.member.1.Value b"
 	a.need(change(tag))
 	last := a.fillWithAccessKeys(a.loot[0])
+	// Changes for an outdated version use up most of the budget, and are quick because nothing is stored.
+	asRoot := client.WithOrigin(t.Context(), client.Origin{Actor: "root"})
+	large := []client.IAMDocument{{Name: "user/app", Content: make([]byte, 512<<10)}}
+	for {
+		if _, err := a.operator().c.ChangeIAM(asRoot, 1, large); !errors.Is(err, ozerr.PreconditionFailed) {
+			break
+		}
+	}
 	for hasBudget := true; hasBudget; {
 		_, hasBudget = change(tag)
 	}
