@@ -64,7 +64,7 @@ func (g *gateway) audit(o *request.Outcome) {
 	}
 	line := log.Info().Str("log", "audit").Str("user", user)
 	if caller != nil && caller.WebIdentity != "" {
-		line.Str("web_identity", caller.WebIdentity)
+		line.Str("web_identity", caller.WebIdentity).Str("person", caller.Actor())
 	}
 	if r.Caller != nil || v.Reason == s3err.SignatureDoesNotMatch.Code { // an unknown key may be a mistyped secret
 		line.Str("access_key", r.Auth.AccessKey)

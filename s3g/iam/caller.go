@@ -269,7 +269,7 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	}
 	c, p := *base, *base.principal()
 	c.Principal, c.Temporary, c.WebIdentity = &p, true, t.WebIdentity
-	c.actor, c.firstKey, c.keyProof = cmp.Or(t.WebIdentity, base.String()), t.FirstKey, t.Proof
+	c.actor, c.firstKey, c.keyProof = cmp.Or(s.actorOf(t.WebIdentity), base.String()), t.FirstKey, t.Proof
 	c.ConditionKeys = base.copyKeys()
 	c.ConditionKeys["aws:tokenissuetime"] = []string{time.Unix(t.Issued, 0).UTC().Format(time.RFC3339)}
 	c.ConditionKeys["aws:multifactorauthpresent"] = []string{strconv.FormatBool(false)}

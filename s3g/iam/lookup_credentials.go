@@ -62,6 +62,9 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 	if err != nil {
 		return nil, "", err
 	}
+	if state.hasLockedOut(t) {
+		return nil, "", bad
+	}
 	key := cmp.Or(t.Parent, t.FirstKey)
 	user := cmp.Or(state.AccessKeyOwner(key), state.Identity(User, key))
 	if user != nil && t.Issued < user.Reactivated[key].Unix() {

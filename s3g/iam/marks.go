@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Mark is a document that says when something has happened to the credentials of the whole store.
+// Mark is a document that says when something has happened to the credentials of the whole store, or of a person.
 type Mark struct {
 	Time  time.Time
 	Proof []byte `json:",omitempty"` // of the client secret, or of the root password of the latest start
@@ -16,6 +16,8 @@ type Mark struct {
 	FirstUses map[string]time.Time `json:",omitempty"`
 	// OthersEnded is since when no gateway has had another root password. It is zero while the gateways differ.
 	OthersEnded time.Time `json:",omitzero"`
+
+	Person
 }
 
 // The names of the marks.

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"errors"
 	"net/http"
 	"regexp"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
@@ -111,6 +113,13 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 		if !c.Caller.Temporary {
 			t.Proof = c.sealer.proof(c.Secret)
 		}
+	}
+	if c.web != nil {
+		// On a full disk, an administrator must still be able to sign in. The history then has the subject.
+		if err := c.notePerson(t); err != nil && !errors.Is(err, ozerr.DiskFull) {
+			return nil, err
+		}
+		c.Caller.actor = c.dir.state.Load().actorOf(t.WebIdentity)
 	}
 	c.Name("AccessKeyId", t.Key)
 	sealed, secret, err := c.sealer.seal(t)
@@ -364,6 +373,10 @@ func (c *call) withWebIdentity(provider *Provider, raw string) error {
 	}
 	c.Caller = &Caller{
 		ARN: provider.ARN(), ConditionKeys: provider.claimKeys(claims), WebIdentity: provider.Name + " " + id.Subject,
+	}
+	c.Caller.actor = c.state.actorOf(c.Caller.WebIdentity)
+	if c.state.marks[PersonMark(c.Caller.WebIdentity)].Disabled {
+		return accessDenied("An administrator of this store has locked you out.")
 	}
 	tags, err := tagsOf(claims)
 	c.web = &webIdentity{id, claims, tags}

@@ -105,10 +105,14 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 			}
 		}
 		return func() (any, error) {
-			return nil, c.iam.Directory().Change(c.ctx, kind, name, func(_ *iam.Tx, i *iam.Identity) error {
+			err := c.iam.Directory().Change(c.ctx, kind, name, func(_ *iam.Tx, i *iam.Identity) error {
 				i.Disabled = to == api.Disabled
 				return nil
 			})
+			if kind == iam.User && iam.HasCode(err, "NoSuchEntity") {
+				err = c.iam.Directory().SetPersonDisabled(c.ctx, name, to == api.Disabled)
+			}
+			return nil, err
 		}, nil
 	}
 }

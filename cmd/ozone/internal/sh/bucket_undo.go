@@ -101,7 +101,12 @@ func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
 	if u.options.At.IsZero() && !u.options.Until.IsZero() {
 		return cli.Usagef("--until needs --at")
 	}
-	err := u.findPlace(ctx, a, argument)
+	by, err := cli.RecordedName(ctx, u.store.Client, u.options.By)
+	if err != nil {
+		return err
+	}
+	u.options.By = by
+	err = u.findPlace(ctx, a, argument)
 	if err == nil && u.options.SingleKey && u.options.At.IsZero() {
 		err = u.selectLastLoss(ctx)
 	}

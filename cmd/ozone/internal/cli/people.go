@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
+)
+
+// RecordedName returns the name under which the history has the changes of somebody: ompb.Root for root's login name,
+// and iam.Person.Actor for a person from an identity provider. Any other name stays as it is. People can often choose
+// their names, so they come last.
+func RecordedName(ctx context.Context, c *client.Client, name string) (string, error) {
+	if slices.Contains([]string{"", ompb.Root, ompb.UserName("")}, name) {
+		return name, nil
+	}
+	gateways, err := c.RunningGateways(ctx)
+	if err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == name }) {
+		return ompb.Root, nil
+	}
+	if _, err := c.GetUser(ctx, client.UserQuery{Name: name}); !errors.Is(err, ozerr.UserNotFound) {
+		return name, err
+	}
+	state, err := c.IAM(ctx, 0)
+	if err != nil {
+		return "", err
+	}
+	person, err := iam.StateOf(state.Documents).FindPerson(name)
+	if person == nil || name == person.WebIdentity { // changes from before the person's note have the web identity
+		return name, err
+	}
+	return person.Actor, nil
+}

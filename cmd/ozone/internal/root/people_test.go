@@ -1,0 +1,76 @@
+package root
+
+import (
+	"testing"
+
+	"github.com/mini-ozone/mini-ozone/internal/testenv"
+)
+
+// signInAs asks for a session of the role "staff" for a person with a verified email address.
+func (a *attack) signInAs(subject, email string) (string, bool) {
+	token := a.provider.Token("k1", map[string]any{"sub": subject, "email": email, "email_verified": true})
+	return a.query(signer{}, "sts", "AssumeRoleWithWebIdentity", "RoleArn", accountARN+"role/staff",
+		"RoleSessionName", "session", "WebIdentityToken", token)
+}
+
+func (a *attack) wantAccess(who string, s signer, want bool) {
+	a.Helper()
+	if answer, got := a.send(s, "GET /photos", ""); got != want {
+		a.Errorf("%s has access: %v, want %v: %s", who, got, want, answer)
+	}
+}
+
+func TestUndoKnowsPeopleAndRootByName(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	a.createRoleForAll("staff", "/")
+	dave := credentialsIn(a.need(a.signInAs("CgdpZC1kYXZl", "dave@example.com")))
+	a.need(a.send(dave, "DELETE /photos/b", ""))
+	a.need(a.send(a.root, "DELETE /photos/c", ""))
+	w := a.operator()
+	w.ozone("undo photos", "", 255, "dave@example.com (")
+	for name, key := range map[string]string{"dave@example.com": "b", "admin": "c"} {
+		w.ozone("undo photos/"+key+" --yes --by "+name, "", 0, "Restored 1 key")
+		a.need(a.send(a.root, "GET /photos/"+key, ""))
+	}
+	a.need(a.signInAs("a-namesake", "dave@example.com"))
+	w.ozone("undo photos --by dave@example.com", "", 255, "Several people", "a-namesake")
+}
+
+func (a *attack) setStatusOfDave(status string) {
+	likeMC := signer{AccessKey: a.root.AccessKey, Secret: a.root.Secret, NoRegion: true}
+	a.need(a.send(likeMC, "PUT /minio/admin/v3/set-user-status?accessKey=dave%40example.com&status="+status, ""))
+}
+
+func TestOnePersonIsLockedOut(t *testing.T) {
+	t.Parallel()
+	for way, lockOut := range map[string]func(a *attack, since string){
+		"disable": func(a *attack, _ string) { a.setStatusOfDave("disabled") },
+	} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			a := newAttack(t, 1, "consoleAdmin")
+			a.createRoleForAll("staff", "/")
+			dave := credentialsIn(a.need(a.signInAs("1", "dave@example.com")))
+			erin := credentialsIn(a.need(a.signInAs("2", "erin@example.com")))
+			chained := a.assume(dave, accountARN+"role/job")
+			since := sinceNow()
+			a.need(a.send(dave, "PUT /photos/stolen", "x", "X-Amz-Acl", "public-read"))
+
+			lockOut(a, since)
+			a.wantAccess("dave", dave, false)
+			a.wantAccess("the role that dave has assumed", chained, false)
+			a.wantAccess("erin", erin, true)
+			if _, isIn := a.signInAs("1", "renamed@example.com"); isIn {
+				t.Error("dave has signed in under another name")
+			}
+
+			a.setStatusOfDave("enabled")
+			testenv.Eventually(t, "a session from after the second of the lock-out works", func() bool {
+				_, works := a.send(credentialsIn(a.need(a.signInAs("1", "dave@example.com"))), "GET /photos", "")
+				return works
+			})
+			a.wantAccess("the old session", dave, false)
+		})
+	}
+}

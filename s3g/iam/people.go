@@ -1,0 +1,148 @@
+// An identity provider identifies a person by a subject that nobody can read. So the store notes the name of each
+// person who signs in. The note gives no rights: it names the person in the history, and can lock the person out.
+//
+// Invariant: the note belongs to the provider and the subject. A person who changes a name at the provider stays locked
+// out, and never gets the Actor of another person.
+
+package iam
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Person is the part of a Mark that describes a user of an identity provider. The sessions that had begun until the
+// time of the Mark have ended.
+type Person struct {
+	WebIdentity string `json:",omitempty"` // as in Caller
+	Name        string `json:",omitempty"` // the verified email address or the user name, at the last sign-in
+	// Actor is the name in histories and logs, such as "ann@example.com (id.example.com)". It never changes, and its
+	// space tells it from the name of any user.
+	Actor    string `json:",omitempty"`
+	Disabled bool   `json:",omitempty"`
+}
+
+// PersonMark returns the name of the document of a web identity.
+func PersonMark(webIdentity string) string {
+	return fmt.Sprintf("%sperson-%x", markKind, sha256.Sum256([]byte(webIdentity)))
+}
+
+// readableName matches the names that cannot be mistaken for anything else in a line of output.
+var readableName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.+=@'#-]{0,99}$`)
+
+// nameIn returns the name of a person in the claims of a token, or "".
+func nameIn(claims map[string]any) string {
+	isVerified := claims["email_verified"] != nil && !isUnverified(claims, "email")
+	if email, _ := claims["email"].(string); isVerified && readableName.MatchString(email) {
+		return email
+	}
+	name, _ := claims["preferred_username"].(string)
+	return readableName.FindString(name)
+}
+
+// FindPerson returns the person who has a name, an Actor or a web identity. It returns nil if there is none, or if a
+// user or an access key has that name. The error says that several people have the name.
+func (s *State) FindPerson(name string) (*Mark, error) {
+	if s.Identity(User, name) != nil || s.AccessKeyOwner(name) != nil {
+		return nil, nil
+	}
+	var found *Mark
+	var actors []string
+	for _, m := range s.marks {
+		firstName, _, _ := strings.Cut(m.Actor, " (")
+		isNamed := slices.Contains([]string{m.Name, firstName, m.Actor, m.WebIdentity}, name)
+		if isNamed && name != "" {
+			found = &m
+			actors = append(actors, m.Actor)
+		}
+	}
+	if len(actors) > 1 {
+		slices.Sort(actors)
+		return nil, invalid("Several people have signed in as %s. Name one of %q.", name, actors)
+	}
+	return found, nil
+}
+
+// SetPersonDisabled locks a person out, or lets the person sign in again. The error is NoSuchEntity if FindPerson finds
+// nobody.
+func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled bool) error {
+	return d.Update(ctx, func(tx *Tx) error {
+		m, err := tx.FindPerson(name)
+		switch {
+		case err != nil:
+			return err
+		case m == nil:
+			return noSuchEntity("user", name)
+		case m.Disabled == disabled:
+			return nil
+		}
+		// Enabling moves the time too, because a gateway may have begun a session before it knew of the lock-out.
+		if lastSecond := tx.Now.Add(-time.Second); disabled {
+			m.Time = tx.Now
+		} else if lastSecond.After(m.Time) {
+			m.Time = lastSecond
+		}
+		m.Disabled = disabled
+		tx.put(PersonMark(m.WebIdentity), m, nil)
+		return nil
+	})
+}
+
+// hasLockedOut reports whether a session belongs to a person who is or was locked out.
+func (s *State) hasLockedOut(t *token) bool {
+	if t.WebIdentity == "" {
+		return false
+	}
+	m := s.marks[PersonMark(t.WebIdentity)]
+	return m.Disabled || t.Issued <= m.Time.Unix()
+}
+
+// actorOf returns the name of a web identity in histories and logs.
+func (s *State) actorOf(webIdentity string) string {
+	if webIdentity == "" {
+		return ""
+	}
+	return cmp.Or(s.marks[PersonMark(webIdentity)].Actor, webIdentity)
+}
+
+// notePerson records the caller, who is about to get a session. The jobs of a CI system assume roles under ever new
+// subjects, and have no name, so they get no note.
+func (c *call) notePerson(t *token) error {
+	document := PersonMark(t.WebIdentity)
+	name := nameIn(c.web.claims)
+	known, isKnown := c.state.marks[document]
+	isProgram := name == "" && t.Kind != signOnSession
+	isUnchanged := isKnown && known.Name == name
+	if isProgram || isUnchanged {
+		return nil
+	}
+	return c.dir.Update(c.ctx, func(tx *Tx) error {
+		m := tx.marks[document]
+		m.WebIdentity = t.WebIdentity
+		m.Name = name
+		m.Actor = cmp.Or(m.Actor, tx.unusedActor(name, t.WebIdentity))
+		tx.put(document, m, nil)
+		return nil
+	})
+}
+
+// unusedActor returns the Actor for a new person. Only a namesake gets the subject in it.
+func (s *State) unusedActor(name, webIdentity string) string {
+	if name == "" {
+		return webIdentity
+	}
+	provider, _, _ := strings.Cut(webIdentity, " ")
+	actor := name + " (" + provider + ")"
+	for _, other := range s.marks {
+		if other.Actor == actor {
+			return name + " (" + webIdentity + ")"
+		}
+	}
+	return actor
+}
