@@ -56,10 +56,12 @@ func (s *Server) catchUpWithGrowth(ctx context.Context, b *ompb.BucketInfo) erro
 		return nil
 	}
 	config := &ompb.ReplicationConfig{Scheme: cmp.Or(b.Scheme, s.cfg.Repair.Scheme)}
-	resp, err := s.write(ctx, ompb.New(&ompb.SetBucket{
+	req := ompb.New(&ompb.SetBucket{
 		Ref:    &ompb.BucketRef{Volume: b.Volume, Bucket: b.Name},
 		Change: &ompb.SetBucket_ReplicationConfig{ReplicationConfig: config},
-	}))
+	})
+	req.User = ompb.StoreActor
+	resp, err := s.write(ctx, req)
 	if err = cmp.Or(err, ozerr.FromProto(resp.GetError())); err != nil {
 		return ozerr.Wrap(ozerr.CodeOf(err), err, `bucket %s is back, but is empty and has only one copy: `+
 			`run "ozone sh bucket set-replication-config /%s/%[1]s -t EC -r auto" and "ozone undo"`, b.Name, b.Volume)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // replicateOldBuckets gives three replicas to the buckets of a store that had one folder until now, unless one
@@ -44,7 +45,7 @@ func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 				ReplicationConfig: &client.ReplicationConfig{Scheme: cmp.Or(b.Scheme, c.scheme())},
 			}
 			ref := b.Ref()
-			if _, err := c.client.SetBucket(ctx, ref, change, ""); err != nil {
+			if _, err := c.client.SetBucket(client.WithCaller(ctx, ompb.StoreActor), ref, change, ""); err != nil {
 				return err
 			}
 		}

@@ -16,6 +16,9 @@ const LatestAccidents, LargestAccidents = 5, 10
 // LifecycleActor is the user whom the history names for what om deletes because it has expired.
 const LifecycleActor = "lifecycle rules"
 
+// StoreActor is the user whom the history names for the store's other changes, such as more copies after a growth.
+const StoreActor = "(store)"
+
 // UserName returns the name by which people select a recorded user. Requests without a signature record no name.
 func UserName(recorded string) string { return cmp.Or(recorded, "anonymous") }
 
