@@ -46,6 +46,9 @@ func TestOnePersonIsLockedOut(t *testing.T) {
 	t.Parallel()
 	for way, lockOut := range map[string]func(a *attack, since string){
 		"disable": func(a *attack, _ string) { a.setStatusOfDave("disabled") },
+		"revoke": func(a *attack, since string) {
+			a.operator().ozone("admin revoke dave@example.com -y"+since, "", 255, "Disabled: person dave@example.com", "stolen")
+		},
 	} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()

@@ -23,7 +23,7 @@ func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 	}
 	user := parse(p.present[userPrefix+t.name])
 	switch unknown := user.id == "" && !t.isRole && !hasChanges; {
-	case t.isRoot, t.owners[t.name] != "", user.id != "" && !user.OfRoot:
+	case t.isRoot, t.person != nil, t.owners[t.name] != "", user.id != "" && !user.OfRoot:
 	case unknown && lockedOut && isWebIdentity(t.name):
 		return []Finding{toCheck("%s: nothing to revert under exactly this name", t.name)}, nil
 	case unknown:

@@ -52,6 +52,7 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since, began ti
 	for _, d := range state.Documents {
 		p.present[d.Name] = d
 	}
+	p.lockPersonOut()
 	if err := p.addUsers(ctx, c); err != nil {
 		return nil, err
 	}

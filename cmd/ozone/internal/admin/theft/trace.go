@@ -37,6 +37,7 @@ type trace struct {
 
 	isRole bool      // see addRole
 	web    webAccess // see addWebIdentities
+	person *iam.Mark // see addPerson
 	isRoot bool      // see addRoot
 
 	oldGateways []string // which still have the stolen root password
@@ -52,6 +53,9 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 		t.suspects[0].AccessKey, t.suspects[0].User = "", t.name
 	}
 	if err := t.addRoot(ctx, c, present); err != nil {
+		return time.Time{}, err
+	}
+	if err := t.addPerson(ctx, c, present); err != nil {
 		return time.Time{}, err
 	}
 	_, err := c.VisitIAMHistory(ctx, t.since, func(by *ompb.Author, change *ompb.IAMChange) {
