@@ -97,3 +97,7 @@ func (*switchedStore) PendingTargetTests(context.Context) ([]client.TargetTest, 
 func (*switchedStore) ReportProblems(context.Context, string, []problems.Found) error { return nil }
 
 func (*switchedStore) Load() client.Load { return client.Load{} }
+
+func (*switchedStore) IAM(context.Context, uint64) (client.IAMChanges, error) {
+	return client.IAMChanges{}, nil
+}
