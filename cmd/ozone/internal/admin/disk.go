@@ -258,8 +258,9 @@ If the others can be mounted again, do that instead: changes that only they have
 				return err
 			})
 			if err == nil {
-				fmt.Fprintf(s.Out, "Disks given up: %s. Start the server as before; \"ozone admin status\" then "+
-					"says what is missing.\n", cmp.Or(strings.Join(lost, " "), "none"))
+				fmt.Fprintf(s.Out, "Disks given up: %s (named by the folders where they were last seen). "+
+					"Start the server as before; \"ozone admin status\" then says what is missing.\n",
+					cmp.Or(strings.Join(lost, " "), "none"))
 			}
 			return err
 		},
