@@ -206,8 +206,8 @@ var hardwareEntries = [...]Entry{{
 	Severity: Warning,
 	Counts:   "container",
 	Title:    "not spread yet",
-	Meaning: "One machine or rack has all copies of these, or more shards than may be lost. While it is down, " +
-		"objects cannot be read.",
+	Meaning: "One machine or rack has more copies or shards of these than necessary. While it is down, objects " +
+		"have less redundancy than planned, or cannot be read.",
 	Advice: "Wait while this number falls: the data move by themselves. If it stays, too few other disks have " +
 		"space. Add machines or racks, or choose the scheme auto.",
 }, {

@@ -143,6 +143,11 @@ func shardsWithoutSpare(f *Facts) *ompb.Problem {
 
 func exposedShards(f *Facts) *ompb.Problem {
 	n := f.Encoding.GetExposed()
+	if f.OfMachines && f.canSpread() {
+		// These survive the loss of one machine, but an operator who waits for the status before the next step
+		// expects the redundancy that the machines allow.
+		n = max(n, f.Containers[string(evaluation.MisReplicated)])
+	}
 	if !f.Judged || n == 0 {
 		return nil
 	}
@@ -151,4 +156,10 @@ func exposedShards(f *Facts) *ompb.Problem {
 		e.Degraded.GetContainers()
 	detail := fmt.Sprintf("The store has %s.", plural(int(max(all, n)), "container"))
 	return problems.Found{Kind: problems.ShardsConcentrated, Count: n, Detail: detail}.Problem()
+}
+
+// canSpread reports whether every working datanode has space for data that moves only to be safer.
+func (f *Facts) canSpread() bool {
+	isFull := func(n fleet.Status) bool { return n.Space(f.MinFree).Available(diskspace.Balancing) <= 0 }
+	return !slices.ContainsFunc(f.working(), isFull)
 }

@@ -417,3 +417,19 @@ func TestRunningDatanodesOutOfServiceAreNoted(t *testing.T) {
 		t.Errorf("with a removed disk: %v", notes)
 	}
 }
+
+// After the replacement of a machine, two of three copies may be on one machine for a while.
+func TestStatusWaitsForCopiesThatCanSpread(t *testing.T) {
+	f := healthy()
+	f.OfMachines = true
+	f.Encoding = &ompb.EncodingReport{}
+	f.Containers[string(evaluation.MisReplicated)] = 1
+	if exposedShards(f) == nil {
+		t.Error("no problem, although a copy is about to move")
+	}
+	f.Datanodes[0].Remaining = 0
+	f.Datanodes[0].Disks[0].Remaining = 0
+	if p := exposedShards(f); p != nil {
+		t.Errorf("the copy may have nowhere to go, but the status says: %v", p)
+	}
+}
