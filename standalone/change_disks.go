@@ -73,11 +73,15 @@ func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, replacem
 	if err != nil {
 		return err
 	}
+	name := old.Path
+	if sharesPath(old, s.members()) {
+		name = old.ID
+	}
 	var staying []string
 	for _, d := range s.members() {
 		if d.Path == replacement && d.Trouble == nil {
 			return ozerr.New(ozerr.InvalidRequest, "%s is in use and works; name the folder of the new disk. "+
-				"If the new disk has joined the store already, run: ozone admin disk remove %s", replacement, old.Path)
+				"If the new disk has joined the store already, run: ozone admin disk remove %s", replacement, name)
 		}
 		if d.ID != old.ID && d.Path != replacement && !leaving(d, nodes) {
 			staying = append(staying, d.Path)

@@ -120,7 +120,7 @@ func (s *Set) admit(ctx context.Context, d *Disk) {
 	}
 	old := s.missing(func(m Member) bool { return slices.Contains(m.Nodes, d.node) })
 	if old == "" {
-		old = s.missing(func(m Member) bool { return m.Path == d.Path })
+		old = s.predecessor(d)
 	}
 	now := s.committed()
 	switch former := now.former(&d.contents); {
@@ -210,6 +210,20 @@ func (s *Set) missing(matches func(Member) bool) string {
 		}
 	}
 	return ""
+}
+
+// predecessor returns the id of the missing member that the folder d replaces, "" if there is none. That is the member
+// that was last seen at the same path. If disks have changed their paths and another member has taken the path of a
+// missing one, no folder can appear there, so any empty folder replaces the missing member.
+func (s *Set) predecessor(d *Disk) string {
+	samePath := s.missing(func(m Member) bool { return m.Path == d.Path })
+	if samePath != "" || !d.blank() {
+		return samePath
+	}
+	return s.missing(func(m Member) bool {
+		other := s.at(m.Path)
+		return other != nil && other.ID() != "" && other.ID() != m.ID
+	})
 }
 
 // equip prepares a disk for its use as a member.

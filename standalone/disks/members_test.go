@@ -282,3 +282,16 @@ func TestOneFolderUnderTwoNames(t *testing.T) {
 	s.must(os.Mkdir(s.path(1), 0o750), os.Symlink(s.path(1), s.path(3)))
 	s.refuses(s.path(1) + " and " + s.path(3) + " are the same folder")
 }
+
+// A disk dies, and at the next boot the disk after it takes its path. The new disk gets the path that is left.
+func TestNewDiskReplacesOneWhosePathIsTaken(t *testing.T) {
+	s := newShelf(t, 4)
+	lost := s.disk(3).ID()
+	s.stop()
+	s.must(os.RemoveAll(s.path(3)), os.Rename(s.path(4), s.path(3)), os.Mkdir(s.path(4), 0o750))
+	s.starts()
+	s.await("++++")
+	if now := s.set.committed(); len(now.Members) != 4 || now.member(lost) != nil {
+		t.Errorf("the members are %+v, and the lost disk is %s", now.Members, lost)
+	}
+}
