@@ -114,9 +114,15 @@ func (s *survey) sameConditions(l *resultCache) bool {
 		}
 	}
 	o := l.last
-	return s.at.UnixNano() >= o.at.UnixNano() && s.ready == o.ready && s.auto == o.auto &&
-		s.replicated == o.replicated && s.mixed == o.mixed && s.sameWishes(o) &&
+	return s.at.UnixNano() >= o.at.UnixNano() && s.ready == o.ready && s.sameGoals(o) &&
 		maps.EqualFunc(s.datanodes, o.datanodes, func(a, b evaluation.Node) bool { a.Free = b.Free; return a == b })
+}
+
+// sameGoals reports whether two surveys want the same redundancy on the same datanodes.
+func (s *survey) sameGoals(o *survey) bool {
+	sameState := func(a, b evaluation.Node) bool { return a.State == b.State }
+	return s.auto == o.auto && s.replicated == o.replicated && s.mixed == o.mixed && s.sameWishes(o) &&
+		maps.EqualFunc(s.datanodes, o.datanodes, sameState)
 }
 
 func (s *survey) sameWishes(o *survey) bool {

@@ -168,10 +168,16 @@ func (m *Manager) Replaced(node string) bool {
 	return last.GetLeaderReady() && last.dead[node] && last.needed[node] == 0
 }
 
-// CompleteStatus is like Status, but assesses the containers again if the last round could not judge them and all
-// datanodes have reported since.
+// CompleteStatus is like Status, but assesses the containers again if the last round could not judge them, or judged
+// them by other goals, as before a cluster grew.
 func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
-	if m.last.Load().LeaderReady || !m.survey(m.now(), nil).ready {
+	if err := m.wishes.readBuckets(m.catalog); err != nil {
+		return nil, err
+	}
+	last := m.last.Load()
+	now := m.survey(m.now(), nil)
+	isCurrent := last.LeaderReady && now.sameGoals(last.basis)
+	if isCurrent || !now.ready {
 		return m.Status(), nil
 	}
 	m.RunSoon()

@@ -41,3 +41,15 @@ func TestCompleteStatus(t *testing.T) {
 		t.Errorf("after all have reported: %v, %v", r, err)
 	}
 }
+
+// A store that has just grown must not be called healthy on the strength of the round before.
+func TestCompleteStatusAfterGrowth(t *testing.T) {
+	c := newCluster(t, "aaa", 1)
+	c.write("THREE")
+	c.pass(time.Minute)
+	c.addDisk("b").heartbeat()
+	c.addDisk("c").heartbeat()
+	if r, err := c.repl.CompleteStatus(); err != nil || r.Encoding.Exposed != 1 {
+		t.Errorf("all copies are on one of three machines, but the report is %v, %v", r, err)
+	}
+}

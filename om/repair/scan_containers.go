@@ -15,6 +15,7 @@ import (
 // assessment is the result of one pass over all containers. The next assessment carries some of its fields forward.
 type assessment struct {
 	*tally
+	basis    *survey
 	made     time.Time
 	suspect  map[uint64]time.Time  // time since which a container looks wrong
 	short    map[uint64]time.Time  // time since which a container has too few replicas or shards
@@ -72,6 +73,7 @@ func (s *survey) addForecast(a *assessment) {
 func (s *survey) newAssessment() *assessment {
 	return &assessment{
 		tally:    newTally(s),
+		basis:    s,
 		made:     s.at,
 		suspect:  map[uint64]time.Time{},
 		short:    map[uint64]time.Time{},
