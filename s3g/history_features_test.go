@@ -170,7 +170,7 @@ func TestUndoSendsEvents(t *testing.T) {
 	w.ok("root", "PUT /bucket/k", "")
 	w.snapshot("s")
 	w.ok("root", "DELETE /bucket/k", "")
-	listen := func(after uint64) ([][]byte, uint64) {
+	listen := func(after client.EventPosition) ([][]byte, client.EventPosition) {
 		records, next, err := standalone.ClientOf(w.cluster).ListenEvents(t.Context(), client.S3Bucket("bucket"),
 			client.EventFilter{Events: []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"}}, after)
 		if err != nil {
@@ -178,7 +178,7 @@ func TestUndoSendsEvents(t *testing.T) {
 		}
 		return records, next
 	}
-	records, next := listen(0)
+	records, next := listen(client.EventPosition{})
 	w.undo("root", "s", "k")
 	for end := time.Now().Add(time.Minute); len(records) == 0 && time.Now().Before(end); {
 		records, next = listen(next)

@@ -17,22 +17,34 @@ type EventFilter struct {
 	Prefix, Suffix string   // of the key
 }
 
+// EventPosition says which events a listener has received.
+type EventPosition struct {
+	after uint64
+	skip  uint32
+}
+
+// eventPageBytes is about how many bytes of records a slow listener holds.
+const eventPageBytes = 32 << 10
+
 // ListenEvents waits up to listenWait for events of a bucket. It returns their records in AWS's
-// format and the position for the next call. With the position 0 it returns the current one at
+// format and the position for the next call. With the zero position it returns the current one at
 // once.
 func (c *Client) ListenEvents(ctx context.Context, ref BucketRef, f EventFilter,
-	after uint64) (records [][]byte, next uint64, err error) {
+	from EventPosition) (records [][]byte, next EventPosition, err error) {
 	op := &ompb.ListenEvents{
-		Ref:    bucketRefTo(ref),
-		Events: f.Events,
-		Prefix: f.Prefix,
-		Suffix: f.Suffix,
-		After:  after,
-		WaitMs: uint32(listenWait.Milliseconds()),
+		Ref:       bucketRefTo(ref),
+		Events:    f.Events,
+		Prefix:    f.Prefix,
+		Suffix:    f.Suffix,
+		After:     from.after,
+		Skip:      from.skip,
+		PageBytes: eventPageBytes,
+		WaitMs:    uint32(listenWait.Milliseconds()),
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
-		return nil, after, err
+		return nil, from, err
 	}
-	return resp.GetEvents().GetRecords(), resp.GetEvents().GetNext(), nil
+	page := resp.GetEvents()
+	return page.GetRecords(), EventPosition{after: page.GetNext(), skip: page.GetSkip()}, nil
 }

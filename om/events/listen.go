@@ -63,12 +63,11 @@ func (r *Recent) since(index uint64) (events []*ompb.EventInfo, last uint64, mor
 	return events, max(r.last, index, 1), r.next
 }
 
-// Listen waits until the bucket has an event that the request asks for, and returns all of them
+// Listen waits until the bucket has an event that the request asks for, and returns a page of those
 // since its last page. Without one it returns an empty page when the time is up.
 func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.ListenEvents) *ompb.EventPage {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.WaitMs)*time.Millisecond)
 	defer cancel()
-	rule := &notification.Rule{Events: req.Events, Prefix: req.Prefix, Suffix: req.Suffix}
 	page := &ompb.EventPage{Next: req.After}
 	for {
 		events, last, more := d.Recent.since(page.Next)
@@ -76,11 +75,7 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 		if req.After == 0 {
 			return page
 		}
-		for _, e := range events {
-			if e.BucketId == bucket && notification.Wants(rule, e.Event, e.Key) {
-				page.Records = append(page.Records, d.listened(e))
-			}
-		}
+		d.fill(page, req, slices.DeleteFunc(events, func(e *ompb.EventInfo) bool { return e.BucketId != bucket }))
 		if len(page.Records) > 0 {
 			return page
 		}
@@ -89,6 +84,35 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 		case <-ctx.Done():
 			return page
 		}
+	}
+}
+
+// fill adds the events that req asks for to page. A page can end within a log entry, because the records of one
+// DeleteObjects can take megabytes.
+func (d *Dispatcher) fill(page *ompb.EventPage, req *ompb.ListenEvents, events []*ompb.EventInfo) {
+	rule := &notification.Rule{Events: req.Events, Prefix: req.Prefix, Suffix: req.Suffix}
+	var entry uint64
+	var ofEntry, size uint32
+	for _, e := range events {
+		if !notification.Wants(rule, e.Event, e.Key) {
+			continue
+		}
+		if e.Index != entry {
+			entry = e.Index
+			ofEntry = 0
+		}
+		if req.PageBytes > 0 && size >= req.PageBytes {
+			page.Next = entry - 1
+			page.Skip = ofEntry
+			return
+		}
+		ofEntry++
+		if entry == req.After+1 && ofEntry <= req.Skip {
+			continue
+		}
+		record := d.listened(e)
+		page.Records = append(page.Records, record)
+		size += uint32(len(record))
 	}
 }
 

@@ -1,6 +1,8 @@
 package events
 
 import (
+	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -27,5 +29,33 @@ func TestRecent(t *testing.T) {
 	}
 	if events, _, _ := r.since(1); len(events) != maxRecent || events[0].Index != 12 {
 		t.Errorf("%d events, the first is %v", len(events), events[0])
+	}
+}
+
+func TestPagesOfAnySizeHaveEachEventOnce(t *testing.T) {
+	d := &Dispatcher{}
+	for i := range uint64(60) {
+		d.Recent.Add([]*ompb.EventInfo{{Index: 2 + i/14*3/2, BucketId: i % 2, Event: "ObjectCreated:Put", Key: fmt.Sprint(i)}})
+	}
+	created := []string{"s3:ObjectCreated:*"}
+	want := d.Listen(t.Context(), 1, &ompb.ListenEvents{Events: created, After: 1}).Records
+	if len(want) != 30 {
+		t.Fatalf("%d records without pages", len(want))
+	}
+	for perPage := 1; perPage < 10; perPage++ {
+		req := &ompb.ListenEvents{Events: created, After: 1, PageBytes: uint32(perPage * len(want[0]))}
+		var got [][]byte
+		for range len(want) + 1 {
+			page := d.Listen(t.Context(), 1, req)
+			if len(page.Records) > perPage {
+				t.Fatalf("a page for %d records has %d", perPage, len(page.Records))
+			}
+			got = append(got, page.Records...)
+			req.After = page.Next
+			req.Skip = page.Skip
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("pages of %d: %s", perPage, got)
+		}
 	}
 }

@@ -17231,6 +17231,8 @@ type ListenEvents struct {
 	Suffix        string                 `protobuf:"bytes,4,opt,name=suffix,proto3" json:"suffix,omitempty"`
 	After         uint64                 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"` // `next` of the previous response; 0: from now on, answered at once
 	WaitMs        uint32                 `protobuf:"varint,6,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	PageBytes     uint32                 `protobuf:"varint,7,opt,name=page_bytes,json=pageBytes,proto3" json:"page_bytes,omitempty"` // a page ends when its records have this size; 0: never
+	Skip          uint32                 `protobuf:"varint,8,opt,name=skip,proto3" json:"skip,omitempty"`                            // `skip` of the previous response
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17307,12 +17309,27 @@ func (x *ListenEvents) GetWaitMs() uint32 {
 	return 0
 }
 
+func (x *ListenEvents) GetPageBytes() uint32 {
+	if x != nil {
+		return x.PageBytes
+	}
+	return 0
+}
+
+func (x *ListenEvents) GetSkip() uint32 {
+	if x != nil {
+		return x.Skip
+	}
+	return 0
+}
+
 // EventPage has the latest events for a client that listens. The oldest are missing if there were
 // too many since its previous request.
 type EventPage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Records       [][]byte               `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"` // JSON, in AWS's format
 	Next          uint64                 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
+	Skip          uint32                 `protobuf:"varint,3,opt,name=skip,proto3" json:"skip,omitempty"` // how many records of the log entry after `next` this page and earlier ones have had
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17357,6 +17374,13 @@ func (x *EventPage) GetRecords() [][]byte {
 func (x *EventPage) GetNext() uint64 {
 	if x != nil {
 		return x.Next
+	}
+	return 0
+}
+
+func (x *EventPage) GetSkip() uint32 {
+	if x != nil {
+		return x.Skip
 	}
 	return 0
 }
@@ -24688,17 +24712,21 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0eclient_address\x18\xaa\x01 \x01(\tR\rclientAddress\x12\x1e\n" +
 	"\n" +
 	"user_agent\x18\xab\x01 \x01(\tR\tuserAgent\x12&\n" +
-	"\x04meta\x18\xac\x01 \x01(\v2\x11.ozone.om.KeyMetaR\x04meta\"\xac\x01\n" +
+	"\x04meta\x18\xac\x01 \x01(\v2\x11.ozone.om.KeyMetaR\x04meta\"\xdf\x01\n" +
 	"\fListenEvents\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\tR\x06events\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06suffix\x18\x04 \x01(\tR\x06suffix\x12\x14\n" +
 	"\x05after\x18\x05 \x01(\x04R\x05after\x12\x17\n" +
-	"\await_ms\x18\x06 \x01(\rR\x06waitMs\"9\n" +
+	"\await_ms\x18\x06 \x01(\rR\x06waitMs\x12\x1d\n" +
+	"\n" +
+	"page_bytes\x18\a \x01(\rR\tpageBytes\x12\x12\n" +
+	"\x04skip\x18\b \x01(\rR\x04skip\"M\n" +
 	"\tEventPage\x12\x18\n" +
 	"\arecords\x18\x01 \x03(\fR\arecords\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\x04R\x04next\";\n" +
+	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x12\n" +
+	"\x04skip\x18\x03 \x01(\rR\x04skip\";\n" +
 	"\fForgetEvents\x12+\n" +
 	"\x06events\x18\x01 \x03(\v2\x13.ozone.om.EventInfoR\x06events\"^\n" +
 	"\x02At\x12\x19\n" +

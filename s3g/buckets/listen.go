@@ -40,7 +40,7 @@ func (s *Service) ListenBucketNotification(w http.ResponseWriter, r *request.Req
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.listening, cancel)()
-	_, position, err := s.store.ListenEvents(ctx, r.BucketRef(), filter, 0)
+	_, position, err := s.store.ListenEvents(ctx, r.BucketRef(), filter, client.EventPosition{})
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (s *Service) ListenBucketNotification(w http.ResponseWriter, r *request.Req
 // sendEvents writes the events after position until ctx is done, om does not respond, or the caller
 // loses the permission to read them.
 func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *request.Request, f client.EventFilter,
-	position uint64, ping time.Duration) error {
+	position client.EventPosition, ping time.Duration) error {
 	out := http.NewResponseController(w)
 	if err := out.Flush(); err != nil {
 		return err

@@ -48,7 +48,7 @@ type Buckets interface {
 		expectedOwner string) (client.Bucket, error)
 	// ListenEvents waits a moment for events; after is the position that the previous call returned.
 	ListenEvents(ctx context.Context, ref client.BucketRef, f client.EventFilter,
-		after uint64) (records [][]byte, next uint64, err error)
+		after client.EventPosition) (records [][]byte, next client.EventPosition, err error)
 	GetBucketDocument(ctx context.Context, ref client.BucketRef, kind, expectedOwner string) (client.Document, error)
 	ListBuckets(ctx context.Context, o client.ListBucketsOptions) (page []client.Bucket, more bool, err error)
 	Usage(ctx context.Context, of client.UsageScope) (client.Usage, error)
