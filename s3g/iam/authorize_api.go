@@ -167,6 +167,10 @@ func simulatePrincipalPolicy(c *call) (fields, error) {
 		context[strings.ToLower(key)] = c.members("ContextEntries.member."+strconv.Itoa(i+1)+".ContextKeyValues", "")
 	}
 	actions := c.members("ActionNames", "")
+	const maxAction, maxResource = 128, 2048 // as on AWS; each result repeats both
+	if anyLonger(actions, maxAction) || anyLonger(resources, maxResource) {
+		return nil, invalid("An action name can have %d characters, and a resource ARN %d.", maxAction, maxResource)
+	}
 	return c.pageOf("EvaluationResults", len(actions)*len(resources), func(i int) fields {
 		action, arn := actions[i/len(resources)], resources[i%len(resources)]
 		q := authz.Question{
@@ -184,6 +188,10 @@ func simulatePrincipalPolicy(c *call) (fields, error) {
 			{"MatchedStatements", list{}}, {"MissingContextValues", list{}},
 		}
 	})
+}
+
+func anyLonger(texts []string, limit int) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return len(text) > limit })
 }
 
 // simulated holds the condition keys of a simulated request.

@@ -3,6 +3,8 @@ package api
 import (
 	"errors"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -103,9 +105,13 @@ func (c *Service) ListOwnRights(w http.ResponseWriter, r *request.Request, _ *re
 	return request.WriteJSON(w, c.Access.Possible(r, b, r.Query.Get("prefix"), askedActions(r)))
 }
 
-// askedActions returns the first words of the parameter "actions".
+var actionName = regexp.MustCompile(`^[A-Za-z0-9:]{1,64}$`)
+
+// askedActions returns the first words of the parameter "actions" that can be actions. A response may repeat them for
+// each bucket.
 func askedActions(r *request.Request) []string {
 	const most = 64
 	actions := strings.Fields(r.Query.Get("actions"))
+	actions = slices.DeleteFunc(actions, func(word string) bool { return !actionName.MatchString(word) })
 	return actions[:min(len(actions), most)]
 }
