@@ -8,21 +8,22 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/console/api"
 	"github.com/mini-ozone/mini-ozone/s3g/frontend"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// listingMemory is what a page of 1,000 entries takes: om's response, its decoded form, and the document.
-const listingMemory = 2 << 20
-
 // documentMemory returns what a request's document of n bytes takes: the bytes, the parsed form, and the response.
 // A short document can ask for a response that is many times as long, but not for more than a listing.
-func documentMemory(n int64) int64 { return min(100*n, 16*n+listingMemory) }
+func documentMemory(n int64) int64 { return min(100*n, 16*n+frontend.ListingMemory) }
 
 // admit waits for the memory of a request whose caller is known. A request with a body gives that memory back while the
 // client sends the first bytes, and then waits for the memory of the whole body.
 func (g *gateway) admit(r *request.Request) error {
+	if g.minIO.HasSent(r) { // it must not wait for the request that waits for it, and that is charged for both
+		return nil
+	}
 	ctx, w := r.Context(), r.Writer
-	response := frontend.Demand{Bytes: responseMemory(r), Streaming: r.Op == "DownloadArchive"}
+	response := g.responseDemand(r)
 	if r.Incoming != nil {
 		n := bodyMemory(r)
 		r.Incoming.SetMemory(w.ReleaseMemory, func(receiving bool) error {
@@ -52,20 +53,41 @@ func bodyMemory(r *request.Request) int64 {
 	return documentMemory(min(r.ContentLength, 1<<30))
 }
 
-// responseMemory returns the memory that an operation needs for a large response.
-func responseMemory(r *request.Request) int64 {
+// admitIAM waits for the memory of a response of IAM, whose operation and caller are known only after the body. A long
+// body keeps its charge, which covers a listing, because it must not wait uncharged.
+func (g *gateway) admitIAM(r *request.Request, action string) error {
+	if !iam.Lists(action) || bodyMemory(r) >= frontend.ListingMemory {
+		return nil
+	}
+	return g.admission.Admit(r.Context(), r.Writer, frontend.Demand{Bytes: g.admission.ReportMemory()})
+}
+
+// responseDemand returns the memory that an operation needs for a large response.
+func (g *gateway) responseDemand(r *request.Request) frontend.Demand {
 	switch r.Op {
 	case "ListObjects", "ListObjectsV2", "ListObjectVersions":
-		if keys, err := strconv.ParseInt(r.Query.Get("max-keys"), 10, 32); err == nil {
-			return listingMemory * min(max(keys, 0), 1000) / 1000
-		}
-		return listingMemory
-	case "ListMultipartUploads", "ListParts":
-		return listingMemory
+		return frontend.Demand{Bytes: g.objectListMemory(r)}
+	case "ListMultipartUploads", "ListParts", "ListBuckets", "ListDeletedBuckets", "ListAccidents", "GetPublicAccess",
+		"GetBucketLifecycleConfiguration":
+		return frontend.Demand{Bytes: frontend.ListingMemory}
+	case "DescribeBuckets", "UndoChanges":
+		return frontend.Demand{Bytes: g.admission.ReportMemory()}
 	case "DownloadArchive": // its size is known only after the listing
-		return listingMemory + api.MaxArchiveMemory
-	case "ListBuckets":
-		return client.SmallBody
+		return frontend.Demand{Bytes: frontend.ListingMemory + api.MaxArchiveMemory, Streaming: true}
+	case "MinIOAdmin":
+		return g.minIO.Demand(r, g.admission.ReportMemory())
 	}
-	return 0
+	return frontend.Demand{}
+}
+
+// objectListMemory returns the memory for the page of objects or versions that r asks for.
+func (g *gateway) objectListMemory(r *request.Request) int64 {
+	page := int64(frontend.ListingMemory)
+	if r.Query.Get("metadata") == "true" {
+		page = g.admission.ReportMemory()
+	}
+	if keys, err := strconv.ParseInt(r.Query.Get("max-keys"), 10, 32); err == nil {
+		return page * min(max(keys, 0), request.MaxListKeys) / request.MaxListKeys
+	}
+	return page
 }

@@ -42,6 +42,7 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	if err != nil {
 		return err
 	}
+	r.Writer.KeepMemory(2 * int64(len(body))) // the form
 	sum := sha256.Sum256(body)
 	form, err := request.ParseQuery(string(body), request.MaxParameters)
 	if err != nil {
@@ -60,6 +61,9 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 		r.Record.Failed(err)
 		iam.WriteError(w, r.ID, form.Get("Version"), err)
 		return nil
+	}
+	if err := g.admitIAM(r, form.Get("Action")); err != nil {
+		return err
 	}
 	q.Caller, q.AccessKey, q.Secret, q.Token = r.Caller, r.Auth.AccessKey, r.Secret, r.Token
 	r.Record.Failed(g.access.IAM.Serve(r.Context(), w, q))

@@ -19,6 +19,7 @@ const maxRequests = 2048
 type Admission struct {
 	memory *fairqueue.Queue
 	least  int64 // bytes that any request counts as
+	report int64 // see ReportMemory
 
 	mu         sync.Mutex
 	running    map[string]int // requests in progress, by user
@@ -33,12 +34,20 @@ func NewAdmission(cfg Config) *Admission {
 	return &Admission{
 		memory:     fairqueue.New(cfg.Memory.Requests()),
 		least:      max(cfg.Memory.Requests()/maxRequests, 32<<10),
+		report:     max(min(cfg.Memory.Requests()/4, 16<<20), ListingMemory),
 		running:    map[string]int{},
 		maxRunning: cfg.connections() - cfg.connections()/4,
 		linger:     newLinger(cfg),
 		stall:      cfg.StallTimeout,
 	}
 }
+
+// ListingMemory is what a page of 1,000 entries takes: om's response, its decoded form, and the document.
+const ListingMemory = 2 << 20
+
+// ReportMemory returns the charge for a response that has no pages, or whose entries contain documents, until its size
+// is known. With little memory, one user gets two at a time, which leaves enough for that of another user.
+func (a *Admission) ReportMemory() int64 { return a.report }
 
 // Demand is the memory that a request waits for.
 type Demand struct {

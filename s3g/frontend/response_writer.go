@@ -84,8 +84,8 @@ func NewRequestID() string {
 // ReleaseMemory gives back what the request has got from Admission.Admit.
 func (w *Writer) ReleaseMemory() { w.memory.Release() }
 
-// KeepMemory keeps n bytes of the admitted memory until the request ends. It is for a response without a length, which
-// the handler produces while the client reads it. Call it before WriteHeader.
+// KeepMemory keeps n bytes of the admitted memory until the request ends. It is for what the handler holds while the
+// client reads, such as a parsed form, or the state of a response without a length. Call it before WriteHeader.
 func (w *Writer) KeepMemory(n int64) { w.kept = n }
 
 // Unwrap implements the interface that http.ResponseController uses.

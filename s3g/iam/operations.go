@@ -1,6 +1,22 @@
 package iam
 
-import "sync"
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Operations returns the names of the operations of IAM and STS.
+func Operations() []string {
+	return slices.AppendSeq(slices.Collect(maps.Keys(operations())), maps.Keys(stsOperations()))
+}
+
+// Lists reports whether an operation works on a list that can be long.
+func Lists(name string) bool {
+	return strings.HasPrefix(name, "List") ||
+		slices.Contains([]string{"GetGroup", "GetAccountSummary", "SimulatePrincipalPolicy"}, name)
+}
 
 // operations returns the operations of IAM by name.
 var operations = sync.OnceValue(func() map[string]operation {

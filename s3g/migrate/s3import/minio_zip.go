@@ -43,6 +43,11 @@ func Exported(ctx context.Context, zipped []byte, o Options, p *Progress) error 
 	if err != nil {
 		return err
 	}
+	return Unzipped(ctx, zipped, files, o, p)
+}
+
+// Unzipped is Exported for a caller that has the files of the zip file already.
+func Unzipped(ctx context.Context, zipped []byte, files map[string][]byte, o Options, p *Progress) error {
 	im, err := newImporter(o, p)
 	if err != nil {
 		return err

@@ -61,9 +61,9 @@ func (c *call) execute(op *operation) (any, error) {
 
 // derive encrypts or decrypts a document with a key that is derived from the caller's secret. Callers take turns.
 func (c *call) derive(f func(secret string, document []byte) ([]byte, error), document []byte) ([]byte, error) {
-	done, err := c.deriving.Wait(c.ctx, c.Caller.Holder())
+	done, err := c.awaitTurn()
 	if err != nil {
-		return nil, s3err.SlowDown.Wrap(err)
+		return nil, err
 	}
 	defer done()
 	return f(c.Secret, document)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -25,6 +26,11 @@ func (c *call) endpoint() s3import.Endpoint {
 // importBuckets creates buckets with the settings in a zip file of MinIO. Settings that exist here and are
 // different stay as they are.
 func importBuckets(c *call) (any, error) {
+	done, err := c.awaitUnzipping()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	files, err := api.Unzip(c.Body)
 	if err != nil {
 		return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)
@@ -52,7 +58,7 @@ func importBuckets(c *call) (any, error) {
 				status.Error = strings.TrimPrefix(status.Error+"; "+d.String(), "; ")
 			}
 		}}
-	if err := s3import.Exported(c.ctx, c.Body, o, new(s3import.Progress)); err != nil &&
+	if err := s3import.Unzipped(c.ctx, c.Body, files, o, new(s3import.Progress)); err != nil &&
 		ozerr.CodeOf(err) != s3import.Incomplete {
 		return nil, err
 	}
@@ -61,7 +67,7 @@ func importBuckets(c *call) (any, error) {
 
 // exportBuckets returns a zip file with the settings of one bucket or of all.
 func exportBuckets(c *call) (any, error) {
-	names := c.Query["bucket"]
+	names := slices.Compact(slices.Sorted(slices.Values(c.Query["bucket"])))
 	if c.Query.Get("bucket") == "" {
 		buckets, err := c.buckets()
 		if err != nil {

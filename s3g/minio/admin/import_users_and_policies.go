@@ -56,6 +56,11 @@ func importIAM(version2, dryRun bool) func(c *call) (task, error) {
 		}
 		c.everyone()
 		return func() (any, error) {
+			done, err := c.awaitUnzipping()
+			if err != nil {
+				return nil, err
+			}
+			defer done()
 			exported, err := api.ReadIAM(c.Body)
 			if err != nil {
 				return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)

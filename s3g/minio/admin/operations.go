@@ -151,3 +151,12 @@ func ofStore(run func(c *call) (any, error)) func(c *call) (task, error) {
 		return func() (any, error) { return run(c) }, nil
 	}
 }
+
+// Operations returns the method of each operation by its path.
+func Operations() map[string]string {
+	methods := map[string]string{}
+	for path, op := range operations() {
+		methods[path] = op.method
+	}
+	return methods
+}

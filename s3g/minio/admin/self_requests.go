@@ -3,9 +3,12 @@ package admin
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
 // inside implements http.RoundTripper for requests that the gateway sends to itself, on behalf of the client that
@@ -15,9 +18,14 @@ type inside struct {
 	of *http.Request
 }
 
+type insideKey struct{}
+
+// HasSent reports whether r is a part of an import or an export, and does not come from a client.
+func (s *Service) HasSent(r *request.Request) bool { return r.Context().Value(insideKey{}) != nil }
+
 // RoundTrip implements http.RoundTripper.
 func (i inside) RoundTrip(out *http.Request) (*http.Response, error) {
-	r := out.Clone(out.Context())
+	r := out.Clone(context.WithValue(out.Context(), insideKey{}, true))
 	r.RequestURI, r.RemoteAddr, r.TLS = r.URL.RequestURI(), i.of.RemoteAddr, i.of.TLS
 	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.Body == nil {

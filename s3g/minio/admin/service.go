@@ -46,7 +46,7 @@ type Service struct {
 	started   time.Time
 	followers followers
 
-	deriving fairqueue.Queue // of keys, which need much memory and time
+	turns fairqueue.Queue // see awaitTurn
 }
 
 // New returns the service of a gateway.
@@ -99,6 +99,7 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Re
 	}
 	c := s.newCall(r) // only now, because the caller may have lost rights during a slow body
 	c.Body = body
+	r.Writer.KeepMemory(int64(len(body)))
 	result, err := c.execute(&op)
 	c.Name("Status", c.Query.Get("status"))
 	r.Record.Decided(request.Verdict{Action: c.Action, Resource: c.Resource, Decision: c.Decision, Op: name,
@@ -128,7 +129,7 @@ const (
 // caller cannot be entitled to one.
 func (c *call) maxBody(name string, op *operation) (int64, error) {
 	switch {
-	case op.parse == nil || !strings.HasPrefix(name, "import-"):
+	case op.parse == nil || !isImport(name):
 		return maxDocument, nil
 	case !c.iam.Possible(c.Request, op.needs[0], op.alias):
 		return 0, s3err.AccessDenied

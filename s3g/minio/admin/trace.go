@@ -26,30 +26,39 @@ func (s *Service) EndStreams() { s.followers.end() }
 // checkFollower is the interval at which the permissions of a follower are checked again.
 const checkFollower = 5 * time.Second
 
-// maxUnsent is the number of requests that are kept for a slow follower. It misses the ones after them.
-const maxUnsent = 1000
+// So many requests and bytes are kept for a slow follower, who is charged for them. It misses the requests after them.
+const (
+	maxUnsent      = 1000
+	maxUnsentBytes = 2 << 20
+)
+
+// follower is a caller of "mc admin trace".
+type follower struct {
+	onlyFailed bool
+	unsent     atomic.Int64 // bytes
+}
 
 // followers are the callers who follow the requests to this gateway with "mc admin trace".
 type followers struct {
 	mu     sync.Mutex
-	wanted map[chan []byte]bool // whether they want only failed requests
-	any    atomic.Bool          // so that requests are not delayed without followers
+	wanted map[chan []byte]*follower
+	any    atomic.Bool // so that requests are not delayed without followers
 	ended  bool
 }
 
 // follow returns a channel that receives each request when it has ended, as a line of JSON, until leave is called.
-func (s *followers) follow(onlyFailed bool) (lines chan []byte, leave func()) {
+func (s *followers) follow(f *follower) (lines chan []byte, leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.wanted == nil {
-		s.wanted = map[chan []byte]bool{}
+		s.wanted = map[chan []byte]*follower{}
 	}
 	lines = make(chan []byte, maxUnsent)
 	if s.ended {
 		close(lines)
 		return lines, func() {}
 	}
-	s.wanted[lines] = onlyFailed
+	s.wanted[lines] = f
 	s.any.Store(true)
 	return lines, func() {
 		s.mu.Lock()
@@ -82,12 +91,14 @@ func (s *followers) add(o *request.Outcome) {
 	line = append(line, '\n')
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for lines, onlyFailed := range s.wanted {
-		if onlyFailed && o.Response.Status < http.StatusBadRequest {
+	for lines, f := range s.wanted {
+		unwanted := f.onlyFailed && o.Response.Status < http.StatusBadRequest
+		if unwanted || f.unsent.Load() >= maxUnsentBytes {
 			continue
 		}
 		select {
 		case lines <- line:
+			f.unsent.Add(int64(len(line)))
 		default:
 		}
 	}
@@ -129,8 +140,10 @@ func traced(o *request.Outcome) any {
 // streamRequests sends the requests to this gateway, as they end, until the client or the gateway stops, or the caller
 // is no longer allowed to see them. Lines without a request show that the connection works.
 func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
-	lines, leave := c.followers.follow(strings.EqualFold(c.Query.Get("err"), "true"))
+	f := &follower{onlyFailed: strings.EqualFold(c.Query.Get("err"), "true")}
+	lines, leave := c.followers.follow(f)
 	defer leave()
+	c.received.Writer.KeepMemory(maxUnsentBytes)
 	w.Header()["Content-Type"] = []string{"text/event-stream"}
 	w.WriteHeader(http.StatusOK)
 	check := time.Tick(checkFollower)
@@ -141,6 +154,7 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 		line, more := []byte("\n"), true
 		select {
 		case line, more = <-lines:
+			f.unsent.Add(-int64(len(line)))
 		case <-check:
 			if err := c.stillAllowed(op); err != nil {
 				return err

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 )
 
 // maxUnzipped is the largest total size of the files in an export, in bytes.
@@ -45,11 +44,25 @@ func unzip(f *zip.File, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = r.Close() }()
-	content, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if err == nil && int64(len(content)) > limit {
-		err = errors.New("the export is too large")
+	if f.UncompressedSize64 > uint64(limit) {
+		return nil, errors.New("the export is too large")
 	}
-	return content, err
+	// Package zip refuses a file that is longer than it declares, so the buffer never grows.
+	content := bytes.NewBuffer(make([]byte, 0, f.UncompressedSize64+bytes.MinRead))
+	_, err = content.ReadFrom(r)
+	return content.Bytes(), err
+}
+
+// UnzippedSize returns how many bytes the files that Unzip reads have at most.
+func UnzippedSize(zipped []byte) (size uint64) {
+	r, err := zip.NewReader(bytes.NewReader(zipped), int64(len(zipped)))
+	if err != nil {
+		return 0 // Unzip reports it
+	}
+	for _, f := range r.File {
+		size += min(f.UncompressedSize64, maxUnzipped)
+	}
+	return size
 }
 
 // Zip returns a zip file.
