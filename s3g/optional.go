@@ -1,6 +1,8 @@
 package s3g
 
 import (
+	"iter"
+	"maps"
 	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -58,3 +60,6 @@ func newOptional(g *gateway) optional {
 
 // acceptsVersion reports whether a write may name a version although its operation does not: imports do.
 func acceptsVersion(r *http.Request) bool { return imported.IsImport(r.Header) }
+
+// adminOperations returns the paths of the operations of MinIO's admin API.
+func adminOperations() iter.Seq[string] { return maps.Keys(admin.Operations()) }

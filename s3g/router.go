@@ -2,10 +2,13 @@ package s3g
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/gorilla/mux"
 
+	"github.com/mini-ozone/mini-ozone/s3g/buckets"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -73,4 +76,27 @@ func selectors(rows []row) map[string]bool {
 		}
 	}
 	return set
+}
+
+// Operations returns the names of all implemented operations, for tests that must cover each of them. Those of IAM and
+// STS begin with "iam:", and those of MinIO's admin API with "admin:".
+func Operations() []string {
+	var names []string
+	g := &gateway{buckets: &buckets.Service{}} // no handler is called
+	for _, row := range g.routes() {
+		switch {
+		case row.level == request.Query:
+			for _, name := range iam.Operations() {
+				names = append(names, "iam:"+name)
+			}
+		case row.level == request.MinIOAdmin:
+			for path := range adminOperations() {
+				names = append(names, "admin:"+path)
+			}
+		case row.handle != nil:
+			names = append(names, row.op)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -10,8 +10,6 @@ import (
 	"hash"
 	"io"
 	"net/http"
-	"os"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -104,7 +102,7 @@ func watchMemory(t *testing.T, c *harness.Store) func() map[string]int64 {
 		defer sample.Stop()
 		for {
 			for name, pid := range pids {
-				peaks[name] = max(peaks[name], anonymous(pid))
+				peaks[name] = max(peaks[name], harness.AnonymousMemory(pid))
 			}
 			select {
 			case <-ctx.Done():
@@ -115,18 +113,6 @@ func watchMemory(t *testing.T, c *harness.Store) func() map[string]int64 {
 	})
 	t.Cleanup(cancel)
 	return func() map[string]int64 { cancel(); wg.Wait(); return peaks }
-}
-
-// anonymous returns RssAnon of a process in bytes.
-func anonymous(pid int) int64 {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0
-	}
-	_, rest, _ := strings.Cut(string(status), "RssAnon:")
-	var kib int64
-	_, _ = fmt.Sscan(rest, &kib)
-	return kib << 10
 }
 
 // pattern is a stream of bytes that depend on their position, so that swapped parts are noticed.

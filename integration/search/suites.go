@@ -46,6 +46,8 @@ func fullSuites(packages []string) []suite {
 			"./integration/disks", "./integration/guides", "./integration/programs":
 			// Their stores are separate programs, which the race detector would not see.
 			all = append(all, full(name, args), late(name, args))
+		case "./integration/exhaustion": // measures memory
+			all = append(all, full(name, args))
 		case "./integration/sim", "./integration/chaos", "./integration/lin", "./integration/faults":
 			all = append(all, full(name, args), withRace(late(name, args)))
 		default:
