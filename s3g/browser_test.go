@@ -63,7 +63,11 @@ func TestPagesInOpenMode(t *testing.T) {
 			header = append(header, h...)
 		}
 		status, h, body := ask(t, method, store+path, c.body, header...)
-		if status != c.status || status == http.StatusForbidden && !strings.Contains(body, "<Code>AccessForbidden</Code>") {
+		code := "<Code>AccessForbidden</Code>"
+		if strings.Contains(strings.Join(header, " "), ".s3-website.") { // as on AWS, errors of websites are HTML
+			code = "<li>Code: AccessForbidden</li>"
+		}
+		if status != c.status || status == http.StatusForbidden && !strings.Contains(body, code) {
 			t.Errorf("%s %v: %d %v %s", c.op, header, status, h, body)
 		}
 	}
