@@ -41,6 +41,7 @@ const listText = "This folder is one of several disks of a store.\n"
 // contents describes what was found in a folder when it was examined.
 type contents struct {
 	label         label  // zero if there is none, or if it is damaged
+	labelledAs    string // label.Disk as it was found; a folder that joins gets a new label
 	cluster, node string // of its datanode
 	lastPath      string // of the folder, when its datanode last ran
 	hasOM         bool   // the folder has the state of an om with a log of its own
@@ -171,6 +172,7 @@ func (d *Disk) read() (err error) {
 	}
 	file, _ := read(labelFile)
 	d.label, _ = parseLabel(file)
+	d.labelledAs = d.label.Disk
 	file, _ = read(ListFile)
 	if d.label.Store != "" || string(file) == listText {
 		d.others = nil

@@ -106,6 +106,8 @@ func (i Info) Removed() bool {
 	return errors.Is(i.Trouble, errRemoved) || errors.Is(i.Trouble, errVacated)
 }
 
+var errNotAdmittedYet = errors.New("the disk is there, but the store has not taken it back yet")
+
 // whyMissing returns the reason why a member cannot be used.
 func (s *Set) whyMissing(m Member) error {
 	d := s.at(m.Path)
@@ -117,6 +119,8 @@ func (s *Set) whyMissing(m Member) error {
 		return errors.New(`the folder has another disk, which was removed; "ozone admin disk add" takes it back`)
 	case d.Trouble() != nil:
 		return d.Trouble()
+	case d.ID() == "" && d.labelledAs == m.ID:
+		return errNotAdmittedYet
 	case slices.ContainsFunc(s.committed().Members, isThere):
 		return errors.New("the folder has another disk of the store")
 	case d.ID() == "" && d.node == "":
