@@ -147,7 +147,8 @@ func (c *container) stop(ctx context.Context) error {
 		dirty = true // the state is stored in the checkpoint only
 	}
 	if c.disk.usable() == nil && c.lostName() && c.disk.checkMark() == nil { // an unmounted disk still has its logs
-		err = ozerr.New(ozerr.DiskFailed, "blocks of %v may be lost: another program has deleted or replaced %s",
+		err = ozerr.New(ozerr.DiskFailed,
+			"blocks of %v may be lost: the disk was unmounted, or another program has deleted or replaced %s",
 			c.name, fileName(c.disk, c.name, ".log"))
 	} else if broken == nil && dirty && state != dnpb.ContainerState_UNHEALTHY {
 		err = c.checkpoint(ctx, state)

@@ -14,7 +14,8 @@ import (
 )
 
 // errDeleted means that the open log is not the file that the next start would find.
-var errDeleted = errors.New("another program has deleted or replaced its file; it can be read only until the next stop")
+var errDeleted = errors.New("its disk was unmounted, or another program has deleted or replaced its file; " +
+	"it can be read only until the next stop")
 
 // lostName reports whether another program has deleted or replaced the log. A lookup that fails says nothing about
 // that, and is left to the checks of the disk.

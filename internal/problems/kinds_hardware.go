@@ -78,8 +78,8 @@ var hardwareEntries = [...]Entry{{
 	Severity: Warning,
 	Counts:   "machine",
 	Title:    "down",
-	Meaning: "No disk of these machines reports. Their copies are made again only on machines that have none " +
-		"yet.",
+	Meaning: "No disk of these machines reports. By itself, the store makes their copies again only on machines " +
+		"that have none yet.",
 	Advice: `Start the machine and its server, or replace it. If it will stay away, "ozone admin datanode ` +
 		`decommission HOST" has its data rebuilt on machines that hold them already.`,
 	Causes: []Kind{TooManyDisksLost, DisksLost},

@@ -43,6 +43,7 @@ func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (ha
 		default:
 			s.log.Warn().Str("work", e.latest.Kind).Time("at", e.gone).
 				Str("lasted", e.gone.Sub(e.began).Round(time.Second).String()).Str("safety", safety).
+				Str("last_progress", e.latest.Summary()). // work also ends if its reason does, as when a disk returns
 				Msg("work ended: " + e.latest.Title())
 		}
 	}
