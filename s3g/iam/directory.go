@@ -183,7 +183,10 @@ type Tx struct {
 
 // PutIdentity stores a user, group or role. i must be new or a copy.
 func (tx *Tx) PutIdentity(i *Identity) {
-	maps.DeleteFunc(i.AccessKeyDetails, func(id string, _ AccessKeyDetails) bool { return i.key(id) == nil })
+	maps.DeleteFunc(i.AccessKeyDetails, func(id string, details AccessKeyDetails) bool {
+		isEmpty := details == AccessKeyDetails{} // the entry would take bytes that a full document does not have
+		return isEmpty || i.key(id) == nil
+	})
 	maps.DeleteFunc(i.LastUsed, func(id string, _ time.Time) bool { return id != i.Name && i.key(id) == nil })
 	if old := tx.Identity(i.Kind, i.Name); old != nil && i.Kind == User {
 		i.Reactivated = i.reactivatedAfter(old, tx.Now)

@@ -26,7 +26,7 @@ func TestRightsAreTakenFromAFullRecordWithoutABudget(t *testing.T) {
 	last := a.fillWithAccessKeys(a.loot[0])
 	// Changes for an outdated version use up most of the budget, and are quick because nothing is stored.
 	asRoot := client.WithOrigin(t.Context(), client.Origin{Actor: "root"})
-	large := []client.IAMDocument{{Name: "user/app", Content: make([]byte, 512<<10)}}
+	large := []client.IAMDocument{{Name: "user/new", Content: make([]byte, 512<<10)}}
 	for {
 		if _, err := a.operator().c.ChangeIAM(asRoot, 1, large); !errors.Is(err, ozerr.PreconditionFailed) {
 			break
