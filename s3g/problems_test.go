@@ -173,7 +173,7 @@ func (*slowStore) ListBuckets(ctx context.Context, o client.ListBucketsOptions) 
 func TestAdviceForRefusedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := s3g.DefaultConfig()
-		cfg.HTTPAddress, cfg.AdminAddress, cfg.Memory = "", "", 16<<20
+		cfg.HTTPAddress, cfg.AdminAddress, cfg.Memory = "", "", 256<<20
 		store := &slowStore{reportedStore{reports: make(chan []problems.Found, 1000)}}
 		s, err := s3g.Open(cfg, store, zerolog.Nop())
 		if err != nil {
