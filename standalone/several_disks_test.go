@@ -396,6 +396,7 @@ func TestRefilling(t *testing.T) {
 func TestTwoDisksWithOnePath(t *testing.T) {
 	m := newMachine(t, 3, nil)
 	m.must(m.Close(), os.RemoveAll(m.disk(2)), os.Rename(m.disk(1), m.disk(2)))
+	m.must(os.WriteFile(m.disk(1), nil, 0o600)) // an empty folder would replace the lost disk
 	m.Cluster = start(t, m.o)
 	if err := m.client.ChangeDisks(t.Context(), "", m.disk(2), false); !strings.Contains(fmt.Sprint(err), "by its id") {
 		t.Error(err)
