@@ -115,8 +115,11 @@ func startRequest(next http.Handler) http.Handler {
 		case *tlsConn:
 			head = &c.framing
 		}
-		if head != nil && head.ambiguous(r) {
-			w.Header()["Connection"] = []string{"close"}
+		if head != nil {
+			head.endHead()
+			if head.ambiguous(r) {
+				w.Header()["Connection"] = []string{"close"}
+			}
 		}
 		next.ServeHTTP(w, r)
 	})
@@ -124,17 +127,16 @@ func startRequest(next http.Handler) http.Handler {
 
 // Read reads from the client.
 func (c *conn) Read(p []byte) (int, error) {
-	n, err := c.socket.Read(p)
-	if c.unhandled.Load() {
-		c.framing.scan(p[:n])
+	if c.plain {
+		return c.framing.read(c.socket, p)
 	}
-	return n, err
+	return c.socket.Read(p)
 }
 
 // Write writes p, or the S3 form of a response by net/http itself.
 func (c *conn) Write(p []byte) (int, error) {
 	if c.unhandled.Load() {
-		if early := earlyResponse(p); early != nil {
+		if early := earlyResponse(p, &c.framing); early != nil {
 			_, err := c.write(early)
 			c.linger.conn(c.socket) // net/http closes the connection next
 			return len(p), err

@@ -47,13 +47,16 @@ func limitTrailers(next http.Handler) http.Handler {
 
 // earlyResponse returns the replacement for p, which net/http wrote before a handler ran, or nil
 // if p is not an error.
-func earlyResponse(p []byte) []byte {
+func earlyResponse(p []byte, head *framing) []byte {
 	line, _, _ := bytes.Cut(p, []byte("\r\n"))
 	_, status, _ := bytes.Cut(line, []byte(" "))
 	code, _, _ := bytes.Cut(status, []byte(" "))
 	n, err := strconv.Atoi(string(code))
 	if err != nil || n < 400 {
 		return nil
+	}
+	if head.hasTooManyLines() { // net/http has only seen a read that failed
+		n = http.StatusRequestHeaderFieldsTooLarge
 	}
 	id := NewRequestID()
 	doc := s3xml.Error(earlyError(n), "", id, id)

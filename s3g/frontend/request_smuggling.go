@@ -13,6 +13,8 @@ type framing struct {
 	mu       sync.Mutex // net/http reads ahead while a handler runs
 	line     [len(transferEncoding)]byte
 	n        int  // bytes of line
+	lines    int  // of the head, see read
+	handled  bool // the handler has the request
 	started  bool // the request line has ended
 	complete bool // the head has ended
 	length   bool // there is a Content-Length
@@ -28,13 +30,15 @@ func (f *framing) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.n, f.started, f.complete, f.length, f.encoding = 0, false, false, false, false
+	f.lines = 0
+	f.handled = false
 }
 
 // scan reads the next bytes of a head, and ignores what follows the head.
 func (f *framing) scan(p []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for !f.complete && len(p) > 0 {
+	for !f.complete && !f.handled && len(p) > 0 {
 		line, rest, ended := bytes.Cut(p, []byte("\n"))
 		f.n += copy(f.line[f.n:], line)
 		if !ended {
@@ -57,6 +61,7 @@ func (f *framing) endLine(line []byte) {
 		f.length = true
 	}
 	f.started = true
+	f.lines++
 }
 
 // ambiguous reports whether another server could see a body of another length in r:

@@ -40,11 +40,7 @@ type tlsConn struct {
 }
 
 // Read reads from the client.
-func (c *tlsConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	c.framing.scan(p[:n])
-	return n, err
-}
+func (c *tlsConn) Read(p []byte) (int, error) { return c.framing.read(c.Conn, p) }
 
 // Write writes to the client.
 func (c *tlsConn) Write(p []byte) (int, error) { return c.batch.WriteRecords(c.Conn, p) }
