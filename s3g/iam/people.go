@@ -52,21 +52,49 @@ func (s *State) FindPerson(name string) (*Mark, error) {
 	if s.Identity(User, name) != nil || s.AccessKeyOwner(name) != nil {
 		return nil, nil
 	}
-	var found *Mark
-	var actors []string
+	people := s.PeopleNamed(name)
+	if i := slices.IndexFunc(people, func(m Mark) bool { return m.Actor == name }); i >= 0 {
+		return &people[i], nil
+	}
+	switch len(people) {
+	case 0:
+		return nil, nil
+	case 1:
+		return &people[0], nil
+	}
+	return nil, invalid("Several people have signed in as %s. Name one of %q.", name, actorsOf(people))
+}
+
+// PeopleNamed returns all people who have a name, an Actor or a web identity, sorted by Actor. As for users, the case
+// of a name does not matter.
+func (s *State) PeopleNamed(name string) (people []Mark) {
 	for _, m := range s.marks {
 		firstName, _, _ := strings.Cut(m.Actor, " (")
-		isNamed := slices.Contains([]string{m.Name, firstName, m.Actor, m.WebIdentity}, name)
-		if isNamed && name != "" {
-			found = &m
-			actors = append(actors, m.Actor)
+		hasName := strings.EqualFold(m.Name, name) || strings.EqualFold(firstName, name)
+		if name != "" && (hasName || m.Actor == name || m.WebIdentity == name) {
+			people = append(people, m)
 		}
 	}
-	if len(actors) > 1 {
-		slices.Sort(actors)
-		return nil, invalid("Several people have signed in as %s. Name one of %q.", name, actors)
+	slices.SortFunc(people, func(a, b Mark) int { return strings.Compare(a.Actor, b.Actor) })
+	return people
+}
+
+func actorsOf(people []Mark) (actors []string) {
+	for _, m := range people {
+		actors = append(actors, m.Actor)
 	}
-	return found, nil
+	return actors
+}
+
+// CheckNamesakes returns an error if a person with the name of a user that was just disabled can still sign in. The
+// administrator may have meant the person.
+func (d *Directory) CheckNamesakes(name string) error {
+	admitted := slices.DeleteFunc(d.state.Load().PeopleNamed(name), func(m Mark) bool { return m.Disabled })
+	if len(admitted) == 0 {
+		return nil
+	}
+	return invalid("The user %s is disabled, but a person with that name can still sign in. "+
+		"To lock the person out, disable one of %q.", name, actorsOf(admitted))
 }
 
 // SetPersonDisabled locks a person out, or lets the person sign in again. The error is NoSuchEntity if FindPerson finds

@@ -109,8 +109,12 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 				i.Disabled = to == api.Disabled
 				return nil
 			})
-			if kind == iam.User && iam.HasCode(err, "NoSuchEntity") {
+			switch {
+			case kind != iam.User:
+			case iam.HasCode(err, "NoSuchEntity"):
 				err = c.iam.Directory().SetPersonDisabled(c.ctx, name, to == api.Disabled)
+			case err == nil && to == api.Disabled:
+				err = c.iam.Directory().CheckNamesakes(name)
 			}
 			return nil, err
 		}, nil

@@ -1,6 +1,7 @@
 package root
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -76,4 +77,18 @@ func TestOnePersonIsLockedOut(t *testing.T) {
 			a.wantAccess("the old session", dave, false)
 		})
 	}
+}
+
+func TestUserDoesNotHideAPerson(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	a.createRoleForAll("staff", "/")
+	a.need(a.signInAs("1", "Dave@example.com"))
+	since := sinceNow()
+	a.need(a.query(a.root, "iam", "CreateUser", "UserName", "dave@example.com"))
+	if said, ok := a.mc(a.root, "admin user disable store dave@example.com"); ok || !strings.Contains(said, "Dave@example.com (") {
+		t.Errorf("the person can still sign in, but mc says: %s", said)
+	}
+	a.operator().ozone("admin revoke dave@example.com -y"+since, "", 255, "a person has this name too")
+	a.operator().ozone("admin revoke dave@example.com -y --locked-out"+since, "", 0)
 }

@@ -21,6 +21,12 @@ func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 	for _, gateway := range t.oldGateways {
 		add("gateway "+gateway, "the root password is not new; change it, and restart")
 	}
+	for _, person := range t.namesakes {
+		if !lockedOut {
+			add(t.name, fmt.Sprintf("a person has this name too; revoke %q or rule that person out, "+
+				"and add --locked-out", person.Actor))
+		}
+	}
 	user := parse(p.present[userPrefix+t.name])
 	switch unknown := user.id == "" && !t.isRole && !hasChanges; {
 	case t.isRoot, t.person != nil, t.owners[t.name] != "", user.id != "" && !user.OfRoot:

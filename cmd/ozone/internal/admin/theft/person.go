@@ -14,6 +14,7 @@ import (
 func (t *trace) addPerson(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
 	recorded, err := cli.RecordedName(ctx, c, t.name)
 	if err != nil || !isWebIdentity(recorded) {
+		t.namesakes = iam.StateOf(present).PeopleNamed(t.name)
 		return err
 	}
 	if t.person, err = iam.StateOf(present).FindPerson(recorded); t.person == nil {

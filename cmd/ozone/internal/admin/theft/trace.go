@@ -40,6 +40,8 @@ type trace struct {
 	person *iam.Mark // see addPerson
 	isRoot bool      // see addRoot
 
+	namesakes []iam.Mark // the people who have the stolen name, if a user or a key has it too
+
 	oldGateways []string // which still have the stolen root password
 	rootEndedNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
 }
