@@ -1,7 +1,6 @@
 package iam
 
 import (
-	"errors"
 	"net/http"
 	"regexp"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
@@ -115,8 +113,8 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 		}
 	}
 	if c.web != nil {
-		// On a full disk, an administrator must still be able to sign in. The history then has the subject.
-		if err := c.notePerson(t); err != nil && !errors.Is(err, ozerr.DiskFull) {
+		// A full disk refuses only new people and new names, because nobody could lock them out by name.
+		if err := c.notePerson(t); err != nil {
 			return nil, err
 		}
 		c.Caller.actor = c.dir.state.Load().actorOf(t.WebIdentity)
