@@ -92,3 +92,19 @@ func TestUserDoesNotHideAPerson(t *testing.T) {
 	a.operator().ozone("admin revoke dave@example.com -y"+since, "", 255, "a person has this name too")
 	a.operator().ozone("admin revoke dave@example.com -y --locked-out"+since, "", 0)
 }
+
+func TestRevocationListsLockOutsAndLongerSessions(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	a.createRoleForAll("staff", "/")
+	a.need(a.signInAs("1", "dave@example.com"))
+	a.setStatusOfDave("disabled")
+	revoke := "admin revoke app -y" + sinceNow()
+	a.need(a.mc(a.loot[0], "admin user enable store dave@example.com"))
+	a.need(a.query(a.loot[0], "iam", "UpdateRole", "RoleName", "staff", "MaxSessionDuration", "40000"))
+	a.operator().ozone(revoke, "", 255, "no longer locked out", "--max-session-duration=3600")
+
+	a.setStatusOfDave("disabled")
+	a.need(a.query(a.root, "iam", "UpdateRole", "RoleName", "staff", "MaxSessionDuration", "3600"))
+	a.operator().ozone(revoke, "", 0)
+}

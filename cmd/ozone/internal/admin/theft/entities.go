@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -25,6 +26,7 @@ const (
 	keyItem        = "active access key"
 	contentItem    = "content"
 	trustItem      = "trust policy"
+	sessionItem    = "longest session"
 	clientItem     = "client id"
 	thumbprintItem = "thumbprint"
 )
@@ -68,6 +70,9 @@ func (e entity) items() map[item]string {
 		for _, name := range names {
 			items[item{kind, name}] = name
 		}
+	}
+	if e.MaxSession != 0 {
+		items[item{kind: sessionItem}] = strconv.Itoa(e.MaxSession)
 	}
 	if !e.Disabled {
 		items[item{enabledItem, "enabled"}] = "yes"

@@ -79,7 +79,7 @@ func (p *Plan) InIAM() (found []Finding) {
 		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, revoke that name too",
 			t.name, by.User, time.Unix(0, by.DateNs).Format(time.DateTime)))
 	}
-	return slices.Concat(deleted, found, ofPolicies)
+	return slices.Concat(deleted, found, p.changedLockOuts(), ofPolicies)
 }
 
 func (e entity) findings(h *history) (found []Finding) {
@@ -157,6 +157,8 @@ func (e entity) restore(i item, earlier, present string) []string {
 		put = one("add-client-id-to-open-id-connect-provider", "client-id", i.name)
 	case i.kind == trustItem:
 		put = one("update-assume-role-policy", "policy-document", earlier)
+	case i.kind == sessionItem:
+		put = one("update-role", "max-session-duration", earlier)
 	case i.kind == contentItem:
 		put = e.restoreContent(earlier)
 	case i.kind == nameItem && e.Kind == iam.Group: // the commands for its members need the earlier name

@@ -2,6 +2,8 @@ package theft
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
@@ -39,4 +41,39 @@ func (p *Plan) lockPersonOut() {
 		document := client.IAMDocument{Name: iam.PersonMark(person.WebIdentity), Content: encode(person)}
 		p.documents = append(p.documents, document)
 	}
+}
+
+// personIn returns the zero Person for the document of any other mark.
+func personIn(d client.IAMDocument) iam.Person { return markIn([]client.IAMDocument{d}, d.Name).Person }
+
+// noteLockOut records, by the name of the document, whether a person was locked out before the thief changed that.
+// A later decision of somebody else ends the record.
+func (t *trace) noteLockOut(change *ompb.IAMChange, hostile bool) {
+	before := personIn(client.IAMDocumentFrom(change.Before))
+	after := client.IAMDocumentFrom(change.After)
+	_, isRecorded := t.wasLockedOut[after.Name]
+	switch {
+	case before.Disabled == personIn(after).Disabled:
+	case !hostile:
+		delete(t.wasLockedOut, after.Name)
+	case !isRecorded:
+		t.wasLockedOut[after.Name] = before.Disabled
+	}
+}
+
+// changedLockOuts returns the people whom the thief has let in or locked out. As for users, no command lets anybody in.
+func (p *Plan) changedLockOuts() (found []Finding) {
+	for _, document := range slices.Sorted(maps.Keys(p.trace.wasLockedOut)) {
+		person := personIn(p.present[document])
+		isStolen := p.trace.person != nil && p.trace.person.Actor == person.Actor
+		switch {
+		case isStolen, person.Disabled == p.trace.wasLockedOut[document]:
+		case person.Disabled:
+			found = append(found, finding("person "+person.Actor+": locked out"))
+		default:
+			found = append(found, finding("person "+person.Actor+": no longer locked out",
+				"ozone mc admin user disable -- store "+cli.ShellWord(person.Actor)))
+		}
+	}
+	return found
 }

@@ -40,7 +40,8 @@ type trace struct {
 	person *iam.Mark // see addPerson
 	isRoot bool      // see addRoot
 
-	namesakes []iam.Mark // the people who have the stolen name, if a user or a key has it too
+	wasLockedOut map[string]bool // see noteLockOut
+	namesakes    []iam.Mark      // the people who have the stolen name, if a user or a key has it too
 
 	oldGateways []string // which still have the stolen root password
 	rootEndedNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
@@ -50,6 +51,7 @@ type trace struct {
 func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
 	t.owners, t.known = map[string]string{}, map[string]*ompb.Suspect{}
 	t.entities, t.deleted = map[string]*history{}, map[deletion]entity{}
+	t.wasLockedOut = map[string]bool{}
 	t.suspect(t.name, t.since.UnixNano())
 	if isWebIdentity(t.name) {
 		t.suspects[0].AccessKey, t.suspects[0].User = "", t.name
@@ -167,7 +169,9 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 		for key := range t.owners {
 			t.learn(key, by.DateNs)
 		}
-	case name != "" && !strings.HasPrefix(name, "mark/"):
+	case strings.HasPrefix(name, "mark/"):
+		t.noteLockOut(change, hostile)
+	case name != "":
 		h := t.noteChange(by, change, hostile)
 		if h.touched && !hostile && strings.HasPrefix(name, providerPrefix) {
 			t.trustChanged = time.Unix(0, by.DateNs) // unlike a role, a provider was not disabled until its repair
