@@ -27,6 +27,11 @@ func TestComposeFirstUse(t *testing.T) {
 	s3.MustPut(t, "/bucket1", nil)
 	s3.MustPut(t, "/bucket1/key", content)
 
+	t.Log("the command line works before the admin key exists")
+	if out := c.run("exec", "-T", "om", "ozone", "sh", "bucket", "path", "bucket1"); !strings.Contains(out, "s3thisisakey") {
+		t.Errorf("the path of the bucket: %s", out)
+	}
+
 	t.Log("an application's container reaches the cluster")
 	recipe := strings.NewReplacer("your-application", buildImage(t), "ozones3", c.project).
 		Replace(codeBelow(t, "Connect your application's container"))

@@ -20,6 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/discovery"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
+	"github.com/mini-ozone/mini-ozone/internal/system/presence"
 )
 
 // Environment holds the streams, variables and connections of a process. Tests replace them.
@@ -96,10 +97,20 @@ func (s *Session) Done(err error, format string, args ...any) error {
 // file is configured. A configured file is used in open mode too, because
 // ozone.security.enabled may be set on the servers only.
 func AdminKey(c *conf.Config) ([]byte, error) {
-	if path := c.String("ozone.admin.key.file"); path != "" {
+	if path := c.String("ozone.admin.key.file"); path != "" && !awaitsSecureMode(c) {
 		return adminkey.Read(path)
 	}
 	return adminkey.Load(c)
+}
+
+// awaitsSecureMode reports whether c is the configuration of a metadata server in open mode, and names the key file
+// that the server will create at its first secure start. The containers of compose/ozones3 have such a configuration.
+func awaitsSecureMode(c *conf.Config) bool {
+	if !c.IsSet("ozone.metadata.dirs") || c.Bool("ozone.security.enabled") {
+		return false
+	}
+	exists, err := presence.Exists(c.String("ozone.admin.key.file"))
+	return err == nil && !exists
 }
 
 // NeedsAdminKey reports whether the store is secure according to the configuration.
@@ -108,7 +119,8 @@ func (s *Session) NeedsAdminKey() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return c.Bool("ozone.security.enabled") || c.String("ozone.admin.key.file") != "", nil
+	hasKey := c.String("ozone.admin.key.file") != "" && !awaitsSecureMode(c)
+	return c.Bool("ozone.security.enabled") || hasKey, nil
 }
 
 // WithCluster connects to om, calls f and closes the connection. It uses the address of
