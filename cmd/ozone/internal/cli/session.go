@@ -97,20 +97,32 @@ func (s *Session) Done(err error, format string, args ...any) error {
 // file is configured. A configured file is used in open mode too, because
 // ozone.security.enabled may be set on the servers only.
 func AdminKey(c *conf.Config) ([]byte, error) {
-	if path := c.String("ozone.admin.key.file"); path != "" && !awaitsSecureMode(c) {
+	path, err := adminKeyFile(c)
+	if err != nil {
+		return nil, err
+	}
+	if path != "" {
 		return adminkey.Read(path)
 	}
 	return adminkey.Load(c)
 }
 
-// awaitsSecureMode reports whether c is the configuration of a metadata server in open mode, and names the key file
-// that the server will create at its first secure start. The containers of compose/ozones3 have such a configuration.
-func awaitsSecureMode(c *conf.Config) bool {
-	if !c.IsSet("ozone.metadata.dirs") || c.Bool("ozone.security.enabled") {
-		return false
+// adminKeyFile returns the configured file, or "". The configuration of a metadata server in open mode may name the
+// file that the server will create at its first secure start, as in compose/ozones3. Until then, the result is "".
+func adminKeyFile(c *conf.Config) (string, error) {
+	path := c.String("ozone.admin.key.file")
+	isOfOpenServer := c.IsSet("ozone.metadata.dirs") && !c.Bool("ozone.security.enabled")
+	if path == "" || !isOfOpenServer {
+		return path, nil
 	}
-	exists, err := presence.Exists(c.String("ozone.admin.key.file"))
-	return err == nil && !exists
+	exists, err := presence.Exists(path)
+	if err != nil {
+		return "", ozerr.Wrap(ozerr.AdminKeyRefused, err, "admin key")
+	}
+	if !exists {
+		return "", nil
+	}
+	return path, nil
 }
 
 // NeedsAdminKey reports whether the store is secure according to the configuration.
@@ -119,8 +131,8 @@ func (s *Session) NeedsAdminKey() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	hasKey := c.String("ozone.admin.key.file") != "" && !awaitsSecureMode(c)
-	return c.Bool("ozone.security.enabled") || hasKey, nil
+	path, err := adminKeyFile(c)
+	return c.Bool("ozone.security.enabled") || path != "", err
 }
 
 // WithCluster connects to om, calls f and closes the connection. It uses the address of
