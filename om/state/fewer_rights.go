@@ -44,10 +44,10 @@ func (c *call) closesIn(b *ompb.BucketInfo) bool {
 	switch op := c.req.Op.(type) {
 	case *ompb.Request_SetKeyAcl:
 		v, err := c.existingObject(b, op.SetKeyAcl.Key, op.SetKeyAcl.VersionId)
-		return err == nil && grantsLess(v.Owner, v.Acl, op.SetKeyAcl.Acl)
-	case *ompb.Request_SetKeyTags: // a policy can depend on tags
+		return err == nil && c.closesVersion(v)
+	case *ompb.Request_SetKeyTags:
 		v, err := c.existingObject(b, op.SetKeyTags.Key, op.SetKeyTags.VersionId)
-		return err == nil && len(op.SetKeyTags.Tags) < len(v.Meta.GetTags())
+		return err == nil && c.closesVersion(v)
 	case *ompb.Request_ChangeTargets:
 		targets := c.targets(b.Id)
 		if rules := op.ChangeTargets.GetRules(); rules != nil {
@@ -57,6 +57,18 @@ func (c *call) closesIn(b *ompb.BucketInfo) bool {
 		return op.ChangeTargets.GetRemove() && slices.ContainsFunc(targets.GetTargets(), isNamed)
 	}
 	return c.closesBucket(b, c.req.GetSetBucket())
+}
+
+// closesVersion reports whether the request leaves v with fewer grants or fewer tags. The result of Apply depends on
+// this rule, so a change of the rule needs a new feature level.
+func (c *call) closesVersion(v *ompb.KeyInfo) bool {
+	switch op := c.req.Op.(type) {
+	case *ompb.Request_SetKeyAcl:
+		return grantsLess(v.GetOwner(), v.GetAcl(), op.SetKeyAcl.Acl)
+	case *ompb.Request_SetKeyTags: // a policy can depend on tags
+		return len(op.SetKeyTags.Tags) < len(v.GetMeta().GetTags())
+	}
+	return false
 }
 
 func (c *call) closesBucket(b *ompb.BucketInfo, set *ompb.SetBucket) bool {

@@ -16,6 +16,10 @@ const (
 	// metadataLevel is the feature level from which every om counts metadata.
 	metadataLevel = 2
 
+	// closingLevel is the feature level from which no quota refuses fewer grants or tags. Earlier log entries were
+	// refused, and must be refused again in a replay.
+	closingLevel = 3
+
 	// metadataAllowance is how many bytes of metadata are allowed in addition to a quota, so that a small quota has
 	// room for tens of thousands of empty objects.
 	metadataAllowance = 16 << 20
@@ -64,10 +68,15 @@ func (c *call) estimateMetadata(why cause, e *edit) {
 	e.new.MetadataBytes = uint64(size)
 }
 
-// exemptMetadata returns the growth that no quota may refuse: that of a marker which deletes an object.
+// exemptMetadata returns the growth that no quota may refuse: that of a marker which deletes an object, and that of a
+// version which loses grants or tags. Such a version grows because it keeps its former ACL and tags for a revocation.
 func (c *call) exemptMetadata(b *ompb.BucketInfo, e *edit) amount {
-	if e.new.GetDeleteMarker() && !e.byDate && isCurrent(c.newest(b, e.key())) {
+	addsNewestMarker := e.new.GetDeleteMarker() && !e.byDate
+	if addsNewestMarker && isCurrent(c.newest(b, e.key())) {
 		return sizeOf(e.new)
+	}
+	if c.closesVersion(e.old) && FeatureLevel(c.tx) >= closingLevel {
+		return e.growth()
 	}
 	return amount{}
 }

@@ -97,3 +97,37 @@ func TestMetadataFromBeforeAnUpgradeIsNotSubtracted(t *testing.T) {
 		t.Errorf("the metadata had %d bytes before the upgrade, then %d, and %d in the empty bucket", before, during, after)
 	}
 }
+
+func TestNoQuotaRefusesFewerGrantsOrTags(t *testing.T) {
+	setACL := func(acl *ompb.ACL) *ompb.Request {
+		req := ompb.New(&ompb.SetKeyACL{Ref: ref("bkt"), Key: "tiny", Acl: acl})
+		req.AccessKey = "AKIA1" // so that the version keeps its former ACL
+		return req
+	}
+	setTags := func(tags map[string]string) *ompb.Request {
+		return ompb.New(&ompb.SetKeyTags{Ref: ref("bkt"), Key: "tiny", Tags: tags})
+	}
+	open := &ompb.ACL{Grants: []*ompb.Grant{{Permission: "READ"}}}
+	m := testMachine(t)
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: closingLevel - 1}))
+	var blocks []*commonpb.Block
+	for id := range uint64(1000) {
+		blocks = append(blocks, block(id+1, 1))
+	}
+	m.must(commit("bkt", "tiny", nil, blocks...))
+	m.must(setACL(open))
+	m.must(setTags(map[string]string{"public": "yes", "team": "a"}))
+	for n := range 17 { // each copy has more than 1 MiB of metadata
+		m.must(copyOf("bkt", "tiny", "bkt", longKey(n)))
+	}
+	alice := &ompb.UsageScope{Scope: &ompb.UsageScope_User{User: "alice"}}
+	m.must(ompb.New(&ompb.SetQuota{Of: alice, Bytes: new(uint64(1))}))
+	m.wants(setACL(nil), ozerr.QuotaExceeded) // as in the logs of 1.0.0
+
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: closingLevel}))
+	m.must(setACL(nil))
+	m.must(setTags(map[string]string{"team": "a"}))
+	m.must(setTags(nil))
+	m.wants(setACL(open), ozerr.QuotaExceeded)
+	m.wants(setTags(map[string]string{"public": "yes"}), ozerr.QuotaExceeded)
+}
