@@ -7,6 +7,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -36,7 +37,11 @@ func (s *Service) PutBucketPolicy(w http.ResponseWriter, r *request.Request, on 
 			return malformedPolicy(err)
 		}
 	}
-	if p := b.PublicAccessBlock; p != nil && p.BlockPublicPolicy && policy.Public() {
+	if err := authz.CheckSize(len(doc) + iam.GrowthByUniqueIDs(doc, change.Principals)); err != nil {
+		return malformedPolicy(err)
+	}
+	blocksPublic := b.PublicAccessBlock != nil && b.PublicAccessBlock.BlockPublicPolicy
+	if blocksPublic && policy.Public() {
 		return s3err.AccessDenied
 	}
 	return s.changeBucket(w, r, on, client.BucketChange{Document: change})

@@ -1,13 +1,15 @@
 // A stored policy is bound to the users and roles that its names meant then. As on AWS, it is shown with the new name
 // of a renamed one, and with the unique id of a deleted one.
 //
-// Invariant: storing the text that was shown binds the policy to the same entities again.
+// Invariant: storing the text that was shown binds the policy to the same entities again. That text is never too
+// long, because a policy is stored only if it would also fit with the unique ids of its principals.
 
 package iam
 
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"regexp"
 	"strings"
 
@@ -45,9 +47,30 @@ func resolvePermanent(e authz.Entity) string {
 	return ""
 }
 
-// PresentPolicy returns the text of a bucket policy or a trust policy with the names that hold now. bound is the result
-// of Principals from the time when the policy was stored. The text is unchanged unless a name has changed its meaning.
+// GrowthByUniqueIDs returns by how many bytes a valid policy gets longer at most, if its principals are deleted. These
+// bytes count towards the policy's limit. bound is the result of Principals.
+func GrowthByUniqueIDs(text []byte, bound map[string]string) (growth int) {
+	_, _ = authz.RenamePrincipals(text, func(key, value string) (string, error) { // only invalid JSON fails
+		named, _ := authz.NamedEntity(key, value)
+		if entity, isBound := bound[named.String()]; isBound {
+			growth += max(len(permanentName(entity))-len(value), 0)
+		}
+		return value, nil
+	})
+	return growth
+}
+
+// PresentPolicy returns the text of a bucket policy with the names that hold now. bound is the result of Principals
+// from the time when the policy was stored. The text is unchanged unless a name has changed its meaning.
 func (d *Directory) PresentPolicy(ctx context.Context, text []byte, bound map[string]string) ([]byte, error) {
+	return d.withPresentNames(ctx, text, bound, authz.MaxPolicy-len(text))
+}
+
+// withPresentNames is PresentPolicy for a policy that is spare bytes below its limit. A renamed user whose new ARN does
+// not fit is shown by its unique id.
+func (d *Directory) withPresentNames(
+	ctx context.Context, text []byte, bound map[string]string, spare int,
+) ([]byte, error) {
 	if len(bound) == 0 {
 		return text, nil
 	}
@@ -55,6 +78,7 @@ func (d *Directory) PresentPolicy(ctx context.Context, text []byte, bound map[st
 	if err != nil {
 		return nil, err
 	}
+	spare -= GrowthByUniqueIDs(text, bound)
 	return authz.RenamePrincipals(text, func(key, value string) (string, error) {
 		named, _ := authz.NamedEntity(key, value)
 		entity, isBound := bound[named.String()]
@@ -64,9 +88,12 @@ func (d *Directory) PresentPolicy(ctx context.Context, text []byte, bound map[st
 		if now, err := d.resolve(ctx, s, named); err != nil || now == entity {
 			return value, err
 		}
-		arn := s.userARN(entity) // roles cannot be renamed
-		if renamed, isValid := authz.NamedEntity(key, arn); isValid {
+		arn := s.userARN(entity)       // roles cannot be renamed
+		quoted, _ := json.Marshal(arn) // a string cannot fail; a path may have characters that need escapes
+		growth := len(quoted) - len(`""`) - len(value)
+		if renamed, isValid := authz.NamedEntity(key, arn); isValid && growth <= spare {
 			if now, err := d.resolve(ctx, s, renamed); err != nil || now == entity {
+				spare -= growth
 				return arn, err
 			}
 		}
@@ -86,7 +113,7 @@ func (s *State) userARN(entity string) string {
 
 // shown is Identity.shown with the present text of a role's trust policy.
 func (c *call) shown(i *Identity, complete bool) (fields, error) {
-	trust, err := c.dir.PresentPolicy(c.ctx, []byte(i.Trust), i.Trusted)
+	trust, err := c.dir.withPresentNames(c.ctx, []byte(i.Trust), i.Trusted, maxTrust-size(i.Trust))
 	present := *i
 	present.Trust = string(trust)
 	return present.shown(complete), err

@@ -49,6 +49,9 @@ func (c *call) trust(parameter string) (document string, trusted map[string]stri
 	if err == nil && !c.Open {
 		trusted, err = c.dir.Principals(c.ctx, parsed(document, authz.ParseTrust))
 	}
+	if err == nil && size(document)+GrowthByUniqueIDs([]byte(document), trusted) > maxTrust {
+		err = limitExceeded("PolicySize", maxTrust)
+	}
 	return document, trusted, err
 }
 

@@ -33,10 +33,18 @@ type language struct {
 // Parse parses the policy of a bucket. With bucket "" it does not check the resources. The error
 // is a *Malformed.
 func Parse(text []byte, bucket string) (*Policy, error) {
-	if len(text) > MaxPolicy {
-		return nil, malformed("Normalized policy document exceeds the maximum allowed size of %d bytes.", MaxPolicy)
+	if err := CheckSize(len(text)); err != nil {
+		return nil, err
 	}
 	return parse(text, language{bucket: bucket, principals: true, resources: true})
+}
+
+// CheckSize returns a *Malformed if a bucket policy with so many bytes is too large.
+func CheckSize(bytes int) error {
+	if bytes > MaxPolicy {
+		return malformed("Normalized policy document exceeds the maximum allowed size of %d bytes.", MaxPolicy)
+	}
+	return nil
 }
 
 // ParseIdentity parses a policy for users, groups and roles. The error is a *Malformed.

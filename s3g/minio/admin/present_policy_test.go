@@ -82,3 +82,21 @@ func TestTrustPolicyShowsADeletedUserByItsID(t *testing.T) {
 		}
 	}
 }
+
+func TestLargestPolicyCanBeStoredAgain(t *testing.T) {
+	for _, change := range []string{"DeleteUser", "UpdateUser&NewUserName=" + strings.Repeat("b", 64)} {
+		e := newEndpoint(t).fill()
+		e.must("POST /?Action=CreateUser&UserName=a", "")
+		const statement = `{"Effect":"Allow","Principal":{"AWS":"a"},"Action":"s3:*","Resource":"arn:aws:s3:::one/*"}`
+		statements := statement
+		for {
+			put := probe{request: "PUT /one?policy", body: `{"Statement":[` + statements + `]}`}
+			if response, _ := e.send(administrator, put); response.StatusCode == 400 {
+				break
+			}
+			statements += "," + statement
+		}
+		e.must("POST /?Action="+change+"&UserName=a", "")
+		e.must("PUT /one?policy", string(e.must("GET /one?policy", "")))
+	}
+}
