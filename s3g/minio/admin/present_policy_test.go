@@ -84,7 +84,7 @@ func TestTrustPolicyShowsADeletedUserByItsID(t *testing.T) {
 }
 
 func TestLargestPolicyCanBeStoredAgain(t *testing.T) {
-	for _, change := range []string{"DeleteUser", "UpdateUser&NewUserName=" + strings.Repeat("b", 64)} {
+	for _, change := range []string{"DeleteUser", "UpdateUser&NewUserName=" + strings.Repeat("x", 64)} {
 		e := newEndpoint(t).fill()
 		e.must("POST /?Action=CreateUser&UserName=a", "")
 		const statement = `{"Effect":"Allow","Principal":{"AWS":"a"},"Action":"s3:*","Resource":"arn:aws:s3:::one/*"}`
