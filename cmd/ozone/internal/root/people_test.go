@@ -102,7 +102,7 @@ func TestRevocationListsLockOutsAndLongerSessions(t *testing.T) {
 	revoke := "admin revoke app -y" + sinceNow()
 	a.need(a.mc(a.loot[0], "admin user enable store dave@example.com"))
 	a.need(a.query(a.loot[0], "iam", "UpdateRole", "RoleName", "staff", "MaxSessionDuration", "40000"))
-	a.operator().ozone(revoke, "", 255, "no longer locked out", "--max-session-duration=3600")
+	a.operator().ozone(revoke, "", 255, "): new status enabled", "user disable -- store 'dave@example.com (", "--max-session-duration=3600")
 
 	a.setStatusOfDave("disabled")
 	a.need(a.query(a.root, "iam", "UpdateRole", "RoleName", "staff", "MaxSessionDuration", "3600"))

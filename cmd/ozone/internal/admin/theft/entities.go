@@ -31,22 +31,34 @@ const (
 	thumbprintItem = "thumbprint"
 )
 
-// entity is a user, a group, a role, a policy or an identity provider.
+// The kinds of entities besides those of an iam.Identity.
+const (
+	policyKind   = "policy"
+	providerKind = "oidc-provider"
+	personKind   = "person"
+)
+
+// entity is a user, a group, a role, a policy, an identity provider or a person.
 type entity struct {
 	id string // outlasts a renaming; "" if the entity does not exist
 	iam.Identity
 	policy   iam.Policy
 	provider iam.Provider
+	mark     iam.Mark
 }
 
 func parse(d client.IAMDocument) (e entity) {
-	for _, part := range []any{&e.Identity, &e.policy, &e.provider} {
+	for _, part := range []any{&e.Identity, &e.policy, &e.provider, &e.mark} {
 		if json.Unmarshal(d.Content, part) != nil {
 			return entity{}
 		}
 	}
 	kind, _, _ := strings.Cut(d.Name, "/")
 	e.id, e.Kind, e.AccessKeys = cmp.Or(e.ID, d.Name), iam.Kind(kind), slices.Clone(d.Keys)
+	if e.mark.Actor != "" {
+		e.Kind = personKind
+		e.Name = e.mark.Actor
+	}
 	return e
 }
 

@@ -53,7 +53,7 @@ func (p *Plan) InIAM() (found []Finding) {
 	gone := maps.Clone(t.entities)
 	for _, e := range p.entities {
 		delete(gone, e.id)
-		if h := t.entities[e.id]; h != nil && e.Kind == "policy" {
+		if h := t.entities[e.id]; h != nil && e.Kind == policyKind {
 			ofPolicies = append(ofPolicies, about(e.title(), e.findings(h))...)
 		} else if h != nil {
 			found = append(found, about(e.title(), e.findings(h))...)
@@ -66,7 +66,7 @@ func (p *Plan) InIAM() (found []Finding) {
 			continue
 		}
 		f := finding(h.original.title()+": deleted", p.createAgain(h.original)...)
-		if h.original.Kind == "policy" {
+		if h.original.Kind == policyKind {
 			deleted = slices.Insert(deleted, 0, f)
 		} else {
 			deleted = append(deleted, f)
@@ -79,14 +79,14 @@ func (p *Plan) InIAM() (found []Finding) {
 		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, revoke that name too",
 			t.name, by.User, time.Unix(0, by.DateNs).Format(time.DateTime)))
 	}
-	return slices.Concat(deleted, found, p.changedLockOuts(), ofPolicies)
+	return slices.Concat(deleted, found, ofPolicies)
 }
 
 func (e entity) findings(h *history) (found []Finding) {
 	switch {
-	case h.created && e.Kind == "oidc-provider":
+	case h.created && e.Kind == providerKind:
 		return []Finding{finding("created", e.aws("delete-open-id-connect-provider"))}
-	case h.created && e.Kind == "policy": // a token of single sign-on can name any policy
+	case h.created && e.Kind == policyKind: // a token of single sign-on can name any policy
 		return []Finding{finding("created", append(e.deleteOldVersions(), e.aws("delete-policy"))...)}
 	}
 	present := e.items()
@@ -116,7 +116,7 @@ func (e entity) findings(h *history) (found []Finding) {
 func (p *Plan) createAgain(e entity) (commands []string) {
 	switch {
 	case slices.ContainsFunc(p.entities, func(other entity) bool { return other.title() == e.title() }):
-	case e.Kind == "policy":
+	case e.Kind == policyKind:
 		return []string{command("aws iam create-policy", "policy-name", e.Name, "path", e.Path,
 			"policy-document", e.policy.Document())}
 	case e.Kind == iam.Group:
@@ -167,6 +167,7 @@ func (e entity) restore(i item, earlier, present string) []string {
 	case i.kind == keyItem && present != "":
 		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
 	case i.kind == enabledItem:
+		kind = strings.Replace(kind, personKind, "user", 1)
 		remove = []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
 	}
 	if earlier == "" {
@@ -200,9 +201,9 @@ func (e entity) deleteOldVersions() (commands []string) {
 func (e entity) aws(operation string, flags ...string) string {
 	subject := []string{string(e.Kind) + "-name", e.Name}
 	switch e.Kind {
-	case "policy":
+	case policyKind:
 		subject = []string{"policy-arn", e.policy.ARN()}
-	case "oidc-provider":
+	case providerKind:
 		subject = []string{"open-id-connect-provider-arn", e.provider.ARN()}
 	}
 	return command("aws iam "+operation, append(subject, flags...)...)

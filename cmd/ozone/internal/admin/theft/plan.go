@@ -44,22 +44,24 @@ func NewPlan(ctx context.Context, c *client.Client, name string, since, began ti
 	if err != nil {
 		return nil, err
 	}
-	t := &trace{name: name, since: since}
+	t := newTrace(name, since)
 	p := &Plan{trace: t, version: state.Version, present: map[string]client.IAMDocument{}}
-	if p.KnownFrom, err = t.follow(ctx, c, state.Documents); err != nil {
-		return nil, err
-	}
 	for _, d := range state.Documents {
 		p.present[d.Name] = d
 	}
-	p.lockPersonOut()
+	if err := t.addRoot(ctx, c, parse(p.present[iam.RootMark]).mark); err != nil {
+		return nil, err
+	}
+	if p.KnownFrom, err = t.follow(ctx, c, state.Documents); err != nil {
+		return nil, err
+	}
 	if err := p.addUsers(ctx, c); err != nil {
 		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.present)) {
 		p.addDocument(p.present[name])
 	}
-	p.endRoleSessions(began, markIn(state.Documents, iam.RoleSessionsMark))
+	p.endRoleSessions(began, parse(p.present[iam.RoleSessionsMark]).mark)
 	p.suspects = t.suspectsInBuckets()
 	return p, nil
 }
@@ -143,8 +145,7 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 	}
 	p.entities = append(p.entities, e)
 	if len(p.Steps) > steps {
-		content := encode(e.Identity)
-		p.documents = append(p.documents, client.IAMDocument{Name: d.Name, Content: content, Keys: e.AccessKeys})
+		p.documents = append(p.documents, client.IAMDocument{Name: d.Name, Content: e.content(), Keys: e.AccessKeys})
 	}
 }
 
@@ -152,6 +153,8 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
 	_, hasOtherTrust := h.ledgers[item{kind: trustItem}].Earlier(e.Trust)
 	switch {
+	case p.trace.person != nil && p.trace.person.WebIdentity == e.mark.WebIdentity:
+		return "you have named this person"
 	case e.OfRoot, e.Kind != iam.User && e.Kind != iam.Role:
 	case isStolen:
 		return "you have named it"
@@ -176,6 +179,16 @@ func (e *entity) disable() {
 	} else {
 		e.Disabled = true
 	}
+}
+
+// content returns the document of a changed entity. The time in the document of a person ends the earlier sessions.
+func (e entity) content() []byte {
+	if e.Kind != personKind {
+		return encode(e.Identity)
+	}
+	e.mark.Disabled = e.Disabled
+	e.mark.Time = time.Now()
+	return encode(e.mark)
 }
 
 // endRoleSessions is needed because a session outlasts the trust that began it, and can begin sessions of other roles.

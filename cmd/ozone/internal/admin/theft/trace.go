@@ -4,11 +4,11 @@ package theft
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
@@ -40,25 +40,25 @@ type trace struct {
 	person *iam.Mark // see addPerson
 	isRoot bool      // see addRoot
 
-	wasLockedOut map[string]bool // see noteLockOut
-	namesakes    []iam.Mark      // the people who have the stolen name, if a user or a key has it too
+	namesakes []iam.Mark // the people who have the stolen name, if a user or a key has it too
 
 	oldGateways []string // which still have the stolen root password
 	rootEndedNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
 }
 
+func newTrace(name string, since time.Time) *trace {
+	stolen := &ompb.Suspect{AccessKey: name, FromNs: since.UnixNano()}
+	if isWebIdentity(name) {
+		stolen = &ompb.Suspect{User: name, FromNs: since.UnixNano()}
+	}
+	return &trace{
+		name: name, since: since, suspects: ompb.Suspects{stolen}, owners: map[string]string{},
+		known: map[string]*ompb.Suspect{}, entities: map[string]*history{}, deleted: map[deletion]entity{},
+	}
+}
+
 // follow reads the history twice, because a key may have been used before the first change that names its user.
 func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
-	t.owners, t.known = map[string]string{}, map[string]*ompb.Suspect{}
-	t.entities, t.deleted = map[string]*history{}, map[deletion]entity{}
-	t.wasLockedOut = map[string]bool{}
-	t.suspect(t.name, t.since.UnixNano())
-	if isWebIdentity(t.name) {
-		t.suspects[0].AccessKey, t.suspects[0].User = "", t.name
-	}
-	if err := t.addRoot(ctx, c, present); err != nil {
-		return time.Time{}, err
-	}
 	if err := t.addPerson(ctx, c, present); err != nil {
 		return time.Time{}, err
 	}
@@ -81,7 +81,7 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 
 // addRoot suspects root under all its names if the stolen name is root's, because the operator may have changed that
 // name together with the password.
-func (t *trace) addRoot(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
+func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) error {
 	gateways, err := c.RunningGateways(ctx)
 	t.isRoot = slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == t.name })
 	if !t.isRoot {
@@ -92,12 +92,27 @@ func (t *trace) addRoot(ctx context.Context, c *client.Client, present []client.
 			t.oldGateways = append(t.oldGateways, g.Title())
 		}
 	}
-	mark := markIn(present, iam.RootMark)
 	if !mark.OthersEnded.IsZero() && len(t.oldGateways) == 0 && hasPasswordsOf(mark, gateways) {
 		t.rootEndedNs = mark.OthersEnded.UnixNano()
 	}
 	t.suspects[0].UntilNs = t.rootEndedNs
 	t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootEndedNs})
+	return nil
+}
+
+// addPerson suspects a person from an identity provider, if the stolen name is a person's.
+func (t *trace) addPerson(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
+	recorded, err := cli.RecordedName(ctx, c, t.name)
+	if err != nil || !isWebIdentity(recorded) {
+		t.namesakes = iam.StateOf(present).PeopleNamed(t.name)
+		return err
+	}
+	if t.person, err = iam.StateOf(present).FindPerson(recorded); t.person == nil {
+		return err
+	}
+	for _, name := range []string{t.person.Actor, t.person.WebIdentity} { // the latter until the store knew the name
+		t.suspects = append(t.suspects, &ompb.Suspect{User: name, FromNs: t.since.UnixNano()})
+	}
 	return nil
 }
 
@@ -113,22 +128,8 @@ func hasPasswordsOf(mark iam.Mark, gateways []*ompb.AnnounceGateway) bool {
 	})
 }
 
-// markIn returns the zero mark if no document has the name.
-func markIn(documents []client.IAMDocument, name string) (mark iam.Mark) {
-	if i := slices.IndexFunc(documents, func(d client.IAMDocument) bool { return d.Name == name }); i >= 0 {
-		_ = json.Unmarshal(documents[i].Content, &mark) // only valid marks are stored
-	}
-	return mark
-}
-
 // isWebIdentity relies on the space between provider and subject, which no other kind of name has.
 func isWebIdentity(name string) bool { return strings.Contains(name, " ") }
-
-func (t *trace) suspect(accessKey string, fromNs int64) *ompb.Suspect {
-	s := &ompb.Suspect{AccessKey: accessKey, FromNs: fromNs}
-	t.suspects = append(t.suspects, s)
-	return s
-}
 
 func (t *trace) addKeys(d client.IAMDocument) {
 	user, ok := strings.CutPrefix(d.Name, userPrefix)
@@ -169,8 +170,6 @@ func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
 		for key := range t.owners {
 			t.learn(key, by.DateNs)
 		}
-	case strings.HasPrefix(name, "mark/"):
-		t.noteLockOut(change, hostile)
 	case name != "":
 		h := t.noteChange(by, change, hostile)
 		if h.touched && !hostile && strings.HasPrefix(name, providerPrefix) {
@@ -194,7 +193,8 @@ func grantsSessions(name string) bool {
 // learn notes that the thief knows the secret of an access key from a time on.
 func (t *trace) learn(accessKey string, fromNs int64) {
 	if t.known[accessKey] == nil {
-		t.known[accessKey] = t.suspect(accessKey, fromNs)
+		t.known[accessKey] = &ompb.Suspect{AccessKey: accessKey, FromNs: fromNs}
+		t.suspects = append(t.suspects, t.known[accessKey])
 	}
 }
 
