@@ -101,6 +101,22 @@ func (d *Directory) withPresentNames(
 	})
 }
 
+// PermanentTrust returns the trust policy of a role with unique ids in place of the names of users and roles. Whenever
+// that text is stored, the role trusts the same entities as now.
+func (i *Identity) PermanentTrust() string {
+	text, err := authz.RenamePrincipals([]byte(i.Trust), func(key, value string) (string, error) {
+		named, _ := authz.NamedEntity(key, value)
+		if entity, isBound := i.Trusted[named.String()]; isBound {
+			return permanentName(entity), nil
+		}
+		return value, nil
+	})
+	if err != nil { // such a text names nobody
+		return i.Trust
+	}
+	return string(text)
+}
+
 // userARN returns the ARN of the user who is an entity, or "".
 func (s *State) userARN(entity string) string {
 	for _, u := range s.All(User) {

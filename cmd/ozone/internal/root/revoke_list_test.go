@@ -145,3 +145,23 @@ func TestRevokeNamesThePublicBucketsInWhichTheKeyHasWritten(t *testing.T) {
 	out := a.operator().ozone("admin revoke app --dry-run"+since, "", 0, "appended:", "uncovered:", "reduced:")
 	a.need(out, strings.Count(out, "may let strangers read") == 3)
 }
+
+func TestRestoredTrustPolicyAdmitsNoNamesake(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "AdministratorAccess")
+	trustGuest := func(s signer) {
+		a.need(a.query(s, "iam", "UpdateAssumeRolePolicy", "RoleName", "job", "PolicyDocument",
+			allow(`"Action":"sts:AssumeRole","Principal":{"AWS":"`+accountARN+`user/guest"}`)))
+	}
+	trustGuest(a.root)
+	namesake := credentialsIn(a.need(a.query(a.root, "iam", "CreateAccessKey", "UserName", "bob")))
+	since := sinceNow()
+	a.need(a.query(a.loot[0], "iam", "UpdateUser", "UserName", "guest", "NewUserName", "former"))
+	a.need(a.query(a.loot[0], "iam", "UpdateUser", "UserName", "bob", "NewUserName", "guest"))
+	trustGuest(a.loot[0]) // the same text now means another user
+
+	a.closeAll("admin revoke app -y"+since, "role job: disable", "role job: changed trust policy")
+	a.assume(a.guest, accountARN+"role/job")
+	answer, isTrusted := a.query(namesake, "sts", "AssumeRole", "RoleArn", accountARN+"role/job", "RoleSessionName", "build")
+	a.need(answer, !isTrusted)
+}

@@ -73,7 +73,7 @@ func (e entity) items() map[item]string {
 		{kind: nameItem}:     e.Path + e.Name,
 		{kind: boundaryItem}: e.Boundary,
 		{kind: contentItem}:  e.policy.Document(),
-		{kind: trustItem}:    e.Trust,
+		{kind: trustItem}:    e.PermanentTrust(), // the thief may have given a trusted name to another user
 	}
 	for kind, names := range map[string][]string{
 		attachedItem: e.Attached, groupItem: e.Groups,

@@ -151,7 +151,7 @@ func (p *Plan) addDocument(d client.IAMDocument) {
 
 // whyDisable returns "" if an entity stays as it is.
 func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
-	_, hasOtherTrust := h.ledgers[item{kind: trustItem}].Earlier(e.Trust)
+	_, hasOtherTrust := h.ledgers[item{kind: trustItem}].Earlier(e.PermanentTrust())
 	switch {
 	case p.trace.person != nil && p.trace.person.WebIdentity == e.mark.WebIdentity:
 		return "you have named this person"
