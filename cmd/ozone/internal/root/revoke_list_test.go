@@ -165,3 +165,37 @@ func TestRestoredTrustPolicyAdmitsNoNamesake(t *testing.T) {
 	answer, isTrusted := a.query(namesake, "sts", "AssumeRole", "RoleArn", accountARN+"role/job", "RoleSessionName", "build")
 	a.need(answer, !isTrusted)
 }
+
+func TestRevokeBringsBackUsersRolesAndProviders(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "AdministratorAccess")
+	iam := func(s signer, action string, parameters ...string) string {
+		return a.need(a.query(s, "iam", action, parameters...))
+	}
+	a.createRoleForAll("staff", "/")
+	provider := []string{"OpenIDConnectProviderArn", accountARN + "oidc-provider/" + strings.TrimPrefix(a.provider.URL, "http://")}
+	thumbprint := strings.Repeat("a", 40)
+	iam(a.root, "TagOpenIDConnectProvider", append(provider, "Tags.member.1.Key", "console", "Tags.member.1.Value", "Company")...)
+	iam(a.root, "UpdateOpenIDConnectProviderThumbprint", append(provider, "ThumbprintList.member.1", thumbprint)...)
+	iam(a.root, "AddUserToGroup", "GroupName", "staff", "UserName", "bob")
+
+	thief := a.loot[0]
+	revoke := "admin revoke app -y" + sinceNow()
+	iam(thief, "RemoveUserFromGroup", "GroupName", "staff", "UserName", "bob")
+	iam(thief, "DeleteUser", "UserName", "bob")
+	iam(thief, "UpdateGroup", "GroupName", "staff", "NewGroupName", "other")
+	iam(thief, "UpdateUser", "UserName", "guest", "NewPath", "/admins/")
+	iam(thief, "DeleteRolePolicy", "RoleName", "staff", "PolicyName", "p")
+	iam(thief, "DeleteRole", "RoleName", "staff")
+	iam(thief, "DeleteOpenIDConnectProvider", provider...)
+	iam(thief, "CreateOpenIDConnectProvider", "Url", a.provider.URL, "ClientIDList.member.1", "thief")
+	a.runPrinted(a.operator().ozone(revoke, "", 255, "user bob: deleted", "role staff: deleted", "guest: changed path"))
+	a.closeAll(revoke, "create-open-id-connect-provider")
+
+	a.wantElements(iam(a.root, "GetGroup", "GroupName", "staff"), "UserName", "bob")
+	a.wantElements(iam(a.root, "GetUser", "UserName", "guest"), "Path", "/")
+	restored := iam(a.root, "GetOpenIDConnectProvider", provider...)
+	a.wantElements(restored, "Value", "Company")
+	a.need(restored, strings.Contains(restored, thumbprint) && !strings.Contains(restored, "thief"))
+	a.wantAccess("dave", credentialsIn(a.need(a.signInAs("1", "dave@example.com"))), true)
+}

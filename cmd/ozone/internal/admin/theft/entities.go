@@ -17,6 +17,7 @@ import (
 // The kinds of the items of an entity, as the list calls them.
 const (
 	nameItem       = "name"
+	pathItem       = "path"
 	enabledItem    = "status"
 	attachedItem   = "attached policy"
 	inlineItem     = "inline policy"
@@ -28,7 +29,7 @@ const (
 	trustItem      = "trust policy"
 	sessionItem    = "longest session"
 	clientItem     = "client id"
-	thumbprintItem = "thumbprint"
+	thumbprintItem = "thumbprints"
 )
 
 // The kinds of entities besides those of an iam.Identity.
@@ -70,14 +71,15 @@ type item struct{ kind, name string }
 // items returns the value of everything about an entity that can decide a request. What is absent has the value "".
 func (e entity) items() map[item]string {
 	items := map[item]string{
-		{kind: nameItem}:     e.Path + e.Name,
-		{kind: boundaryItem}: e.Boundary,
-		{kind: contentItem}:  e.policy.Document(),
-		{kind: trustItem}:    e.PermanentTrust(), // the thief may have given a trusted name to another user
+		{kind: nameItem}:       e.Name,
+		{kind: pathItem}:       e.Path,
+		{kind: thumbprintItem}: string(encode(append([]string{}, e.provider.Thumbprints...))),
+		{kind: boundaryItem}:   e.Boundary,
+		{kind: contentItem}:    e.policy.Document(),
+		{kind: trustItem}:      e.PermanentTrust(), // the thief may have given a trusted name to another user
 	}
 	for kind, names := range map[string][]string{
-		attachedItem: e.Attached, groupItem: e.Groups,
-		clientItem: e.provider.ClientIDs, thumbprintItem: e.provider.Thumbprints,
+		attachedItem: e.Attached, groupItem: e.Groups, clientItem: e.provider.ClientIDs,
 	} {
 		for _, name := range names {
 			items[item{kind, name}] = name
@@ -120,6 +122,7 @@ func sorted[V any](items map[item]V) []item {
 type history struct {
 	ledgers                   map[item]blame.Ledger
 	original                  entity // before the thief's first change
+	changedSince              bool   // by somebody else, after that change
 	touched, created, deleted bool
 }
 
@@ -144,20 +147,27 @@ func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool
 		before = t.deleted[deletion{id, by.Index()}]
 	}
 	h := cmp.Or(t.entities[id], &history{ledgers: map[item]blame.Ledger{}})
-	if hostile && !h.touched {
-		h.original = before
-	}
-	t.entities[id], h.touched = h, h.touched || hostile
-	if after.id == "" {
-		h.deleted = hostile && before.id != ""
-		return h
-	}
-	if before.id == "" { // root and the users of "ozone s3" exist before they get a document
-		h.created = hostile && after.Owner == "" && !after.OfRoot
-		before.Path, before.Name = after.Path, after.Name
+	if before.id == "" {
+		before.Path = after.Path
+		before.Name = after.Name
+		hasExisted := after.Owner != "" || after.OfRoot // root and the users of "ozone s3" need no document
+		h.created = hostile && !hasExisted
 		if after.OfRoot {
 			before.Attached = []string{iam.AdministratorAccess}
 		}
+	}
+	lacksOriginal := h.original.id == "" && !h.created
+	if hostile && lacksOriginal {
+		h.original = before
+	}
+	if h.touched && !hostile {
+		h.changedSince = true
+	}
+	t.entities[id] = h
+	h.touched = h.touched || hostile
+	if after.id == "" {
+		h.deleted = hostile || h.created // the thief's provider may have replaced one with the same id
+		return h
 	}
 	if change.ByRevocation { // the statement that disables a role is nobody's edit
 		after.Trust = before.Trust

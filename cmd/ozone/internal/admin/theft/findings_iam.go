@@ -3,7 +3,6 @@ package theft
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -49,28 +48,22 @@ func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
 // InIAM returns the thief's changes of IAM that are in effect once the plan is carried out.
 func (p *Plan) InIAM() (found []Finding) {
 	t := p.trace
-	var ofPolicies []Finding // come last, because only a detached policy can be deleted
+	changed := map[iam.Kind][]Finding{}
 	gone := maps.Clone(t.entities)
 	for _, e := range p.entities {
 		delete(gone, e.id)
-		if h := t.entities[e.id]; h != nil && e.Kind == policyKind {
-			ofPolicies = append(ofPolicies, about(e.title(), e.findings(h))...)
-		} else if h != nil {
-			found = append(found, about(e.title(), e.findings(h))...)
+		if h := t.entities[e.id]; h != nil {
+			changed[e.Kind] = append(changed[e.Kind], about(e.title(), e.findings(h))...)
 		}
 	}
-	var deleted []Finding // come first, and policies before groups, because the other commands refer to them
+	deleted := map[iam.Kind][]Finding{}
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
-		h := gone[id]
-		if !h.deleted || h.created {
-			continue
+		if h := gone[id]; h.deleted && h.original.id != "" {
+			deleted[h.original.Kind] = append(deleted[h.original.Kind], p.createAgain(h.original, h.changedSince))
 		}
-		f := finding(h.original.title()+": deleted", p.createAgain(h.original)...)
-		if h.original.Kind == policyKind {
-			deleted = slices.Insert(deleted, 0, f)
-		} else {
-			deleted = append(deleted, f)
-		}
+	}
+	for _, kind := range []iam.Kind{providerKind, iam.Group, iam.User, iam.Role, personKind} { // users refer to groups
+		found = slices.Concat(found, deleted[kind], changed[kind])
 	}
 	if t.exported {
 		found = append(found, toCheck("the secrets of all users were exported, so enable none without a new secret"))
@@ -79,15 +72,13 @@ func (p *Plan) InIAM() (found []Finding) {
 		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, revoke that name too",
 			t.name, by.User, time.Unix(0, by.DateNs).Format(time.DateTime)))
 	}
-	return slices.Concat(deleted, found, ofPolicies)
+	return slices.Concat(deleted[policyKind], found, changed[policyKind]) // only a detached policy can be deleted
 }
 
 func (e entity) findings(h *history) (found []Finding) {
-	switch {
-	case h.created && e.Kind == providerKind:
-		return []Finding{finding("created", e.aws("delete-open-id-connect-provider"))}
-	case h.created && e.Kind == policyKind: // a token of single sign-on can name any policy
-		return []Finding{finding("created", append(e.deleteOldVersions(), e.aws("delete-policy"))...)}
+	hasStatus := e.Kind != providerKind && e.Kind != policyKind
+	if h.created && !hasStatus { // even a detached policy gives rights, if a token of single sign-on names that policy
+		return []Finding{finding("created", append(e.deleteOldVersions(), e.aws("delete-KIND"))...)}
 	}
 	present := e.items()
 	var renamed []Finding // comes last, because the other commands use the present name
@@ -112,68 +103,70 @@ func (e entity) findings(h *history) (found []Finding) {
 	return append(found, renamed...)
 }
 
-// createAgain returns the commands that bring back a deleted policy or group, unless another one has its name.
-func (p *Plan) createAgain(e entity) (commands []string) {
-	switch {
-	case slices.ContainsFunc(p.entities, func(other entity) bool { return other.title() == e.title() }):
-	case e.Kind == policyKind:
-		return []string{command("aws iam create-policy", "policy-name", e.Name, "path", e.Path,
-			"policy-document", e.policy.Document())}
-	case e.Kind == iam.Group:
-		commands = []string{e.aws("create-group", "path", e.Path)}
-		empty := entity{Identity: iam.Identity{Path: e.Path, Name: e.Name}}.items()
-		earlier := e.items()
-		for _, i := range differing(empty, earlier) {
-			commands = append(commands, e.restore(i, earlier[i], empty[i])...)
-		}
+// createAgain returns the finding for a deleted entity. A user comes back without credentials.
+func (p *Plan) createAgain(e entity, changedSince bool) Finding {
+	text := e.title() + ": deleted" + remark(changedSince)
+	if slices.ContainsFunc(p.entities, func(other entity) bool { return other.title() == e.title() }) {
+		return finding(text + "; another one has the name now, but not its place in policies and ACLs")
+	} else if e.Owner != "" || e.OfRoot { // IAM does not create these users
+		return finding(text)
 	}
-	return commands
+	creations := map[iam.Kind]string{
+		iam.User:     e.aws("create-user", "path", e.Path),
+		iam.Group:    e.aws("create-group", "path", e.Path),
+		iam.Role:     e.aws("create-role", "path", e.Path, "assume-role-policy-document", e.PermanentTrust()),
+		providerKind: command("aws iam create-open-id-connect-provider", "url", e.provider.URL),
+		policyKind: command("aws iam create-policy", "policy-name", e.Name, "path", e.Path,
+			"policy-document", e.policy.Document()),
+	}
+	commands := []string{creations[e.Kind]}
+	created := entity{Identity: iam.Identity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust()}, policy: e.policy}
+	earlier := e.items()
+	for _, i := range differing(created.items(), earlier) {
+		commands = append(commands, e.restore(i, earlier[i], "")...)
+	}
+	return finding(text, commands...)
 }
 
 // restore returns the commands that give an item its earlier value, or nil if there are none. No command enables a
 // user or an access key, because the thief may know the secret.
 func (e entity) restore(i item, earlier, present string) []string {
-	one := func(operation string, flags ...string) []string { return []string{e.aws(operation, flags...)} }
-	kind := string(e.Kind)
-	var remove, put []string
-	switch hasTags := e.Kind == iam.User || e.Kind == iam.Role; {
-	case i.kind == attachedItem:
-		remove = one("detach-"+kind+"-policy", "policy-arn", i.name)
-		put = one("attach-"+kind+"-policy", "policy-arn", i.name)
-	case i.kind == inlineItem:
-		remove = one("delete-"+kind+"-policy", "policy-name", i.name)
-		put = one("put-"+kind+"-policy", "policy-name", i.name, "policy-document", earlier)
-	case i.kind == boundaryItem:
-		remove = one("delete-" + kind + "-permissions-boundary")
-		put = one("put-"+kind+"-permissions-boundary", "permissions-boundary", earlier)
-	case i.kind == groupItem:
-		remove = one("remove-user-from-group", "group-name", i.name)
-		put = one("add-user-to-group", "group-name", i.name)
-	case i.kind == tagItem && hasTags:
-		remove = one("untag-"+kind, "tag-keys", string(encode([]string{i.name})))
-		put = one("tag-"+kind, "tags", earlier)
-	case i.kind == clientItem:
-		remove = one("remove-client-id-from-open-id-connect-provider", "client-id", i.name)
-		put = one("add-client-id-to-open-id-connect-provider", "client-id", i.name)
-	case i.kind == trustItem:
-		put = one("update-assume-role-policy", "policy-document", earlier)
-	case i.kind == sessionItem:
-		put = one("update-role", "max-session-duration", earlier)
-	case i.kind == contentItem:
-		put = e.restoreContent(earlier)
-	case i.kind == nameItem && e.Kind == iam.Group: // the commands for its members need the earlier name
-		folder, name := path.Split(earlier)
-		put = one("update-group", "new-path", folder, "new-group-name", name)
-	case i.kind == keyItem && present != "":
-		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
-	case i.kind == enabledItem:
-		kind = strings.Replace(kind, personKind, "user", 1)
-		remove = []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
+	operations := map[string][]string{ // by the kind of the item: an operation of IAM and its flags
+		attachedItem:   {"attach-KIND-policy", "policy-arn", i.name},
+		inlineItem:     {"put-KIND-policy", "policy-name", i.name, "policy-document", earlier},
+		boundaryItem:   {"put-KIND-permissions-boundary", "permissions-boundary", earlier},
+		groupItem:      {"add-user-to-group", "group-name", i.name},
+		tagItem:        {"tag-KIND", "tags", earlier},
+		clientItem:     {"add-client-id-to-KIND", "client-id", i.name},
+		thumbprintItem: {"update-KIND-thumbprint", "thumbprint-list", earlier},
+		trustItem:      {"update-assume-role-policy", "policy-document", earlier},
+		sessionItem:    {"update-role", "max-session-duration", earlier},
+		pathItem:       {"update-KIND", "new-path", earlier},
 	}
 	if earlier == "" {
-		return remove
+		operations = map[string][]string{
+			attachedItem: {"detach-KIND-policy", "policy-arn", i.name},
+			inlineItem:   {"delete-KIND-policy", "policy-name", i.name},
+			boundaryItem: {"delete-KIND-permissions-boundary"},
+			groupItem:    {"remove-user-from-group", "group-name", i.name},
+			tagItem:      {"untag-KIND", "tag-keys", string(encode([]string{i.name}))},
+			clientItem:   {"remove-client-id-from-KIND", "client-id", i.name},
+		}
 	}
-	return put
+	switch words := operations[i.kind]; {
+	case words != nil:
+		return []string{e.aws(words[0], words[1:]...)}
+	case i.kind == contentItem && earlier != "":
+		return e.restoreContent(earlier)
+	case i.kind == nameItem && e.Kind == iam.Group: // the commands for its members need the earlier name
+		return []string{e.aws("update-group", "new-group-name", earlier)}
+	case i.kind == keyItem && present != "":
+		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
+	case i.kind == enabledItem && earlier == "":
+		kind := strings.Replace(string(e.Kind), personKind, "user", 1)
+		return []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
+	}
+	return nil
 }
 
 // restoreContent returns the commands that give a managed policy an earlier document.
@@ -197,14 +190,15 @@ func (e entity) deleteOldVersions() (commands []string) {
 	return commands
 }
 
-// aws returns a command of the AWS CLI for this entity.
+// aws returns a command of the AWS CLI for this entity. KIND in the operation stands for the kind of the entity.
 func (e entity) aws(operation string, flags ...string) string {
-	subject := []string{string(e.Kind) + "-name", e.Name}
+	kind := strings.Replace(string(e.Kind), providerKind, "open-id-connect-provider", 1)
+	subject := []string{kind + "-name", e.Name}
 	switch e.Kind {
 	case policyKind:
 		subject = []string{"policy-arn", e.policy.ARN()}
 	case providerKind:
 		subject = []string{"open-id-connect-provider-arn", e.provider.ARN()}
 	}
-	return command("aws iam "+operation, append(subject, flags...)...)
+	return command("aws iam "+strings.Replace(operation, "KIND", kind, 1), append(subject, flags...)...)
 }
