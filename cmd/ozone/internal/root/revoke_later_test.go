@@ -174,3 +174,11 @@ func TestRevokeOfABackdoorNamesItsCreator(t *testing.T) {
 	a.need(a.query(thief, "iam", "CreateAccessKey", "UserName", "mole"))
 	a.operator().ozone("admin revoke mole -y"+since, "", 0, "mole got a secret from app")
 }
+
+func TestRevokeNamesTheAdminKeyAsTheSourceOfASecret(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "readwrite")
+	since := sinceNow()
+	a.store.Secret(t, "ann")
+	a.operator().ozone("admin revoke ann --dry-run"+since, "", 0, "ann got a secret from the admin key at")
+}

@@ -1,6 +1,7 @@
 package theft
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -69,8 +70,8 @@ func (p *Plan) InIAM() (found []Finding) {
 		found = append(found, toCheck("the secrets of all users were exported, so enable none without a new secret"))
 	}
 	for _, by := range t.issuers {
-		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, revoke that name too",
-			t.name, by.User, time.Unix(0, by.DateNs).Format(time.DateTime)))
+		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, lock that one out too",
+			t.name, cmp.Or(by.User, by.AccessKey, "the admin key"), time.Unix(0, by.DateNs).Format(time.DateTime)))
 	}
 	return slices.Concat(deleted[policyKind], found, changed[policyKind]) // only a detached policy can be deleted
 }
