@@ -36,6 +36,10 @@ func PersonMark(webIdentity string) string {
 // readableName matches the names that cannot be mistaken for anything else in a line of output.
 var readableName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.+=@'#-]{0,99}$`)
 
+// unverifiedPrefix marks a user name that looks like an email address, because many providers let people choose any
+// user name. No readableName has a colon.
+const unverifiedPrefix = "unverified:"
+
 // nameIn returns the name of a person in the claims of a token, or "".
 func nameIn(claims map[string]any) string {
 	isVerified := claims["email_verified"] != nil && !isUnverified(claims, "email")
@@ -43,7 +47,11 @@ func nameIn(claims map[string]any) string {
 		return email
 	}
 	name, _ := claims["preferred_username"].(string)
-	return readableName.FindString(name)
+	name = readableName.FindString(name)
+	if strings.Contains(name, "@") {
+		return unverifiedPrefix + name
+	}
+	return name
 }
 
 // FindPerson returns the person who has a name, an Actor or a web identity. It returns nil if there is none, or if a

@@ -108,3 +108,21 @@ func TestRevocationListsLockOutsAndLongerSessions(t *testing.T) {
 	a.need(a.query(a.root, "iam", "UpdateRole", "RoleName", "staff", "MaxSessionDuration", "3600"))
 	a.operator().ozone(revoke, "", 0)
 }
+
+func TestUserNameCannotPoseAsAnEmailAddress(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	role := a.createRoleForAll("staff", "/")
+	token := a.provider.Token("k1", map[string]any{"sub": "2", "preferred_username": "dave@example.com"})
+	impostor := credentialsIn(a.need(a.query(signer{}, "sts", "AssumeRoleWithWebIdentity", "RoleArn", role,
+		"RoleSessionName", "session", "WebIdentityToken", token)))
+	dave := credentialsIn(a.need(a.signInAs("1", "dave@example.com")))
+	a.need(a.send(impostor, "DELETE /photos/b", ""))
+	a.operator().ozone("undo photos", "", 255, "unverified:dave@example.com (")
+
+	a.setStatusOfDave("disabled")
+	a.wantAccess("dave", dave, false)
+	a.wantAccess("the impostor", impostor, true)
+	a.need(a.mc(a.root, "admin user disable store unverified:dave@example.com"))
+	a.wantAccess("the impostor", impostor, false)
+}
