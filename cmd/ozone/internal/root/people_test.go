@@ -1,8 +1,11 @@
 package root
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
@@ -125,4 +128,40 @@ func TestUserNameCannotPoseAsAnEmailAddress(t *testing.T) {
 	a.wantAccess("the impostor", impostor, true)
 	a.need(a.mc(a.root, "admin user disable store unverified:dave@example.com"))
 	a.wantAccess("the impostor", impostor, false)
+}
+
+// The requests are those of the console's pages for the sign-in, the undo and the overview.
+func TestConsoleAndStatusNameThePerson(t *testing.T) {
+	t.Parallel()
+	testenv.Slow(t)
+	a := newAttack(t, 1, "consoleAdmin")
+	role := a.createRoleForAll("staff", "/")
+	provider := strings.TrimPrefix(a.provider.URL, "http://")
+	a.need(a.query(a.root, "iam", "TagOpenIDConnectProvider", "Tags.member.1.Key", "console",
+		"OpenIDConnectProviderArn", accountARN+"oidc-provider/"+provider))
+	const objects = 120
+	a.need(a.send(a.root, "PUT /letters", ""))
+	for i := range objects {
+		a.need(a.send(a.root, fmt.Sprint("PUT /letters/", i), "x"))
+	}
+
+	console := a.store.Endpoint() + "/_console/"
+	a.provider.Allow(console)
+	a.provider.Person = map[string]any{"email": "dave@example.com", "email_verified": true}
+	answer := a.need(a.send(signer{}, "POST /?ozone-signin", fmt.Sprintf(
+		`{"Provider":%q,"Code":%q,"Verifier":"v","Redirect":%q}`, provider, a.provider.Code(console, "v"), console)))
+	var person struct{ Token, Session string }
+	a.need(answer, json.Unmarshal([]byte(answer), &person) == nil && person.Session == "dave@example.com")
+	dave := credentialsIn(a.need(a.query(signer{}, "sts", "AssumeRoleWithWebIdentity", "RoleArn", role,
+		"RoleSessionName", person.Session, "WebIdentityToken", person.Token)))
+	for i := range objects {
+		a.need(a.send(dave, fmt.Sprint("DELETE /letters/", i), ""))
+	}
+
+	for _, request := range []string{"GET /letters?ozone-accidents", "GET /?ozone-status"} {
+		testenv.EventuallyWithin(t, time.Minute, request+" names the person", func() (any, bool) {
+			page := a.need(a.send(a.root, request, ""))
+			return page, strings.Contains(page, "dave@example.com ("+provider+") deleted")
+		})
+	}
 }
