@@ -4,12 +4,20 @@
 package frontend
 
 import (
+	"bytes"
 	"errors"
 	"io"
 )
 
 // maxHeadLines is more than the signed headers that fit into the 8 KiB of S3.
 const maxHeadLines = 400
+
+// net/http reads ahead into a buffer of readAheadBytes. The scan misses the part of a pipelined head that is in this
+// buffer, so the buffer gets at most readAheadLines at once. Longer reads bypass the buffer, and are for a body.
+const (
+	readAheadBytes = 4 << 10
+	readAheadLines = 40
+)
 
 var errTooManyHeaders = errors.New("too many headers")
 
@@ -18,12 +26,38 @@ func (f *framing) read(from io.Reader, p []byte) (int, error) {
 	if f.hasTooManyLines() {
 		return 0, errTooManyHeaders
 	}
-	n, err := from.Read(p)
+	n, err := f.readFewLines(from, p)
 	f.scan(p[:n])
 	if f.hasTooManyLines() {
 		return 0, errTooManyHeaders
 	}
 	return n, err
+}
+
+// readFewLines reads, and withholds the lines beyond readAheadLines for the next call.
+func (f *framing) readFewLines(from io.Reader, p []byte) (int, error) {
+	if len(f.withheld) > 0 {
+		n := copy(p, firstLines(f.withheld))
+		f.withheld = f.withheld[n:]
+		return n, nil
+	}
+	f.withheld = nil // frees the bytes
+	n, err := from.Read(p)
+	if err != nil || len(p) > readAheadBytes {
+		return n, err
+	}
+	passed := len(firstLines(p[:n]))
+	f.withheld = bytes.Clone(p[passed:n])
+	return passed, nil
+}
+
+// firstLines returns at most readAheadLines of text.
+func firstLines(text []byte) []byte {
+	rest := text
+	for i := 0; i < readAheadLines && len(rest) > 0; i++ {
+		_, rest, _ = bytes.Cut(rest, []byte("\n"))
+	}
+	return text[:len(text)-len(rest)]
 }
 
 func (f *framing) hasTooManyLines() bool {

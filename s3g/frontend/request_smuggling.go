@@ -10,6 +10,8 @@ import (
 // Content-Length from a request that also carries Transfer-Encoding, but a proxy in front of the
 // gateway may have used it, and take the rest of the body for another client's request.
 type framing struct {
+	withheld []byte // see readFewLines; needs no lock, because reads do not overlap
+
 	mu       sync.Mutex // net/http reads ahead while a handler runs
 	line     [len(transferEncoding)]byte
 	n        int  // bytes of line
