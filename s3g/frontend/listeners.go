@@ -5,6 +5,7 @@ package frontend
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	stdlog "log"
@@ -26,7 +27,8 @@ type Server struct {
 	log          zerolog.Logger
 	linger       *linger
 	connections  *daemon.Connections
-	certificates certificates // none without TLS
+	http2        *daemon.Connections // those of the connections that speak HTTP/2
+	certificates certificates        // none without TLS
 
 	plain, tls          *http.Server
 	httpAddr, httpsAddr string
@@ -44,6 +46,7 @@ func Open(cfg Config, a *Admission, h http.Handler, shed func(isNew bool), log z
 			refuse(c)
 		}
 	})
+	s.http2 = daemon.NewConnections(cfg.http2Connections(), func(_ net.Conn, isNew bool) { shed(isNew) })
 	h = startRequest(limitTrailers(h))
 	s.plain, s.tls = s.httpServer(h), s.httpServer(h)
 	if err := s.listenAll(); err != nil {
@@ -69,6 +72,9 @@ func (s *Server) connChanged(c net.Conn, state http.ConnState) {
 			c.framing.reset()
 		}
 	}
+	if _, isHTTP2 := c.(*tls.Conn); isHTTP2 { // see tlsConn.ConnectionState
+		s.http2.Changed(c, state)
+	}
 	s.connections.Changed(c, state)
 }
 
@@ -84,12 +90,7 @@ func connectionLimit(cfg Config, log zerolog.Logger) int {
 	return n
 }
 
-// maxHTTP2Window is how many bytes of all bodies on a connection can be on their way to a server with ample memory.
-// With a round trip of 100 ms this is enough for 160 MB/s.
-const maxHTTP2Window = 16 << 20
-
 func (s *Server) httpServer(h http.Handler) *http.Server {
-	window := int(min(s.cfg.Memory/128, maxHTTP2Window))
 	return &http.Server{
 		Handler:           h,
 		BaseContext:       listenerContext,
@@ -99,10 +100,7 @@ func (s *Server) httpServer(h http.Handler) *http.Server {
 		IdleTimeout:       s.cfg.IdleTimeout,
 		MaxHeaderBytes:    s.cfg.MaxHeaderBytes,
 		ErrorLog:          stdlog.New(debugWriter{s.log}, "", 0),
-		HTTP2: &http.HTTP2Config{
-			WriteByteTimeout:          s.cfg.StallTimeout,
-			MaxReceiveBufferPerStream: window / 4, MaxReceiveBufferPerConnection: window,
-		},
+		HTTP2:             s.cfg.http2(),
 
 		DisableGeneralOptionsHandler: true, // it waits for the body of OPTIONS * without a deadline
 	}
