@@ -15,7 +15,11 @@ import (
 
 // maxPageConns is the maximum number of connections to the pages of a server. It is lower if the
 // process may open only a few files.
-const maxPageConns = 256
+const maxPageConns = 64
+
+// maxPageHeaderBytes allows heads of 8 KiB, because net/http adds 4 KiB. The limit is low, because short headers take
+// twenty times their size in memory.
+const maxPageHeaderBytes = 4 << 10
 
 // pagesServer returns an HTTP server for debug pages, with limits for connections and timeouts.
 func pagesServer(h http.Handler) *http.Server {
@@ -25,7 +29,7 @@ func pagesServer(h http.Handler) *http.Server {
 		ReadTimeout:       time.Minute,
 		WriteTimeout:      3 * time.Minute, // a CPU profile takes long
 		IdleTimeout:       2 * time.Minute,
-		MaxHeaderBytes:    64 << 10,
+		MaxHeaderBytes:    maxPageHeaderBytes,
 		ConnState:         NewConnections(openfiles.Connections(maxPageConns, openfiles.Pages), nil).Changed,
 	}
 }
