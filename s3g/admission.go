@@ -75,7 +75,7 @@ func (g *gateway) responseDemand(r *request.Request) frontend.Demand {
 	case "DownloadArchive": // its size is known only after the listing
 		return frontend.Demand{Bytes: frontend.ListingMemory + api.MaxArchiveMemory, Streaming: true}
 	case "MinIOAdmin":
-		return g.minIO.Demand(r, g.admission.ReportMemory())
+		return g.minIO.Demand(r)
 	}
 	return frontend.Demand{}
 }

@@ -48,7 +48,7 @@ func newOptional(g *gateway) optional {
 	return optional{
 		minIO: admin.New(admin.Options{
 			Store: g.store, Access: g.access, S3: g, Metrics: metrics, Region: g.cfg.Region, Domains: g.cfg.Domains,
-			Replication: replicator,
+			Replication: replicator, Memory: g.cfg.Memory, ReportMemory: g.admission.ReportMemory(),
 		}),
 		websites:   website.New(g.objects),
 		accessLogs: accesslog.NewService(g.store, g.access, g.encryption),

@@ -27,5 +27,8 @@ func (b Budget) AccessLogs() int64 { return b.part(16, 6<<20, 64<<20) }
 // Backup returns the bytes for the packs that a backup is sending, or for the cache of a restore.
 func (b Budget) Backup() int64 { return b.part(4, 24<<20, 192<<20) }
 
+// Import returns the bytes for the one large import of MinIO's admin API that runs at a time.
+func (b Budget) Import() int64 { return b.part(2, 64<<20, 4<<30) }
+
 // Replications returns how many keys are sent to one target of replication at once. Their content is part of InTransit.
 func (b Budget) Replications() int { return int(b.part(4<<20, 16, 128)) }

@@ -1,7 +1,9 @@
 package s3import
 
 import (
+	"archive/zip"
 	"context"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -80,30 +82,38 @@ var exportedFiles = []string{
 // awsPolicyFile is beside a bucket policy that is in AWS's language. MinIO ignores it.
 const awsPolicyFile = "/policy-language.txt"
 
-// Export returns a zip file with the settings of buckets, in the form of MinIO.
-func Export(ctx context.Context, from Endpoint, buckets []string) ([]byte, error) {
+// Export writes a zip file with the settings of buckets, in the form of MinIO. One setting is in memory at a time.
+func Export(ctx context.Context, from Endpoint, buckets []string, to io.Writer) error {
 	s, err := newStore(from, minio.BucketLookupPath, 1)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer s.Close()
-	var all []api.Document
+	w := zip.NewWriter(to)
 	for _, bucket := range buckets {
 		for _, file := range exportedFiles {
 			doc, err := s.setting(ctx, bucket, SettingOf(file))
+			if err == nil && doc != nil {
+				err = exportSetting(w, bucket, file, doc)
+			}
 			if err != nil {
-				return nil, err
-			}
-			if file == "policy.json" && doc != nil {
-				var ofMinIO bool
-				if doc, ofMinIO = authz.ForMinIO(string(doc)); !ofMinIO {
-					all = append(all, api.Document{Name: bucket + awsPolicyFile, Content: []byte("AWS\n")})
-				}
-			}
-			if doc != nil {
-				all = append(all, api.Document{Name: bucket + "/" + file, Content: doc})
+				return err
 			}
 		}
 	}
-	return api.Zip(all)
+	return w.Close()
+}
+
+func exportSetting(w *zip.Writer, bucket, file string, doc []byte) error {
+	ofMinIO := true
+	if file == "policy.json" {
+		doc, ofMinIO = authz.ForMinIO(string(doc))
+	}
+	if !ofMinIO {
+		marker := api.Document{Name: bucket + awsPolicyFile, Content: []byte("AWS\n")}
+		if err := marker.AddTo(w); err != nil {
+			return err
+		}
+	}
+	return api.Document{Name: bucket + "/" + file, Content: doc}.AddTo(w)
 }

@@ -28,7 +28,7 @@ type call struct {
 	needs        []need     // added by parse
 }
 
-// task executes an operation and returns the document of the response, a file or a stream.
+// task executes an operation and returns the document of the response, a file, a download or a stream.
 type task func() (any, error)
 
 // file is a response that is a zip file.

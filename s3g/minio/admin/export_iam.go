@@ -30,8 +30,13 @@ func exportIAM(c *call) (task, error) {
 		if c.Secret == "" {
 			return nil, errOpen
 		}
+		done, err := c.awaitTurn() // the export is a copy of the whole state until it has been compressed
+		if err != nil {
+			return nil, err
+		}
+		defer done()
 		e := &exporter{call: c, State: c.state, IAM: api.NewIAM()}
-		err := e.addAll()
+		err = e.addAll()
 		if err == nil && e.omitted {
 			e.Own = api.NewIAM()
 			err = (&exporter{call: c, State: c.state, IAM: e.Own, own: true}).addAll()

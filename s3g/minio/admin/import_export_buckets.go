@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"io"
 	"slices"
 	"strings"
 
@@ -78,6 +79,6 @@ func exportBuckets(c *call) (any, error) {
 			names = append(names, b.Name)
 		}
 	}
-	zipped, err := s3import.Export(c.ctx, c.endpoint(), names)
-	return file(zipped), err
+	write := func(w io.Writer) error { return s3import.Export(c.ctx, c.endpoint(), names, w) }
+	return download{"application/zip", write}, nil
 }

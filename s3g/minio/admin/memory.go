@@ -11,14 +11,15 @@ import (
 
 // Demand returns the memory that a request to the API needs besides its body. The API has no pages, so whatever reads
 // counts as a report.
-func (s *Service) Demand(r *request.Request, reportMemory int64) frontend.Demand {
+func (s *Service) Demand(r *request.Request) frontend.Demand {
 	name := strings.TrimPrefix(s.path(r.Request), "v3/")
-	reads := r.Method == "GET" || name == "replication/diff"
 	switch {
 	case name == "trace":
 		return frontend.Demand{Bytes: maxUnsentBytes, Streaming: true}
-	case reads || isImport(name):
-		return frontend.Demand{Bytes: reportMemory}
+	case isDownload(name):
+		return frontend.Demand{Bytes: s.ReportMemory, Streaming: true}
+	case r.Method == "GET" || isImport(name):
+		return frontend.Demand{Bytes: s.ReportMemory}
 	}
 	return frontend.Demand{}
 }
@@ -37,10 +38,15 @@ func (c *call) awaitTurn() (done func(), err error) {
 	return done, nil
 }
 
-// awaitUnzipping waits for the turn if the files of an import may need more than its charge.
+// awaitUnzipping waits for the turn if an import may need more than its charge, and refuses one that can never fit.
 func (c *call) awaitUnzipping() (done func(), err error) {
-	if api.UnzippedSize(c.Body) <= frontend.ListingMemory {
-		return func() {}, nil
+	limit := c.Memory.Import()
+	switch needed := api.ImportMemory(c.Body, limit); {
+	case needed > limit:
+		return nil, s3err.InvalidRequest.Withf("The export is too large for the %d MiB of memory that this server "+
+			"has for an import. Give the server more memory (mini.memory), or split the export.", limit>>20)
+	case needed > c.ReportMemory:
+		return c.awaitTurn()
 	}
-	return c.awaitTurn()
+	return func() {}, nil
 }

@@ -1,8 +1,8 @@
 package admin
 
 import (
-	"bytes"
 	"encoding/json"
+	"io"
 	"slices"
 	"strings"
 
@@ -92,39 +92,44 @@ func removeTarget(c *call, ref client.BucketRef, all []client.Target) (any, erro
 	return nil, c.Store.RemoveTarget(c.ctx, ref, t.ID)
 }
 
-// jsonLines is a response with one JSON document on each line.
-type jsonLines []byte
-
-// maxBacklog is the largest number of changes that a backlog shows.
-const maxBacklog = 100_000
-
 // backlog returns the operation that lists the changes that have failed, and with waiting also the others.
 func backlog(waiting bool) func(*call, client.BucketRef, []client.Target) (any, error) {
 	return func(c *call, ref client.BucketRef, all []client.Target) (any, error) {
-		var out bytes.Buffer
-		n, arn := 0, c.Query.Get("arn")
+		arn := c.Query.Get("arn")
 		all = slices.DeleteFunc(all, func(t client.Target) bool { return arn != "" && arn != replication.ARN(t) })
-		for _, t := range all {
-			for row, err := range replication.Backlog(c.ctx, c.Store, t, waiting) {
-				if err != nil {
-					return nil, err
-				} else if !strings.HasPrefix(row.Key, c.Query.Get("prefix")) {
-					continue
-				} else if n++; n > maxBacklog {
-					return nil, s3err.InvalidRequest.Withf(
-						`More than %d changes wait: name a prefix, or use "ozone replicate backlog".`, maxBacklog)
+		return download{"application/json", func(w io.Writer) error {
+			for _, t := range all {
+				if err := c.writeBacklog(w, ref.Bucket, t, waiting); err != nil {
+					return err
 				}
-				state := "PENDING"
-				if row.Error != "" {
-					state = "FAILED"
-				}
-				_ = json.NewEncoder(&out).Encode(map[string]any{ // cannot fail
-					"bucket": ref.Bucket, "object": row.Key, "versionId": row.VersionID, "rStatus": state,
-					"lastModified": row.Time,
-					"targets":      map[string]any{replication.ARN(t): map[string]any{"rStatus": state}},
-				})
 			}
-		}
-		return jsonLines(out.Bytes()), nil
+			return nil
+		}}, nil
 	}
+}
+
+// writeBacklog writes a line of JSON for each change in the backlog of a target.
+func (c *call) writeBacklog(w io.Writer, bucket string, t client.Target, waiting bool) error {
+	lines := json.NewEncoder(w)
+	for row, err := range replication.Backlog(c.ctx, c.Store, t, waiting) {
+		if err != nil {
+			return err
+		}
+		if !strings.HasPrefix(row.Key, c.Query.Get("prefix")) {
+			continue
+		}
+		state := "PENDING"
+		if row.Error != "" {
+			state = "FAILED"
+		}
+		err = lines.Encode(map[string]any{
+			"bucket": bucket, "object": row.Key, "versionId": row.VersionID, "rStatus": state,
+			"lastModified": row.Time,
+			"targets":      map[string]any{replication.ARN(t): map[string]any{"rStatus": state}},
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/s3g/access"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
@@ -37,6 +38,9 @@ type Options struct {
 	Domains []string // in which buckets have host names
 
 	Replication *replication.Service
+
+	Memory       memory.Budget // of the gateway
+	ReportMemory int64         // see frontend.Admission.ReportMemory
 }
 
 // Service serves the API.
@@ -145,8 +149,8 @@ func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err er
 	case nil:
 	case stream:
 		return c.streamRequests(w, op)
-	case jsonLines:
-		body = result
+	case download:
+		return c.sendDownload(w, result)
 	case file:
 		body, contentType = result, "application/zip"
 	default:

@@ -53,31 +53,25 @@ func unzip(f *zip.File, limit int64) ([]byte, error) {
 	return content.Bytes(), err
 }
 
-// UnzippedSize returns how many bytes the files that Unzip reads have at most.
-func UnzippedSize(zipped []byte) (size uint64) {
-	r, err := zip.NewReader(bytes.NewReader(zipped), int64(len(zipped)))
-	if err != nil {
-		return 0 // Unzip reports it
-	}
-	for _, f := range r.File {
-		size += min(f.UncompressedSize64, maxUnzipped)
-	}
-	return size
-}
-
 // Zip returns a zip file.
 func Zip(documents []Document) ([]byte, error) {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
 	for _, d := range documents {
-		f, err := w.Create(d.Name)
-		if err == nil {
-			_, err = f.Write(d.Content)
-		}
-		if err != nil {
+		if err := d.AddTo(w); err != nil {
 			return nil, err
 		}
 	}
 	err := w.Close()
 	return out.Bytes(), err
+}
+
+// AddTo writes the document to a zip file.
+func (d Document) AddTo(w *zip.Writer) error {
+	f, err := w.Create(d.Name)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(d.Content)
+	return err
 }
