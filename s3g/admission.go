@@ -22,6 +22,9 @@ func (g *gateway) admit(r *request.Request) error {
 	if g.minIO.HasSent(r) { // it must not wait for the request that waits for it, and that is charged for both
 		return nil
 	}
+	if isShortQuery(r) { // see admitShortQuery
+		return nil
+	}
 	ctx, w := r.Context(), r.Writer
 	response := g.responseDemand(r)
 	if r.Incoming != nil {
@@ -51,6 +54,21 @@ func bodyMemory(r *request.Request) int64 {
 		return documentMemory(request.MaxXML)
 	}
 	return documentMemory(min(r.ContentLength, 1<<30))
+}
+
+// isShortQuery reports whether r is a request to IAM or STS whose body can be read without a charge.
+func isShortQuery(r *request.Request) bool {
+	short := r.ContentLength >= 0 && r.ContentLength <= frontend.FreeBytes
+	return short && r.Op == "IAM"
+}
+
+// admitShortQuery takes the place of admit once the signature, which covers the body, has been checked. So the request
+// waits in the line of its caller, and not behind strangers.
+func (g *gateway) admitShortQuery(r *request.Request) error {
+	if !isShortQuery(r) {
+		return nil
+	}
+	return g.admission.Admit(r.Context(), r.Writer, frontend.Demand{Bytes: bodyMemory(r)})
 }
 
 // admitIAM waits for the memory of a response of IAM, whose operation and caller are known only after the body. A long

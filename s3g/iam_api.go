@@ -44,6 +44,10 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	}
 	r.Writer.KeepMemory(2 * int64(len(body))) // the form
 	sum := sha256.Sum256(body)
+	refusal := g.access.AuthenticateQuery(r, hex.EncodeToString(sum[:]))
+	if err := g.admitShortQuery(r); err != nil {
+		return err
+	}
 	form, err := request.ParseQuery(string(body), request.MaxParameters)
 	if err != nil {
 		return err
@@ -57,9 +61,9 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 		}
 	}
 	q := &iam.Request{ID: r.ID, Form: form, ConditionKeys: &access.ConditionKeys{R: r}, Open: !g.cfg.Secure}
-	if err := g.access.AuthenticateQuery(r, hex.EncodeToString(sum[:])); err != nil {
-		r.Record.Failed(err)
-		iam.WriteError(w, r.ID, form.Get("Version"), err)
+	if refusal != nil {
+		r.Record.Failed(refusal)
+		iam.WriteError(w, r.ID, form.Get("Version"), refusal)
 		return nil
 	}
 	if err := g.admitIAM(r, form.Get("Action")); err != nil {

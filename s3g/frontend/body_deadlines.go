@@ -10,8 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// freeBytes is how much of a body is read before its request waits for memory, so that a silent client holds none.
-const freeBytes = 16 << 10
+// FreeBytes is how much of a body is read before its request waits for memory, so that a silent client holds none.
+const FreeBytes = 16 << 10
 
 // bodyCheckInterval is how often a body that is still arriving runs the check of SetCheck.
 const bodyCheckInterval = 5 * time.Second
@@ -54,7 +54,7 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 	return b
 }
 
-// SetMemory makes Read call release before it first waits for the client, and reserve once freeBytes or the whole body
+// SetMemory makes Read call release before it first waits for the client, and reserve once FreeBytes or the whole body
 // have arrived. Read fails with the error of reserve.
 func (b *Body) SetMemory(release func(), reserve func(more bool) error) {
 	b.release, b.reserve = release, reserve
@@ -121,7 +121,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 	n, err := b.read(p)
 	b.total += int64(n)
-	if reserve := b.reserve; reserve != nil && (b.total >= freeBytes || b.ended) {
+	if reserve := b.reserve; reserve != nil && (b.total >= FreeBytes || b.ended) {
 		b.reserve = nil
 		if err := reserve(!b.ended); err != nil {
 			return 0, err
