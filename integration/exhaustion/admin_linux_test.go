@@ -1,6 +1,7 @@
 package exhaustion
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -33,8 +34,12 @@ func adminReadAttacks() map[string]attack {
 			return c
 		},
 		"admin:export-bucket-metadata": func(s *server) call {
-			s.must(document(s.bucket()+"?lifecycle", lifecycleRules()))
-			return get(adminPath + "export-bucket-metadata?" + series(page, "bucket="+s.name, "&"))
+			const buckets = 20
+			for i := 1; i <= buckets; i++ {
+				bucket := fmt.Sprint("/", s.name, i)
+				s.must(put(bucket, ""), document(bucket+"?lifecycle", lifecycleRules()))
+			}
+			return get(adminPath + "export-bucket-metadata?" + series(buckets, "bucket="+s.name+"#", "&"))
 		},
 	}
 	for _, path := range []string{"info", "datausageinfo", "get-bucket-quota?bucket=other"} {
@@ -79,23 +84,6 @@ func adminWriteAttacks() map[string]attack {
 				c.body = s.encrypted(o.secret)
 			}
 			return c
-		}
-	}
-	return all
-}
-
-// importAttacks send small zip files with the largest content.
-func importAttacks() map[string]attack {
-	const users = "iam-assets/users.json"
-	all := map[string]attack{}
-	for path, file := range map[string]string{
-		"import-iam": users, "import-iam-v2": users, "import-iam-dry-run": users,
-		"import-bucket-metadata": "imported/quota.json",
-	} {
-		all[adminName(path)] = func(s *server) call {
-			zipped, err := api.Zip([]api.Document{{Name: file, Content: []byte(padded("{}", 64<<20))}})
-			s.check(err)
-			return put(adminPath+path, string(zipped))
 		}
 	}
 	return all

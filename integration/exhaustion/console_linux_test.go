@@ -24,10 +24,10 @@ func consoleAttacks() map[string]attack {
 		"GetReplicationConfig": ofFullBucket("ozone-replication"),
 		"GetBucketHistory":     ofFullBucket("ozone-history"),
 		"ListAccidents":        ofFullBucket("ozone-accidents"),
+		"RedeemSignIn":         (*server).redeemSignIn,
 
-		// This store has no identity provider, and only one disk.
-		"RedeemSignIn": always(post("/?ozone-signin", padded("{}", 32<<10)).anonymous().refused(http.StatusBadRequest)),
-		"ChangeDisks":  always(post("/?ozone-disks&remove=/"+fill(20_000), "").refused(http.StatusBadRequest)),
+		// This store has only one disk. See also TestFloodOfDiskRemovals.
+		"ChangeDisks": always(post("/?ozone-disks&remove=/"+fill(20_000), "").refused(http.StatusBadRequest)),
 
 		"GetPublicAccess":  func(s *server) call { return get(s.publicBucket() + "?ozone-public&propose=Read") },
 		"SetBucketQuota":   func(s *server) call { return document(s.bucket()+"?ozone-quota", `{"QuotaBytes":1}`) },

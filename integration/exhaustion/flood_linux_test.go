@@ -56,7 +56,7 @@ func TestEveryOperationHasAnAttack(t *testing.T) {
 // TestFlood sends each attack from many clients that do not read the bodies of their responses.
 func TestFlood(t *testing.T) {
 	testenv.Slow(t)
-	store := startStore(t)
+	store := startStore(t, "", map[string]string{"mini.om.notification.targets": "log=file:" + t.TempDir() + "/events"})
 	all := attacks()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
@@ -64,6 +64,13 @@ func TestFlood(t *testing.T) {
 			s.flood(all[name](s))
 		})
 	}
+}
+
+func TestFloodOfDiskRemovals(t *testing.T) {
+	disk := t.TempDir() + "/disk"
+	s := startStore(t, disk+"{1...6}", nil)
+	s.many(8, func(i int) call { return put("/other"+longKey(i), fill(largeSize)) })
+	s.flood(post("/?ozone-disks&remove="+disk+"1", ""))
 }
 
 // flood checks the memory and the service for another user, while all clients send c.

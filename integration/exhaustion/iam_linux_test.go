@@ -1,12 +1,16 @@
 package exhaustion
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"testing"
+	"time"
 
+	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
@@ -171,12 +175,9 @@ func specialIAMAttacks() map[string]attack {
 			s.prepare("CreateRole")
 			return s.iam("UpdateAssumeRolePolicy", "PolicyDocument", trustPolicy()).longest()
 		},
-		"iam:AssumeRole":         always(queryOf("Action", "AssumeRole", "Policy", policy(2048)).longest()),
-		"iam:GetFederationToken": always(queryOf("Action", "GetFederationToken", "Name", "name", "Policy", policy(2048)).longest()),
-		"iam:AssumeRoleWithWebIdentity": func(s *server) call { // this store has no identity provider
-			c := s.iam("AssumeRoleWithWebIdentity", "WebIdentityToken", fill(20_000), "RoleArn", s.arn("role/r"), "RoleSessionName", "name")
-			return c.longest().anonymous().with("Content-Type", "application/x-www-form-urlencoded").refused(http.StatusBadRequest)
-		},
+		"iam:AssumeRole":                always(queryOf("Action", "AssumeRole", "Policy", policy(2048)).longest()),
+		"iam:GetFederationToken":        always(queryOf("Action", "GetFederationToken", "Name", "name", "Policy", policy(2048)).longest()),
+		"iam:AssumeRoleWithWebIdentity": (*server).assumeRoleWithWebIdentity,
 		"iam:SimulatePrincipalPolicy": func(s *server) call { // the response repeats each name for each of the others
 			simulate := func(action, resource int) call {
 				c := queryOf("Action", "SimulatePrincipalPolicy", "PolicySourceArn", s.arn("user/other"), "MaxItems", "1000")
@@ -188,4 +189,21 @@ func specialIAMAttacks() map[string]attack {
 			return simulate(3, 2048)
 		},
 	}
+}
+
+// Strangers fill their line with listings that they do not read.
+func TestIAMDoesNotWaitBehindStrangers(t *testing.T) {
+	s := startStore(t, "", nil)
+	s.name = "public"
+	s.prepare("CreateUser")
+	bucket := s.fullBucket()
+	s.must(put(bucket+"?acl", "").with("X-Amz-Acl", "public-read"))
+	listing := get(bucket).anonymous()
+	listing.meanwhile = func() {
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+		defer cancel()
+		c := s.iam("PutUserPolicy", "AssumeRolePolicyDocument", "")
+		s.check(s3raw.Read(c.open(ctx, s.client(c))).Expect(http.StatusOK))
+	}
+	s.flood(listing)
 }

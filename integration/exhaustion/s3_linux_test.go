@@ -3,7 +3,6 @@ package exhaustion
 import (
 	"crypto/md5"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/s3g/request"
@@ -82,6 +81,19 @@ func (s *server) upload(parts int) string {
 	return path
 }
 
+// completeUpload returns a request that joins the most parts. They are copies, which share the bytes of one object.
+func (s *server) completeUpload() call {
+	path := s.upload(0)
+	source := "/" + s.name + "/part"
+	content := fill(5 << 20)
+	s.must(put(source, content))
+	s.many(mostParts, func(i int) call {
+		return put(fmt.Sprint(path, "&partNumber=", i+1), "").with("X-Amz-Copy-Source", source)
+	})
+	part := xml("Part", xml("PartNumber", "#"), xml("ETag", fmt.Sprintf("%x", md5.Sum([]byte(content)))))
+	return post(path, padded(xml("CompleteMultipartUpload", series(mostParts, part, "")), 4<<20))
+}
+
 func objectAttacks() map[string]attack {
 	return map[string]attack{
 		"GetObject":    func(s *server) call { return get(s.largeObject()) },
@@ -116,13 +128,9 @@ func uploadAttacks() map[string]attack {
 			return put(s.upload(0)+"&partNumber=1", "").
 				with("X-Amz-Copy-Source", s.largeObject(), "X-Amz-Copy-Source-Range", fmt.Sprint("bytes=1-", largeSize-1))
 		},
-		"CompleteMultipartUpload": func(s *server) call { // om refuses it, because valid parts would take 50 GB
-			part := xml("Part", xml("PartNumber", "#"), xml("ETag", fmt.Sprintf("%x", md5.Sum([]byte("x")))))
-			list := xml("CompleteMultipartUpload", series(mostParts, part, ""))
-			return post(s.upload(page), padded(list, 4<<20)).refused(http.StatusBadRequest)
-		},
-		"AbortMultipartUpload": func(s *server) call { return remove(s.upload(page)) },
-		"ListParts":            func(s *server) call { return get(s.upload(page)) },
+		"CompleteMultipartUpload": (*server).completeUpload,
+		"AbortMultipartUpload":    func(s *server) call { return remove(s.upload(page)) },
+		"ListParts":               func(s *server) call { return get(s.upload(page)) },
 		"ListMultipartUploads": func(s *server) call {
 			bucket := s.bucket()
 			s.many(page, func(i int) call { return post(bucket+longKey(i)+"?uploads", "").described() })

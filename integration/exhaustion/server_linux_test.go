@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -79,9 +80,12 @@ type server struct {
 	replica string            // the URL of another store
 }
 
-func startStore(t *testing.T) *server {
+// startStore starts a store with more settings, on folders as in harness.Options.
+func startStore(t *testing.T, folders string, more map[string]string) *server {
 	conf := map[string]string{"ozone.security.enabled": "true", "mini.memory": budget}
-	s := &server{Store: harness.Start(t, harness.Options{Conf: conf}), t: t, name: "other", shared: map[string]string{}}
+	maps.Copy(conf, more)
+	store := harness.Start(t, harness.Options{Conf: conf, Folders: folders})
+	s := &server{Store: store, t: t, name: "other", shared: map[string]string{}}
 	s.replica = harness.Start(t, harness.Options{}).Endpoint
 	s.other = s3raw.New(s.Endpoint)
 	s.must(s.iam("CreateUser"), s.iam("PutUserPolicy"))

@@ -43,6 +43,14 @@ func lifecycleRules() string {
 	return xml("LifecycleConfiguration", series(1000, rule, ""))
 }
 
+func notificationRules() string {
+	prefix := xml("FilterRule", xml("Name", "prefix"), xml("Value", "#"+fill(1000)))
+	suffix := xml("FilterRule", xml("Name", "suffix"), xml("Value", fill(1000)))
+	rule := xml("QueueConfiguration", xml("Id", "#"+fill(240)), xml("Queue", "arn:ozone:s3:::log"),
+		xml("Event", "s3:ObjectCreated:*"), xml("Filter/S3Key", prefix, suffix))
+	return xml("NotificationConfiguration", series(100, rule, ""))
+}
+
 func settings() []setting {
 	const all, kept, most = "Get Put Delete", "Get Put", request.MaxXML
 	grant := xml("Grant", `<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser">`,
@@ -66,7 +74,7 @@ func settings() []setting {
 		{all, "BucketTagging", "?tagging", xml("Tagging/TagSet", tags(50)), most},
 		{all, "BucketLifecycleConfiguration", "?lifecycle", lifecycleRules(), most},
 		{all, "BucketWebsite", "?website", websiteRules(), 128 << 10},
-		{kept, "BucketNotificationConfiguration", "?notification", xml("NotificationConfiguration"), most},
+		{kept, "BucketNotificationConfiguration", "?notification", notificationRules(), most},
 		{kept, "BucketLogging", "?logging", xml("BucketLoggingStatus"), most},
 	}
 }
@@ -115,6 +123,21 @@ func ofReplicated(method, path string) attack {
 	}
 }
 
+// ofBacklog returns an attack on a bucket with many long keys that its target refuses, because of a quota.
+func ofBacklog(method, operation string) attack {
+	return func(s *server) call {
+		bucket := s.once("backlog", func() string {
+			s.replicated()
+			replica := s3raw.New(s.replica)
+			defer replica.HTTP.CloseIdleConnections()
+			replica.MustPut(s.t, "/"+s.name+"?ozone-quota", []byte(`{"QuotaBytes":1}`))
+			s.many(3*page, func(i int) call { return put("/"+s.name+longKey(i), "xx") })
+			return s.name
+		})
+		return call{method: method, path: adminPath + operation + "?bucket=" + bucket}
+	}
+}
+
 func replicationAttacks() map[string]attack {
 	return map[string]attack{
 		"ChangeBucketTargets":         (*server).target,
@@ -125,8 +148,8 @@ func replicationAttacks() map[string]attack {
 		"ResetBucketReplication":      ofReplicated("PUT", "/BUCKET?replication-reset&arn=ARN"),
 		"GetBucketResyncStatus":       ofReplicated("GET", "/BUCKET?replication-reset-status&arn=ARN"),
 		"admin:list-remote-targets":   ofReplicated("GET", adminPath+"list-remote-targets?bucket=BUCKET"),
-		"admin:replication/mrf":       ofReplicated("GET", adminPath+"replication/mrf?bucket=BUCKET"),
-		"admin:replication/diff":      ofReplicated("POST", adminPath+"replication/diff?bucket=BUCKET"),
+		"admin:replication/mrf":       ofBacklog("GET", "replication/mrf"),
+		"admin:replication/diff":      ofBacklog("POST", "replication/diff"),
 		"PutBucketReplication": func(s *server) call {
 			return put("/"+s.name+"?replication", padded(s.replicated(), 256<<10)).digested()
 		},
