@@ -3,6 +3,8 @@
 package s3g
 
 import (
+	"io"
+	"net/http"
 	"strconv"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -20,9 +22,6 @@ func documentMemory(n int64) int64 { return min(100*n, 16*n+frontend.ListingMemo
 // client sends the first bytes, and then waits for the memory of the whole body.
 func (g *gateway) admit(r *request.Request) error {
 	if g.minIO.HasSent(r) { // it must not wait for the request that waits for it, and that is charged for both
-		return nil
-	}
-	if isShortQuery(r) { // see admitShortQuery
 		return nil
 	}
 	ctx, w := r.Context(), r.Writer
@@ -62,13 +61,27 @@ func isShortQuery(r *request.Request) bool {
 	return short && r.Op == "IAM"
 }
 
-// admitShortQuery takes the place of admit once the signature, which covers the body, has been checked. So the request
-// waits in the line of its caller, and not behind strangers.
-func (g *gateway) admitShortQuery(r *request.Request) error {
-	if !isShortQuery(r) {
-		return nil
+// enter counts a request towards its user's share of the connections until leave is called. In open mode, a caller
+// could choose any user, so nothing is counted.
+func (g *gateway) enter(r *request.Request) (leave func(), err error) {
+	if !g.cfg.Secure {
+		return func() {}, nil
 	}
-	return g.admission.Admit(r.Context(), r.Writer, frontend.Demand{Bytes: bodyMemory(r)})
+	return g.admission.Enter(client.QueueUser(r.Context()))
+}
+
+// readQuery returns the body of a request to IAM or STS. The signature covers the body, so the caller is still
+// anonymous. If strangers occupy all their connections, a short body that arrives at once is read nevertheless:
+// the request may be the one that locks a thief out.
+func (g *gateway) readQuery(w http.ResponseWriter, r *request.Request) ([]byte, error) {
+	if isShortQuery(r) {
+		if leave, err := g.enter(r); err == nil {
+			defer leave()
+		} else {
+			r.Incoming.ExpectAtOnce()
+		}
+	}
+	return io.ReadAll(http.MaxBytesReader(w, r.Body, maxQuery))
 }
 
 // admitIAM waits for the memory of a response of IAM, whose operation and caller are known only after the body. A long

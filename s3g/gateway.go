@@ -17,7 +17,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
@@ -185,15 +184,15 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := cmp.Or(row.checkParams(r.Query, r.Request), request.CheckHeaders(r)); err != nil {
 		return err
 	}
-	if g.cfg.Secure {
-		leave, err := g.admission.Enter(client.QueueUser(r.Context()))
+	if !isShortQuery(r) { // serveIAM admits those, once their caller is known
+		leave, err := g.enter(r)
 		if err != nil {
 			return err
 		}
 		defer leave()
-	}
-	if err := g.admit(r); err != nil {
-		return err
+		if err := g.admit(r); err != nil {
+			return err
+		}
 	}
 	if err := g.history.Locate(r); err != nil {
 		return err

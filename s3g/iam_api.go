@@ -3,12 +3,12 @@ package s3g
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/s3g/access"
+	"github.com/mini-ozone/mini-ozone/s3g/frontend"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
@@ -38,15 +38,22 @@ func (g *gateway) iamAPI() request.Endpoint {
 // serveIAM handles POST, or GET with the parameter Action, of the service: IAM and STS. The
 // signature covers the body, whose hash most clients do not send.
 func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxQuery))
+	body, err := g.readQuery(w, r)
 	if err != nil {
 		return err
 	}
 	r.Writer.KeepMemory(2 * int64(len(body))) // the form
 	sum := sha256.Sum256(body)
 	refusal := g.access.AuthenticateQuery(r, hex.EncodeToString(sum[:]))
-	if err := g.admitShortQuery(r); err != nil {
-		return err
+	if isShortQuery(r) { // the request now waits in the queue of its caller, and not behind strangers
+		leave, err := g.enter(r)
+		if err != nil {
+			return err
+		}
+		defer leave()
+		if err := g.admission.Admit(r.Context(), r.Writer, frontend.Demand{Bytes: bodyMemory(r)}); err != nil {
+			return err
+		}
 	}
 	form, err := request.ParseQuery(string(body), request.MaxParameters)
 	if err != nil {

@@ -1,8 +1,11 @@
 package exhaustion
 
 import (
+	"bufio"
 	"context"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -206,4 +209,23 @@ func TestIAMDoesNotWaitBehindStrangers(t *testing.T) {
 		s.check(s3raw.Read(c.open(ctx, s.client(c))).Expect(http.StatusOK))
 	}
 	s.flood(listing)
+}
+
+// Strangers occupy all their connections with requests whose bodies never arrive.
+func TestIAMIsServedWhileStrangersHoldTheirConnections(t *testing.T) {
+	s := startStore(t, "", nil)
+	s.name = "thief"
+	s.prepare("CreateUser")
+	const head = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\n" +
+		"Content-Length: 100000\r\nExpect: 100-continue\r\n\r\n"
+	for status := ""; !strings.Contains(status, "503"); {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(s.Endpoint, "http://"))
+		s.check(err)
+		defer conn.Close()
+		_, err = io.WriteString(conn, head)
+		s.check(err)
+		status, err = bufio.NewReader(conn).ReadString('\n')
+		s.check(err)
+	}
+	s.must(s.iam("DeleteUser", "AssumeRolePolicyDocument", "", "PolicyDocument", ""))
 }

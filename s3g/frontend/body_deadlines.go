@@ -35,6 +35,7 @@ type Body struct {
 
 	ended    bool          // the body has been read to its end
 	deadline time.Time     // of the connection, as last set
+	isFinal  bool          // deadline is not extended
 	waited   time.Duration // for the client, in this window
 	received int64         // bytes in this window
 }
@@ -99,9 +100,18 @@ func (b *Body) Abort() {
 	panic(http.ErrAbortHandler)
 }
 
+// ExpectAtOnce makes Read fail with RequestTimeout unless the whole body arrives within a second, which is enough for
+// a few packets behind the head.
+func (b *Body) ExpectAtOnce() {
+	if b != nil {
+		b.isFinal = true
+		_ = b.control.SetReadDeadline(time.Now().Add(time.Second)) // test recorders do not support it
+	}
+}
+
 // extend sets the deadline to the stall time from now, unless more than half of it is left.
 func (b *Body) extend(now time.Time) {
-	if stall := b.admission.stall; b.deadline.Sub(now) < stall/2 {
+	if stall := b.admission.stall; !b.isFinal && b.deadline.Sub(now) < stall/2 {
 		b.deadline = now.Add(stall)
 		_ = b.control.SetReadDeadline(b.deadline) // test recorders do not support it
 	}
