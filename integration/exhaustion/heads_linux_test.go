@@ -16,16 +16,21 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/testenv/certs"
 )
 
-// TestHeads fills all connections with what net/http holds for a stranger, outside of any operation.
+// TestHeads fills all connections with what is held for a stranger, before any charge to the budget.
 func TestHeads(t *testing.T) {
 	const request = "GET /healthz HTTP/1.1\r\nHost: x\r\n"
 	pipelined := request + "\r\n" + request + shortHeaders(1350) + "Long: " + fill(32_000)
 	longest := request + shortHeaders(390) + "Long: " + fill(33_000)
+	form := "POST /nosuch HTTP/1.1\r\nHost: x\r\nContent-Type: multipart/form-data; boundary=x\r\n" +
+		"Content-Length: 900000\r\n" + shortHeaders(390) + "Long: " + fill(30_000) + "\r\n\r\n"
 	for _, tc := range []struct{ name, protocol, text string }{
 		{"pipelined", "plain", pipelined},
 		{"longest", "plain", longest},
 		{"pipelined with TLS", "http/1.1", pipelined},
 		{"longest with TLS", "http/1.1", longest},
+		{"form with many headers", "plain", form + "--x\r\n" + shortHeaders(9900)},
+		{"form with many fields", "plain", form + formFields(1100, "")},
+		{"longest form", "http/1.1", form + formFields(250, fill(70)) + "--x\r\n" + shortHeaders(75) + "Long: " + fill(33_000)},
 		{"largest frame", "h2", http2Preface() + frame(dataFrame, 0, 1, fill(1<<20))[:1<<20]},
 		{"blocked streams", "h2", blockedStreams()},
 		{"long for pages", "pages", request + shortHeaders(13_500)},
@@ -85,6 +90,15 @@ func shortHeaders(n int64) string {
 		lines.WriteString(strconv.FormatInt(i, 36) + ":\n")
 	}
 	return lines.String()
+}
+
+// formFields returns n different fields of a form with the boundary x.
+func formFields(n int, value string) string {
+	var fields strings.Builder
+	for i := range n {
+		fmt.Fprintf(&fields, "--x\r\nContent-Disposition:form-data;name=A%d\r\n\r\n%s\r\n", i, value)
+	}
+	return fields.String()
 }
 
 // The types of frames of HTTP/2.

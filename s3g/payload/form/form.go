@@ -3,6 +3,7 @@
 package form
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"mime"
@@ -19,6 +20,12 @@ const (
 	// maxPreface limits everything before the file, including boundaries and the headers of
 	// parts. The start of the file may be read with it.
 	maxPreface = 64 << 10
+
+	// A parsed field or header takes about 100 bytes of memory however short its text is, and the sender is still a
+	// stranger. So their numbers are limited too. On AWS, whose 20 KiB include the boundaries, no more fields fit.
+	maxFieldCount = 256
+	maxHeadLines  = 16 + prefaceStep // of one part; the last read can contain lines of the part's content
+	prefaceStep   = 64               // bytes of one read
 )
 
 // Form is an upload form that has been read up to its file.
@@ -45,7 +52,7 @@ func Read(r *http.Request) (*Form, error) {
 	body := &preface{r: r.Body, left: maxPreface}
 	parts := multipart.NewReader(body, params["boundary"])
 	for size := 0; ; {
-		part, err := parts.NextRawPart()
+		part, err := body.nextPart(parts)
 		if err == io.EOF { // unwrapped at the end of the form, wrapped if it is truncated
 			return nil, noFile()
 		}
@@ -69,7 +76,7 @@ func Read(r *http.Request) (*Form, error) {
 		if err != nil {
 			return nil, malformed(err)
 		}
-		if size += len(value); size > maxFields {
+		if size += len(value); size > maxFields || len(f.names) == maxFieldCount {
 			return nil, s3err.MaxPostPreDataLengthExceededError
 		}
 		if err := f.add(name, string(value)); err != nil {
@@ -83,17 +90,31 @@ type preface struct {
 	r    io.Reader
 	left int
 	over bool // the file has begun
+
+	inHead    bool // the boundary and the headers of a part are being read
+	headLines int
+}
+
+// nextPart reads the head of the next part from parts, which must read from p.
+func (p *preface) nextPart(parts *multipart.Reader) (*multipart.Part, error) {
+	p.inHead = true
+	p.headLines = 0
+	defer func() { p.inHead = false }()
+	return parts.NextRawPart()
 }
 
 func (p *preface) Read(b []byte) (int, error) {
 	if p.over {
 		return p.r.Read(b)
 	}
-	if p.left == 0 {
+	if p.left == 0 || p.headLines > maxHeadLines {
 		return 0, s3err.MaxPostPreDataLengthExceededError
 	}
-	n, err := p.r.Read(b[:min(len(b), p.left)])
+	n, err := p.r.Read(b[:min(len(b), p.left, prefaceStep)])
 	p.left -= n
+	if p.inHead {
+		p.headLines += bytes.Count(b[:n], []byte("\n"))
+	}
 	return n, err
 }
 
