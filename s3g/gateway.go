@@ -70,6 +70,7 @@ type gateway struct {
 func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger) (*gateway, error) {
 	base := store
 	store = &history.Store{Store: withOptionalObjects(base), Base: base}
+	cfg.CacheBytes = cfg.Memory.Documents()
 	who, err := access.New(cfg.Security, store, guessing.NewBrake(cfg.MaxDelayed(), log))
 	if err != nil {
 		return nil, err

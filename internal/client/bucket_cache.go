@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -27,6 +28,7 @@ func (c *Client) bucketReplication(ctx context.Context, ref BucketRef) (Replicat
 	bucket, err := c.GetBucket(ctx, ref, "")
 	config := ReplicationConfig{bucket.Replication, bucket.Scheme}
 	if err == nil {
+		ref.Bucket = strings.Clone(ref.Bucket) // the name may be a part of a long URL
 		c.buckets.Add(ref, bucketEntry{config, time.Now().Add(bucketTTL)})
 	}
 	return config, err

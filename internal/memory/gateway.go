@@ -27,6 +27,9 @@ func (b Budget) AccessLogs() int64 { return b.part(16, 6<<20, 64<<20) }
 // Backup returns the bytes for the packs that a backup is sending, or for the cache of a restore.
 func (b Budget) Backup() int64 { return b.part(4, 24<<20, 192<<20) }
 
+// Documents returns the bytes for the cache of each kind of bucket document, such as policies.
+func (b Budget) Documents() int64 { return b.part(32, 2<<20, 64<<20) }
+
 // Import returns the bytes for the one large import of MinIO's admin API that runs at a time.
 func (b Budget) Import() int64 { return b.part(2, 64<<20, 4<<30) }
 

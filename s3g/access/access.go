@@ -32,6 +32,8 @@ type Security struct {
 	SigV2    bool     `conf:"mini.s3g.sigv2.enabled"`
 	Domains  []string `conf:"ozone.s3g.domain.name"`
 	Region   string   `conf:"mini.s3g.region"`
+	// CacheBytes is the capacity of the cache for each kind of bucket document.
+	CacheBytes int64
 
 	SingleSignOn iam.SingleSignOn
 	Authorities  *x509.CertPool // that may sign the certificate of an identity provider; nil: the system's
@@ -54,7 +56,8 @@ type Control struct {
 
 // New returns the access control for store.
 func New(cfg Security, store storage.Store, guesses *guessing.Brake) (*Control, error) {
-	a := &Control{Security: cfg, store: store, Policies: cache.NewDocuments(client.DocumentPolicy, store, parsePolicy)}
+	a := &Control{Security: cfg, store: store}
+	a.Policies = cache.NewDocuments(client.DocumentPolicy, store, cfg.CacheBytes, parsePolicy)
 	a.keys = cache.NewUsers(store.Credential, time.Now)
 	a.named = cache.NewUsers(func(ctx context.Context, name string) (client.User, error) {
 		return store.GetUser(ctx, client.UserQuery{Name: name})

@@ -34,7 +34,7 @@ type Service struct {
 func NewService(store storage.Store, who *access.Control, keys *encryption.Service) *Service {
 	return &Service{
 		store: store, access: who, encryption: keys,
-		logging: cache.NewDocuments(client.DocumentLogging, store, cache.Content(parseLogging)),
+		logging: cache.NewDocuments(client.DocumentLogging, store, who.CacheBytes, cache.Content(parseLogging)),
 	}
 }
 

@@ -57,8 +57,8 @@ func New(cfg Defaults, store storage.Store, who *access.Control, encryption *enc
 	s := &Service{
 		cfg: cfg, store: store, access: who, encryption: encryption, log: log,
 		openCORS:  cors.Open(cfg.CORSOrigins),
-		cors:      cache.NewDocuments(client.DocumentCORS, store, cache.Content(cors.Parse)),
-		lifecycle: cache.NewDocuments(client.DocumentLifecycle, store, cache.Content(expiration.Decode)),
+		cors:      cache.NewDocuments(client.DocumentCORS, store, who.CacheBytes, cache.Content(cors.Parse)),
+		lifecycle: cache.NewDocuments(client.DocumentLifecycle, store, who.CacheBytes, cache.Content(expiration.Decode)),
 	}
 	s.listening, s.StopListening = context.WithCancel(context.Background())
 	return s

@@ -4,12 +4,15 @@ package cache
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
@@ -24,8 +27,8 @@ func NewCache[K comparable, V any](size int) *lru.Cache[K, V] {
 	return c
 }
 
-// maxDocuments is the largest number of cached documents of one kind.
-const maxDocuments = 1024
+// maxLoads is how many documents of one kind are fetched and parsed at once. No request is charged for that memory.
+const maxLoads = 4
 
 // Documents caches parsed bucket documents of one kind. A document is read again when the bucket
 // shows that it has changed, so it is as current as the bucket.
@@ -34,7 +37,8 @@ type Documents[T any] struct {
 	parse   func(client.Document) (T, error)
 	buckets storage.Buckets
 
-	parsed *lru.Cache[uint64, parsedDocument[T]] // by bucket id
+	loads  *semaphore.Weighted
+	parsed *memory.Cache[uint64, parsedDocument[T]] // by bucket id
 }
 
 type parsedDocument[T any] struct {
@@ -42,10 +46,15 @@ type parsedDocument[T any] struct {
 	value T
 }
 
-// NewDocuments returns a cache for documents of that kind.
-func NewDocuments[T any](kind string, buckets storage.Buckets, parse func(client.Document) (T, error)) *Documents[T] {
-	return &Documents[T]{kind: kind, parse: parse, buckets: buckets,
-		parsed: NewCache[uint64, parsedDocument[T]](maxDocuments)}
+// NewDocuments returns a cache for documents of that kind, with a capacity in bytes.
+func NewDocuments[T any](
+	kind string, buckets storage.Buckets, capacity int64, parse func(client.Document) (T, error),
+) *Documents[T] {
+	return &Documents[T]{
+		kind: kind, parse: parse, buckets: buckets,
+		loads:  semaphore.NewWeighted(maxLoads),
+		parsed: memory.NewCache[uint64, parsedDocument[T]](capacity),
+	}
 }
 
 // Content returns the function that parses only the content of a document.
@@ -63,6 +72,10 @@ func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok boo
 	if have, ok := d.parsed.Get(b.ID); ok && have.index == index {
 		return have.value, true, nil
 	}
+	if err := d.loads.Acquire(ctx, 1); err != nil {
+		return value, false, ozerr.Ended(ctx, "waiting for a document of the bucket")
+	}
+	defer d.loads.Release(1)
 	doc, err := d.buckets.GetBucketDocument(ctx, b.Ref(), d.kind, "")
 	if errors.Is(err, ozerr.DocumentNotFound) { // removed since b was read
 		return value, false, nil
@@ -73,7 +86,7 @@ func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok boo
 	if value, err = d.parse(doc); err != nil {
 		return value, false, err
 	}
-	d.parsed.Add(b.ID, parsedDocument[T]{doc.Index, value})
+	d.parsed.Add(b.ID, parsedDocument[T]{doc.Index, value}, memory.OfParsed(len(doc.Content)))
 	return value, true, nil
 }
 
@@ -81,7 +94,7 @@ func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok boo
 const (
 	foundTTL   = 30 * time.Second
 	missingTTL = time.Second
-	maxUsers   = 10_000
+	usersBytes = 3_800_000 // about 10,000 users with ordinary names
 )
 
 // Users caches properties of users by name. It also remembers for a short time that a user does
@@ -91,7 +104,7 @@ type Users[V any] struct {
 	now   func() time.Time
 	group singleflight.Group // one lookup per name at a time
 
-	Known *lru.Cache[string, known[V]]
+	Known *memory.Cache[string, known[V]]
 }
 
 type known[V any] struct {
@@ -102,7 +115,7 @@ type known[V any] struct {
 
 // NewUsers returns a cache for what ask returns.
 func NewUsers[V any](ask func(context.Context, string) (V, error), now func() time.Time) *Users[V] {
-	return &Users[V]{ask: ask, now: now, Known: NewCache[string, known[V]](maxUsers)}
+	return &Users[V]{ask: ask, now: now, Known: memory.NewCache[string, known[V]](usersBytes)}
 }
 
 // Get returns the value for name from the cache or from om.
@@ -128,19 +141,21 @@ func (u *Users[V]) Get(ctx context.Context, name string) (V, error) {
 // Outdated removes the value for name from the cache if it was looked up more than missingTTL ago,
 // and reports whether it did.
 func (u *Users[V]) Outdated(name string) bool {
-	k, ok := u.Known.Peek(name)
+	k, ok := u.Known.Get(name)
 	return ok && k.err == nil && !u.now().Before(k.until.Add(missingTTL-foundTTL)) && u.Known.Remove(name)
 }
 
 // refresh looks up the value for name in om. The time to live starts before the request.
 func (u *Users[V]) refresh(ctx context.Context, name string) (V, error) {
+	name = strings.Clone(name)
+	bytes := 2 * len(name) // the value or the error repeats the name
 	asked := u.now()
 	v, err := u.ask(ctx, name)
 	switch {
 	case err == nil:
-		u.Known.Add(name, known[V]{value: v, until: asked.Add(foundTTL)})
+		u.Known.Add(name, known[V]{value: v, until: asked.Add(foundTTL)}, bytes)
 	case errors.Is(err, ozerr.UserNotFound):
-		u.Known.Add(name, known[V]{err: err, until: asked.Add(missingTTL)})
+		u.Known.Add(name, known[V]{err: err, until: asked.Add(missingTTL)}, bytes)
 	}
 	return v, err
 }

@@ -26,7 +26,7 @@ func (p *policies) GetBucketDocument(context.Context, client.BucketRef, string, 
 // A recovered om does not know its last changes. What is stored afterwards can have the same bucket id and a lower index.
 func TestDocumentsOfRecoveredStore(t *testing.T) {
 	store := &policies{}
-	d := NewDocuments("policy", store, Content(func(content []byte) (string, error) { return string(content), nil }))
+	d := NewDocuments("policy", store, 1<<20, Content(func(content []byte) (string, error) { return string(content), nil }))
 	for _, document := range []client.Document{{Content: []byte("public"), Index: 1000}, {Content: []byte("private"), Index: 900}} {
 		store.document = document
 		got, _, err := d.Of(t.Context(), client.Bucket{ID: 1, Documents: map[string]uint64{"policy": document.Index}})
@@ -160,6 +160,7 @@ func TestUsersTogether(t *testing.T) {
 func TestUsersAreBounded(t *testing.T) {
 	a := &asked{now: time.Unix(1e9, 0), secrets: map[string]string{}}
 	l := NewUsers(a.ask, a.clock)
+	const maxUsers = 10_000
 	for i := range maxUsers + 100 {
 		_, _ = l.Get(t.Context(), fmt.Sprint("unknown", i))
 		if l.Known.Len() > maxUsers {

@@ -37,7 +37,7 @@ func (k *Service) WriterEncryption(r *request.Request, on *request.Resource) (Sp
 		return spec, err
 	}
 	if b.Encryption == nil {
-		k.Plain.Add(r.Bucket, r.Start.Add(plainTTL))
+		k.Plain.Add(strings.Clone(r.Bucket), r.Start.Add(plainTTL)) // the name may be a part of a long URL
 	}
 	return DefaultEncryption(b), nil
 }

@@ -12,10 +12,10 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
+	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 )
 
@@ -64,12 +64,12 @@ func (t *token) followsMinIO() bool { return t.Kind == userSession || t.Kind == 
 type sealer struct {
 	aead   cipher.AEAD
 	secret []byte
-	open   *lru.Cache[string, *token] // recently opened tokens
+	open   *memory.Cache[string, *token] // recently opened tokens
 }
 
 const (
-	maxToken      = 16 << 10
-	maxOpenTokens = 10_000
+	maxToken        = 16 << 10
+	openTokensBytes = 8 << 20 // of the cache; about 5,000 sessions without a policy
 )
 
 var errToken = errors.New("the session token is invalid")
@@ -88,7 +88,7 @@ func newSealer(key []byte) (*sealer, error) {
 	if err != nil {
 		return nil, err
 	}
-	open, err := lru.New[string, *token](maxOpenTokens)
+	open := memory.NewCache[string, *token](openTokensBytes)
 	return &sealer{aead: aead, secret: derived[32:], open: open}, err
 }
 
@@ -152,6 +152,6 @@ func (s *sealer) unseal(sealed string) (*token, error) {
 	if t.Policy != "" {
 		t.parsed = parsed(t.Policy, authz.ParseIdentity)
 	}
-	s.open.Add(sealed, t)
+	s.open.Add(strings.Clone(sealed), t, len(sealed)+4*len(content)+memory.OfParsed(len(t.Policy)))
 	return t, nil
 }

@@ -25,7 +25,7 @@ type Service struct {
 func New(o *objects.Service) *Service {
 	return &Service{
 		access: o.Access, objects: o,
-		configs: cache.NewDocuments(client.DocumentWebsite, o.Store, cache.Content(Parse)),
+		configs: cache.NewDocuments(client.DocumentWebsite, o.Store, o.Access.CacheBytes, cache.Content(Parse)),
 	}
 }
 
