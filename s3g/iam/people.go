@@ -105,8 +105,8 @@ func (d *Directory) CheckNamesakes(name string) error {
 		"To lock the person out, disable one of %q.", name, actorsOf(admitted))
 }
 
-// SetPersonDisabled locks a person out, or lets the person sign in again. The error is NoSuchEntity if FindPerson finds
-// nobody.
+// SetPersonDisabled locks a person out, or lets the person sign in again. The error is NoSuchEntity if nobody has
+// a similar name.
 func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled bool) error {
 	return d.Update(ctx, func(tx *Tx) error {
 		m, err := tx.FindPerson(name)
@@ -114,7 +114,7 @@ func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled
 		case err != nil:
 			return err
 		case m == nil:
-			return noSuchEntity("user", name)
+			return tx.noSuchUser(name)
 		case m.Disabled == disabled:
 			return nil
 		}
@@ -128,6 +128,15 @@ func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled
 		tx.put(PersonMark(m.WebIdentity), m, nil)
 		return nil
 	})
+}
+
+// noSuchUser returns the error for a name that FindPerson does not know, with the people who may be meant.
+func (s *State) noSuchUser(name string) error {
+	similar := slices.Concat(s.PeopleNamed(name), s.PeopleNamed(unverifiedPrefix+name))
+	if len(similar) == 0 {
+		return noSuchEntity("user", name)
+	}
+	return invalid("There is no user %s. If you mean a person, name one of %q.", name, actorsOf(similar))
 }
 
 // hasLockedOut reports whether a session belongs to a person who is or was locked out.

@@ -111,7 +111,7 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 			})
 			switch {
 			case kind != iam.User:
-			case iam.HasCode(err, "NoSuchEntity"):
+			case iam.HasCode(err, "NoSuchEntity") && !c.iam.IsRoot(name): // root's name never means a person
 				err = c.iam.Directory().SetPersonDisabled(c.ctx, name, to == api.Disabled)
 			case err == nil && to == api.Disabled:
 				err = c.iam.Directory().CheckNamesakes(name)

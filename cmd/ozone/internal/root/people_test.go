@@ -119,6 +119,10 @@ func TestUserNameCannotPoseAsAnEmailAddress(t *testing.T) {
 	token := a.provider.Token("k1", map[string]any{"sub": "2", "preferred_username": "dave@example.com"})
 	impostor := credentialsIn(a.need(a.query(signer{}, "sts", "AssumeRoleWithWebIdentity", "RoleArn", role,
 		"RoleSessionName", "session", "WebIdentityToken", token)))
+	refusal := fmt.Sprint(a.mc(a.root, "admin user disable store dave@example.com"))
+	if !strings.Contains(refusal, "unverified:dave@example.com") {
+		t.Errorf("got %q, want a hint at the unverified name", refusal)
+	}
 	dave := credentialsIn(a.need(a.signInAs("1", "dave@example.com")))
 	a.need(a.send(impostor, "DELETE /photos/b", ""))
 	a.operator().ozone("undo photos", "", 255, "unverified:dave@example.com (")
