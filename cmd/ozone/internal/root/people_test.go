@@ -169,3 +169,12 @@ func TestConsoleAndStatusNameThePerson(t *testing.T) {
 		})
 	}
 }
+
+func TestRevocationPrintsTheEarlierNameOfAUser(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "consoleAdmin")
+	a.need(a.query(a.root, "iam", "CreateUser", "UserName", "before"))
+	revoke := "admin revoke app -y" + sinceNow()
+	a.need(a.query(a.loot[0], "iam", "UpdateUser", "UserName", "before", "NewUserName", "after"))
+	a.operator().ozone(revoke, "", 255, "update-user --user-name=after --new-user-name=before")
+}

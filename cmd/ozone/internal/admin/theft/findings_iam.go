@@ -142,6 +142,7 @@ func (e entity) restore(i item, earlier, present string) []string {
 		thumbprintItem: {"update-KIND-thumbprint", "thumbprint-list", earlier},
 		trustItem:      {"update-assume-role-policy", "policy-document", earlier},
 		sessionItem:    {"update-role", "max-session-duration", earlier},
+		nameItem:       {"update-KIND", "new-" + string(e.Kind) + "-name", earlier},
 		pathItem:       {"update-KIND", "new-path", earlier},
 	}
 	if earlier == "" {
@@ -159,8 +160,6 @@ func (e entity) restore(i item, earlier, present string) []string {
 		return []string{e.aws(words[0], words[1:]...)}
 	case i.kind == contentItem && earlier != "":
 		return e.restoreContent(earlier)
-	case i.kind == nameItem && e.Kind == iam.Group: // the commands for its members need the earlier name
-		return []string{e.aws("update-group", "new-group-name", earlier)}
 	case i.kind == keyItem && present != "":
 		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
 	case i.kind == enabledItem && earlier == "":
