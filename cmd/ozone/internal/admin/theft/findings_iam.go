@@ -54,7 +54,7 @@ func (p *Plan) InIAM() (found []Finding) {
 	for _, e := range p.entities {
 		delete(gone, e.id)
 		if h := t.entities[e.id]; h != nil {
-			changed[e.Kind] = append(changed[e.Kind], about(e.title(), e.findings(h))...)
+			changed[e.Kind] = append(changed[e.Kind], about(e.title(), p.findings(e, h))...)
 		}
 	}
 	deleted := map[iam.Kind][]Finding{}
@@ -76,7 +76,7 @@ func (p *Plan) InIAM() (found []Finding) {
 	return slices.Concat(deleted[policyKind], found, changed[policyKind]) // only a detached policy can be deleted
 }
 
-func (e entity) findings(h *history) (found []Finding) {
+func (p *Plan) findings(e entity, h *history) (found []Finding) {
 	hasStatus := e.Kind != providerKind && e.Kind != policyKind
 	if h.created && !hasStatus { // even a detached policy gives rights, if a token of single sign-on names that policy
 		return []Finding{finding("created", append(e.deleteOldVersions(), e.aws("delete-KIND"))...)}
@@ -95,19 +95,26 @@ func (e entity) findings(h *history) (found []Finding) {
 			verb = "removed"
 		}
 		text := strings.TrimSpace(verb+" "+i.kind+" "+i.name) + remark(h.ledgers[i].ChangedSince)
-		if f := finding(text, e.restore(i, earlier, present[i])...); i.kind == nameItem {
-			renamed = append(renamed, f)
-		} else {
-			found = append(found, f)
+		switch commands := e.restore(i, earlier, present[i]); {
+		case i.kind != nameItem:
+			found = append(found, finding(text, commands...))
+		case p.hasEntity(e.Kind, earlier):
+			renamed = append(renamed, finding(text+"; another one has its earlier name "+earlier+" now"))
+		default:
+			renamed = append(renamed, finding(text, commands...))
 		}
 	}
 	return append(found, renamed...)
 }
 
+func (p *Plan) hasEntity(kind iam.Kind, name string) bool {
+	return slices.ContainsFunc(p.entities, func(e entity) bool { return e.Kind == kind && e.Name == name })
+}
+
 // createAgain returns the finding for a deleted entity. A user comes back without credentials.
 func (p *Plan) createAgain(e entity, changedSince bool) Finding {
 	text := e.title() + ": deleted" + remark(changedSince)
-	if slices.ContainsFunc(p.entities, func(other entity) bool { return other.title() == e.title() }) {
+	if p.hasEntity(e.Kind, e.Name) {
 		return finding(text + "; another one has the name now, but not its place in policies and ACLs")
 	} else if e.Owner != "" || e.OfRoot { // IAM does not create these users
 		return finding(text)
