@@ -114,7 +114,7 @@ func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled
 		case err != nil:
 			return err
 		case m == nil:
-			return tx.noSuchUser(name)
+			return tx.NoSuchUser(name)
 		case m.Disabled == disabled:
 			return nil
 		}
@@ -130,13 +130,13 @@ func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled
 	})
 }
 
-// noSuchUser returns the error for a name that FindPerson does not know, with the people who may be meant.
-func (s *State) noSuchUser(name string) error {
+// NoSuchUser returns the error for a name that FindPerson does not know, with the people who may be meant.
+func (s *State) NoSuchUser(name string) error {
 	similar := slices.Concat(s.PeopleNamed(name), s.PeopleNamed(unverifiedPrefix+name))
 	if len(similar) == 0 {
 		return noSuchEntity("user", name)
 	}
-	return invalid("There is no user %s. If you mean a person, name one of %q.", name, actorsOf(similar))
+	return invalid("IAM has no user %s. If you mean a person, name one of %q.", name, actorsOf(similar))
 }
 
 // hasLockedOut reports whether a session belongs to a person who is or was locked out.

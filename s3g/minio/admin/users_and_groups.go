@@ -111,7 +111,9 @@ func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
 			})
 			switch {
 			case kind != iam.User:
-			case iam.HasCode(err, "NoSuchEntity") && !c.iam.IsRoot(name): // root's name never means a person
+			case iam.HasCode(err, "NoSuchEntity") && c.iam.IsRoot(name): // root's name never means a person
+				err = c.state.NoSuchUser(name)
+			case iam.HasCode(err, "NoSuchEntity"):
 				err = c.iam.Directory().SetPersonDisabled(c.ctx, name, to == api.Disabled)
 			case err == nil && to == api.Disabled:
 				err = c.iam.Directory().CheckNamesakes(name)
