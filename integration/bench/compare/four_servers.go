@@ -33,7 +33,7 @@ const machineCount = 4
 // machineJobs returns the rows of the comparison on four servers.
 func machineJobs() (jobs []job) {
 	for _, j := range []job{{size: meter.Small, callers: 1}, {size: meter.Small, callers: 32},
-		{size: 1 << 20, callers: 8}, {size: meter.Large, callers: 1}} {
+		{size: 1 << 20, callers: 8}, {size: meter.Large, callers: 1}, {size: meter.Large, callers: 4}} {
 		jobs = append(jobs, j, job{get: true, size: j.size, callers: j.callers})
 	}
 	return append(jobs, job{parts: true, size: meter.Large, callers: 1})
