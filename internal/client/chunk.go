@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 )
 
 // SmallBody is the size in bytes up to which an object waits in none of the client's queues.
@@ -14,10 +16,27 @@ const SmallBody = 64 << 10
 // last holder has released it. A chunk that is never released is left to the garbage collector.
 type chunk struct {
 	mem  []byte
-	data []byte // a slice of mem
-	last bool   // of a body: nothing follows
+	data []byte   // a slice of mem
+	sums []uint32 // see unitSums; nil until they are computed
+	last bool     // of a body: nothing follows
 	refs atomic.Int32
 	home *sync.Pool
+}
+
+// unitSums returns the checksum of each unit of data. Several checks need them, but the bytes are read only once.
+func (c *chunk) unitSums() []uint32 {
+	if c.sums == nil {
+		c.sums = crc32c.Units(nil, c.data, usualUnit)
+	}
+	return c.sums
+}
+
+// narrow reduces data to n bytes from an offset.
+func (c *chunk) narrow(offset, n int) {
+	if n < len(c.data) {
+		c.data = c.data[offset:][:n]
+		c.sums = nil
+	}
 }
 
 func (c *chunk) hold() { c.refs.Add(1) }
@@ -42,7 +61,10 @@ func (p *chunkPool) get(n int) *chunk {
 	} else if c, _ = p[class].Get().(*chunk); c == nil {
 		c = &chunk{mem: make([]byte, chunkSizes[class]), home: &p[class]}
 	}
-	c.mem, c.data, c.last = c.mem[:n], nil, false
+	c.mem = c.mem[:n]
+	c.data = nil
+	c.sums = nil
+	c.last = false
 	c.refs.Store(1)
 	return c
 }

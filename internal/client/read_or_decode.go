@@ -27,8 +27,9 @@ type shardRange struct {
 	Holders []Holder // a shard may have none, or several
 	Want    int      // the number of the shard
 	Room    int      // bytes that Read needs
-	// Read returns the verified range of a holder's shard, in buf if possible.
-	Read func(ctx context.Context, h Holder, buf []byte) ([]byte, error)
+	Length  int      // bytes of the range
+	// Read sets the data of a chunk to the verified range of a holder's shard, in the chunk's memory if possible.
+	Read func(ctx context.Context, h Holder, into *chunk) error
 	// Failed, if not nil, is called for each error of Read.
 	Failed func(Holder, error)
 }
@@ -54,11 +55,11 @@ type shardRead struct {
 	waited  bool // a late answer was used, so the datanodes that have not answered are not unusually slow
 }
 
-// readOrDecode fills dst with the range, from its own shard if possible. If that read fails or is late (see
-// call.untilLate), it also reads other shards.
-// Each call has its own memory, so a late one cannot change dst.
+// readOrDecode returns the range, from its own shard if possible. If that read fails or is late (see
+// call.untilLate), it also reads other shards. The caller must release the chunk.
+// Each call has its own memory, so a late one cannot change the result.
 // The error is BlockNotFound or ChecksumMismatch only if another attempt with these holders is futile.
-func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) error {
+func (c *Client) readOrDecode(ctx context.Context, r shardRange) (*chunk, error) {
 	r.Holders = c.bestFirst(r)
 	s := &shardRead{
 		shardRange: r, c: c, running: map[int]bool{}, got: make([]*chunk, r.Scheme.Shards()),
@@ -75,7 +76,7 @@ func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) err
 		}
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for i, late := range s.running {
 		if late && !s.waited {
@@ -83,10 +84,15 @@ func (c *Client) readOrDecode(ctx context.Context, r shardRange, dst []byte) err
 		}
 	}
 	if own != nil {
-		copy(dst, own.data)
-		return nil
+		own.hold()
+		return own, nil
 	}
-	return ozerr.Wrap(ozerr.Internal, stripe.Decode(r.Scheme, ranges, r.Want, dst), "decoding")
+	decoded := c.chunks.get(r.Length)
+	decoded.data = decoded.mem
+	if err := stripe.Decode(r.Scheme, ranges, r.Want, decoded.data); err != nil {
+		return nil, ozerr.Wrap(ozerr.Internal, err, "decoding")
+	}
+	return decoded, nil
 }
 
 // bestFirst returns the holders in the order in which to ask them: those of the wanted shard, then the others. Slow
@@ -178,7 +184,7 @@ func (s *shardRead) askNext(ctx context.Context) {
 	var ch *chunk
 	read := func(ctx context.Context) (err error) {
 		ch = s.c.chunks.get(s.Room)
-		if ch.data, err = s.Read(ctx, h, ch.mem[:s.Room:s.Room]); err != nil {
+		if err = s.Read(ctx, h, ch); err != nil {
 			ch.release()
 		}
 		return err

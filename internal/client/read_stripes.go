@@ -53,74 +53,136 @@ func (f *fetcher) readStripes(ctx context.Context, p piece) (response, error) {
 	if f.stripes == nil {
 		f.stripes = f.c.stripesOf(p.block, p.replicas)
 	}
-	from, room := p.from/usualUnit*usualUnit, p.payloadRoom()
-	ch := f.c.chunks.get(room)
-	if err := f.stripes.ReadAt(ctx, ch.mem[:room], from); err != nil {
-		ch.release()
+	from := p.from / usualUnit * usualUnit
+	ch, err := f.stripes.read(ctx, blockRange{off: from, n: p.payloadRoom()})
+	if err != nil {
 		return response{}, err
 	}
-	ch.data = ch.mem[p.from-from : p.to-from]
+	ch.narrow(int(p.from-from), int(p.to-p.from))
 	return response{chunk: ch}, nil
 }
 
 // ReadAt fills dst with whole units of the block from offset off on.
 func (r *StripeReader) ReadAt(ctx context.Context, dst []byte, off uint64) error {
-	matches := func() bool { return crc32c.Sum(dst) == r.block.GetCrc32C() }
-	if uint64(len(dst)) < r.block.GetBlockLength() {
-		sums, err := r.Sums(ctx)
-		if err != nil {
-			return err
-		}
-		matches = func() bool {
-			got := crc32c.Units(nil, dst, stripe.Unit)
-			return slices.Equal(got, sums[off/stripe.Unit:][:len(got)])
-		}
-	}
-	if err := r.readCells(ctx, r.holders, dst, off); err != nil || matches() {
+	ch, err := r.read(ctx, blockRange{off: off, n: len(dst), scratch: dst})
+	if err != nil {
 		return err
 	}
+	copy(dst, ch.data)
+	ch.release()
+	return nil
+}
+
+// blockRange is n bytes of a block from offset off on. They are whole units, of which the block's last may be short.
+type blockRange struct {
+	off     uint64
+	n       int
+	scratch []byte // n bytes in which several cells can be joined; nil: the memory comes from the pool
+}
+
+// read returns a verified range. The caller must release the chunk.
+func (r *StripeReader) read(ctx context.Context, want blockRange) (*chunk, error) {
+	matches, err := r.verifier(ctx, want)
+	if err != nil {
+		return nil, err
+	}
+	ch, err := r.readCells(ctx, r.holders, want)
+	if err != nil || matches(ch) {
+		return ch, err
+	}
+	ch.release()
 	for i, h := range r.holders { // a piece matches its own checksums, but is wrong: find it
-		if r.readCells(ctx, slices.Delete(slices.Clone(r.holders), i, i+1), dst, off) == nil && matches() {
+		ch, err := r.readCells(ctx, slices.Delete(slices.Clone(r.holders), i, i+1), want)
+		if err != nil {
+			continue
+		}
+		if matches(ch) {
 			if r.failed != nil {
 				r.failed(h, ozerr.New(ozerr.ChecksumMismatch, "the piece is not that of the block"))
 			}
-			return nil
+			return ch, nil
 		}
+		ch.release()
 	}
 	if ctx.Err() != nil {
-		return ozerr.Ended(ctx, "reading")
+		return nil, ozerr.Ended(ctx, "reading")
 	}
-	return ozerr.New(ozerr.ChecksumMismatch, "the pieces of block %d/%d do not match its checksum",
+	return nil, ozerr.New(ozerr.ChecksumMismatch, "the pieces of block %d/%d do not match its checksum",
 		r.block.GetId().GetContainer(), r.block.GetId().GetLocal())
 }
 
-// readCells fills dst by reading, in parallel, all cells that overlap the range.
-func (r *StripeReader) readCells(ctx context.Context, holders []Holder, dst []byte, off uint64) error {
-	g, ctx := errgroup.WithContext(ctx)
-	for len(dst) > 0 {
-		shard, at, n := stripe.Locate(r.scheme, r.block.GetBlockLength(), off)
-		part := dst[:min(n, uint64(len(dst)))]
-		dst, off = dst[len(part):], off+uint64(len(part))
-		g.Go(func() error { return r.readCell(ctx, holders, shard, at, part) })
+// verifier returns a function that reports whether a chunk has the right bytes for a range.
+func (r *StripeReader) verifier(ctx context.Context, want blockRange) (func(*chunk) bool, error) {
+	if uint64(want.n) >= r.block.GetBlockLength() { // om's checksum is enough, which saves reading a trailer
+		return func(ch *chunk) bool {
+			return crc32c.Whole(ch.unitSums(), stripe.Unit, int64(want.n)) == r.block.GetCrc32C()
+		}, nil
 	}
-	return g.Wait()
+	sums, err := r.Sums(ctx)
+	return func(ch *chunk) bool {
+		got := ch.unitSums()
+		return slices.Equal(got, sums[want.off/stripe.Unit:][:len(got)])
+	}, err
 }
 
-// readCell fills dst from a piece, from offset at on. If too many pieces are damaged in that range, each of its units
-// may still have enough good ones.
-func (r *StripeReader) readCell(ctx context.Context, holders []Holder, shard int, at uint64, dst []byte) error {
-	err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, len(dst)), dst)
-	if err == nil || hope(err) > 0 || int(at%usualUnit)+len(dst) <= usualUnit {
-		return err
+// readCells reads, in parallel, all cells that overlap a range. A download asks for one cell at a time, and gets the
+// chunk into which that cell was received, without a copy.
+func (r *StripeReader) readCells(ctx context.Context, holders []Holder, want blockRange) (*chunk, error) {
+	shard, at, inCell := stripe.Locate(r.scheme, r.block.GetBlockLength(), want.off)
+	// The chunk of an unaligned range would be larger than the memory that the download has reserved.
+	isAligned := at%usualUnit == 0 && want.n%usualUnit == 0
+	if isAligned && uint64(want.n) <= inCell {
+		return r.readCell(ctx, holders, shard, at, want.n)
 	}
-	for len(dst) > 0 {
-		n := min(len(dst), int(usualUnit-at%usualUnit))
-		if err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, n), dst[:n]); err != nil {
+	joined := &chunk{mem: want.scratch}
+	if want.scratch == nil {
+		joined = r.c.chunks.get(want.n)
+	}
+	joined.data = joined.mem
+	g, ctx := errgroup.WithContext(ctx)
+	for done := 0; done < want.n; {
+		shard, at, inCell := stripe.Locate(r.scheme, r.block.GetBlockLength(), want.off+uint64(done))
+		part := joined.data[done:min(done+int(inCell), want.n)]
+		done += len(part)
+		g.Go(func() error {
+			cell, err := r.readCell(ctx, holders, shard, at, len(part))
+			if err == nil {
+				copy(part, cell.data)
+				cell.release()
+			}
 			return err
-		}
-		dst, at = dst[n:], at+uint64(n)
+		})
 	}
-	return nil
+	if err := g.Wait(); err != nil {
+		joined.release()
+		return nil, err
+	}
+	return joined, nil
+}
+
+// readCell returns n bytes of a piece, from offset at on. If too many pieces are damaged in that range, each of its
+// units may still have enough good ones.
+func (r *StripeReader) readCell(ctx context.Context, holders []Holder, shard int, at uint64, n int) (*chunk, error) {
+	cell, err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, n))
+	isDamaged := err != nil && hope(err) == 0
+	hasSeveralUnits := int(at%usualUnit)+n > usualUnit
+	if !isDamaged || !hasSeveralUnits {
+		return cell, err
+	}
+	cell = r.c.chunks.get(n)
+	cell.data = cell.mem[:0]
+	for len(cell.data) < n {
+		length := min(n-len(cell.data), int(usualUnit-at%usualUnit))
+		unit, err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, length))
+		if err != nil {
+			cell.release()
+			return nil, err
+		}
+		cell.data = append(cell.data, unit.data...)
+		unit.release()
+		at += uint64(length)
+	}
+	return cell, nil
 }
 
 // rangeOf returns n bytes of a piece from offset at on.
@@ -128,26 +190,30 @@ func (r *StripeReader) rangeOf(holders []Holder, shard int, at uint64, n int) sh
 	length := stripe.PieceLength(r.scheme, r.block.GetBlockLength())
 	p := piece{block: &commonpb.Block{BlockLength: length}, from: at, to: at + uint64(n)}
 	return shardRange{
-		Scheme: r.scheme, Holders: holders, Want: shard, Room: p.payloadRoom(), Failed: r.failed,
-		Read: func(ctx context.Context, h Holder, buf []byte) ([]byte, error) {
-			return r.readPiece(ctx, h, length, at, n, buf)
+		Scheme: r.scheme, Holders: holders, Want: shard, Room: p.payloadRoom(), Length: n, Failed: r.failed,
+		Read: func(ctx context.Context, h Holder, into *chunk) error {
+			return r.readPiece(ctx, h, length, at, n, into)
 		},
 	}
 }
 
 // readPiece reads n bytes of a holder's piece. It fails unless the piece has the expected length and
 // the bytes match the holder's checksums.
-func (r *StripeReader) readPiece(ctx context.Context, h Holder, length, at uint64, n int, buf []byte) ([]byte, error) {
-	resp, payload, err := r.ask(ctx, h, at, n, buf)
+func (r *StripeReader) readPiece(ctx context.Context, h Holder, length, at uint64, n int, into *chunk) error {
+	resp, payload, err := r.ask(ctx, h, at, n, slices.Clip(into.mem))
 	if err != nil {
-		return nil, err
+		return err
 	}
+	into.data = payload
+	into.sums = nil
 	start := resp.GetPayloadOffset()
-	if resp.GetBlockLength() != length || start > at || start+uint64(len(payload)) < at+uint64(n) ||
-		!slices.Equal(crc32c.Units(nil, payload, usualUnit), resp.GetChecksums()) {
-		return nil, ozerr.New(ozerr.ChecksumMismatch, "the piece has another length, or differs from its checksums")
+	coversRange := start <= at && at+uint64(n) <= start+uint64(len(payload))
+	isIntact := resp.GetBlockLength() == length && slices.Equal(into.unitSums(), resp.GetChecksums())
+	if !coversRange || !isIntact {
+		return ozerr.New(ozerr.ChecksumMismatch, "the piece has another length, or differs from its checksums")
 	}
-	return payload[at-start:][:n], nil
+	into.narrow(int(at-start), n)
+	return nil
 }
 
 func (r *StripeReader) ask(ctx context.Context, h Holder, at uint64, n int,
@@ -167,20 +233,23 @@ func (r *StripeReader) Sums(ctx context.Context) ([]uint32, error) {
 	if r.sums != nil {
 		return r.sums, nil
 	}
-	trailer := make([]byte, stripe.TrailerLength(length))
-	in := r.rangeOf(r.holders, anyShard, stripe.CellsLength(r.scheme, length), len(trailer))
+	in := r.rangeOf(r.holders, anyShard, stripe.CellsLength(r.scheme, length), int(stripe.TrailerLength(length)))
 	read := in.Read
-	in.Read = func(ctx context.Context, h Holder, buf []byte) ([]byte, error) {
-		b, err := read(ctx, h, buf)
-		if _, ok := stripe.ParseTrailer(b, length, crc); err == nil && !ok {
-			err = ozerr.New(ozerr.ChecksumMismatch, "the checksums in the piece are not those of the block")
+	in.Read = func(ctx context.Context, h Holder, into *chunk) error {
+		if err := read(ctx, h, into); err != nil {
+			return err
 		}
-		return b, err
+		if _, ok := stripe.ParseTrailer(into.data, length, crc); !ok {
+			return ozerr.New(ozerr.ChecksumMismatch, "the checksums in the piece are not those of the block")
+		}
+		return nil
 	}
-	if err := r.c.readOrDecode(ctx, in, trailer); err != nil {
+	trailer, err := r.c.readOrDecode(ctx, in)
+	if err != nil {
 		return nil, err
 	}
-	r.sums, _ = stripe.ParseTrailer(trailer, length, crc)
+	defer trailer.release()
+	r.sums, _ = stripe.ParseTrailer(trailer.data, length, crc)
 	return r.sums, nil
 }
 
@@ -215,10 +284,11 @@ func (r *StripeReader) Describe(ctx context.Context) error {
 // readFooter returns the footer of a piece of this length. It fails if the block length in the footer
 // is inconsistent with the length of the piece.
 func (r *StripeReader) readFooter(ctx context.Context, h Holder, length uint64) ([]byte, error) {
-	footer, err := r.readPiece(ctx, h, length, length-stripe.Footer, stripe.Footer, nil)
-	if err != nil {
+	received := new(chunk)
+	if err := r.readPiece(ctx, h, length, length-stripe.Footer, stripe.Footer, received); err != nil {
 		return nil, err
 	}
+	footer := received.data
 	block, _ := stripe.ParseFooter(footer)
 	if block > length*uint64(r.scheme.Data) || stripe.PieceLength(r.scheme, block) != length {
 		return nil, ozerr.New(ozerr.ChecksumMismatch, "a piece of %d bytes is not of a block of %d", length, block)

@@ -71,8 +71,9 @@ func (r *StripeReader) verifyPiece(ctx context.Context, h Holder) error {
 			break
 		}
 		err = r.c.newCall(h.Node, reading, len(cell)).run(ctx, func(ctx context.Context) error {
-			got, err := r.readPiece(ctx, h, length, at, len(cell), buf)
-			if err == nil && !bytes.Equal(got, cell) {
+			got := &chunk{mem: buf}
+			err := r.readPiece(ctx, h, length, at, len(cell), got)
+			if err == nil && !bytes.Equal(got.data, cell) {
 				err = ozerr.New(ozerr.ChecksumMismatch, "the piece is not that of the block")
 			}
 			return err
