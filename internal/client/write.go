@@ -264,21 +264,26 @@ func (w *writer) copies(b *openBlock, n int, commit bool) (outgoing, error) {
 		w.chunks[0].hold()
 		out.chunks, data = []*chunk{w.chunks[0]}, w.waiting[0][:n]
 	}
-	req := w.request(b, b.off, &b.crc, data, commit)
+	req := w.request(b, b.off, &b.crc, extent{len(data), crc32c.Sum(data)}, commit)
 	req.Truncate = n == 0
 	out.to = func(*commonpb.Node) (*dnpb.WriteRequest, []byte) { return req, data }
 	return out, nil
 }
 
+// extent describes the bytes of one write.
+type extent struct {
+	length int
+	crc    uint32
+}
+
 // request returns the request that stores data at an offset, and extends the running checksum crc by data.
-func (w *writer) request(b *openBlock, off uint64, crc *uint32, data []byte, commit bool) *dnpb.WriteRequest {
-	req := &dnpb.WriteRequest{
-		Block: b.id, Offset: off, Crc32C: crc32c.Sum(data), Token: b.token,
-		ProgressMs: w.c.progressMs(),
-	}
-	*crc = crc32c.Combine(*crc, req.Crc32C, int64(len(data)))
+func (w *writer) request(b *openBlock, off uint64, crc *uint32, data extent, commit bool) *dnpb.WriteRequest {
+	req := &dnpb.WriteRequest{Block: b.id, Offset: off, Crc32C: data.crc, Token: b.token, ProgressMs: w.c.progressMs()}
+	*crc = crc32c.Combine(*crc, data.crc, int64(data.length))
 	if commit {
-		req.Commit, req.BlockLength, req.BlockCrc32C = true, off+uint64(len(data)), *crc
+		req.Commit = true
+		req.BlockLength = off + uint64(data.length)
+		req.BlockCrc32C = *crc
 	}
 	return req
 }

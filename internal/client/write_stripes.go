@@ -48,7 +48,14 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 	reqs, pieces := make([]*dnpb.WriteRequest, len(cells)), make([]uint32, len(cells))
 	copy(pieces, b.pieces)
 	for i, cell := range cells {
-		reqs[i] = w.request(b, stripe.CellsLength(b.scheme, b.off), &pieces[i], cell, commit)
+		data := extent{length: len(cell)}
+		if i < b.scheme.Data && !commit { // the cell consists of whole units of the block, which were just summed
+			const units = stripe.Cell / stripe.Unit
+			data.crc = crc32c.Whole(b.sums[int(b.off/stripe.Unit)+i*units:][:units], stripe.Unit, stripe.Cell)
+		} else {
+			data.crc = crc32c.Sum(cell)
+		}
+		reqs[i] = w.request(b, stripe.CellsLength(b.scheme, b.off), &pieces[i], data, commit)
 		reqs[i].Shard, reqs[i].Truncate = uint32(b.scheme.Shard(i)), n == 0
 	}
 	b.pieces = pieces
