@@ -18,7 +18,7 @@ import (
 )
 
 // machines are four network namespaces, on which a cluster of each store runs on equal terms: erasure coding 2+2,
-// signed requests, and TLS on every connection. The client uses the first machine.
+// signed requests, and TLS on every connection. The client uses the first machine, except for store.readEverywhere.
 type machines struct {
 	// scheme is "https", or "http" for a store without certificates. Mini Ozone encrypts between its servers even then.
 	scheme    string
@@ -161,5 +161,12 @@ func (m *machines) startFromOneLine(ctx context.Context, program, dir string, po
 			return nil, errors.Join(err, stop())
 		}
 	}
-	return newStore(ctx, program, m.endpoint(port), servers, stop)
+	s, err := newStore(ctx, program, m.endpoint(port), servers, stop)
+	if err != nil {
+		return nil, err
+	}
+	for _, address := range m.addresses[1:] {
+		s.otherEndpoints = append(s.otherEndpoints, fmt.Sprintf("%s://%s:%d", m.scheme, address, port))
+	}
+	return s, nil
 }

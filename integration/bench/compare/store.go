@@ -26,6 +26,8 @@ type store struct {
 	pids     []int // the measurements also count their descendants
 	stop     func() error
 	next     map[int]int64 // by object size: the number of the next key
+
+	otherEndpoints []string // of a cluster in which every machine serves S3
 }
 
 func startStore(ctx context.Context, binary string, folders int) (*store, error) {
@@ -126,6 +128,8 @@ func (s *store) measure(ctx context.Context, length time.Duration, j job, r *res
 		do = func(ctx context.Context, _ int64) error {
 			return load.Get(ctx, fmt.Sprintf("?list-type=2&max-keys=%d", listed), listed)
 		}
+	case j.get && j.size == meter.Large:
+		do = s.readEverywhere(load, j.size)
 	case j.get:
 		do = func(ctx context.Context, n int64) error { return load.Get(ctx, s.key(j.size, n%keys), int64(j.size)) }
 	}
@@ -145,4 +149,20 @@ func (s *store) measure(ctx context.Context, length time.Duration, j job, r *res
 	u, v := float64((user2-user).Microseconds())/n, float64((system2-system).Microseconds())/n
 	r.rate, r.user, r.system, r.total = append(r.rate, rate), append(r.user, u), append(r.system, v), append(r.total, u+v)
 	return err
+}
+
+// readEverywhere returns an operation that reads each object from each machine in turn. There are few large objects, so
+// with one machine, the time would differ by half, depending on whether that machine happens to have their data shards.
+func (s *store) readEverywhere(first *meter.Load, size int) func(context.Context, int64) error {
+	loads := []*meter.Load{first}
+	for _, endpoint := range s.otherEndpoints {
+		load := meter.NewLoad(endpoint+"/"+bucket+"/", 1)
+		load.HTTP = first.HTTP
+		load.Sign = first.Sign
+		loads = append(loads, load)
+	}
+	machines := int64(len(loads))
+	return func(ctx context.Context, n int64) error {
+		return loads[n%machines].Get(ctx, s.key(size, n/machines%keysOf(size)), int64(size))
+	}
 }
