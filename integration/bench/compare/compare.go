@@ -19,6 +19,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -75,7 +77,7 @@ func Run(ctx context.Context, args []string) error {
 	fourServers := flags.Bool("four-servers", false, "compare clusters on four network namespaces; needs root")
 	delay := flags.Duration("delay", 0, "with -four-servers: delay between the servers, in each direction")
 	scheme := flags.String("scheme", "https", "with -four-servers from one line: http runs without certificates")
-	only := flags.Int("job", 0, "with -cluster or -four-servers: only this job, from 1 on")
+	only := flags.String("job", "", "only the jobs whose titles contain this text, such as '64 MiB'")
 	_ = flags.Parse(args) // exits after an error
 	jobs := []job{{get: *get, parts: *parts, delete: *remove, size: meter.Small, callers: 32}}
 	start := func(ctx context.Context, binary string) (*store, error) { return startStore(ctx, binary, *folders) }
@@ -93,8 +95,9 @@ func Run(ctx context.Context, args []string) error {
 	} else if *fourServers {
 		jobs = machineJobs()
 	}
-	if *only > 0 && *only <= len(jobs) {
-		jobs = jobs[*only-1 : *only]
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !strings.Contains(j.String(), *only) })
+	if len(jobs) == 0 {
+		return fmt.Errorf("no job has %q in its title", *only)
 	}
 	var err error
 	if *fourServers {
