@@ -11,6 +11,8 @@ import (
 	"runtime/metrics"
 	"sync/atomic"
 	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
 // The smallest budgets that hold the buffers of a server that runs alone, and those of a whole store.
@@ -36,9 +38,10 @@ type Process struct {
 
 // Limit maintains Go's memory limit until ctx ends. If the memory in use approaches the share, the limit rises with
 // it, because Go would otherwise collect garbage without a pause. GOMEMLIMIT in the environment takes precedence.
-// report receives the Shortage whenever the needed size has grown.
+// report receives the Shortage whenever the needed size has grown. Limit also releases memory after each load.
 func (p *Process) Limit(ctx context.Context, report func(line string)) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	defer ticks.Go(ctx, releaseWhenIdle)()
 	for reported := int64(0); ctx.Err() == nil; {
 		collected, demand := nextCollection(), currentDemand()
 		if os.Getenv("GOMEMLIMIT") == "" {

@@ -1,0 +1,90 @@
+// This file gives the memory of an idle process back to the system. Go alone keeps enough for twice the live heap, and
+// needs four idle minutes to empty the pools of buffers. See docs/decisions/2027-01-02-idle-memory.md.
+
+package memory
+
+import (
+	"context"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"syscall"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+)
+
+// A process is idle if it stays below both limits for an interval. Allocations alone would not show large transfers,
+// which reuse their buffers.
+const (
+	idleInterval      = 5 * time.Second
+	idleProcessorTime = idleInterval / 20
+	idleAllocations   = 4 << 20 // bytes
+)
+
+// leastSurplus is the number of bytes that are worth a release.
+const leastSurplus = 8 << 20
+
+// usage is a sample of what the process uses.
+type usage struct {
+	processorTime time.Duration // since the start
+	allocated     int64         // bytes since the start
+	occupied      int64         // bytes of the heap with objects, including garbage and pooled buffers
+	free          int64         // bytes of the heap that are empty, and not yet given back
+}
+
+// idleWatch decides when to release memory.
+type idleWatch struct {
+	last   usage
+	needed int64 // the fewest occupied bytes since the last release
+}
+
+// releaseWhenIdle releases the memory that each load leaves behind, until ctx ends.
+func releaseWhenIdle(ctx context.Context) {
+	var watch idleWatch
+	for range ticks.Every(ctx, idleInterval) {
+		if watch.shouldRelease(currentUsage()) {
+			watch.release()
+		}
+	}
+}
+
+// shouldRelease takes the sample at the end of an interval. A release costs more with a larger heap, and so must gain
+// more there.
+func (w *idleWatch) shouldRelease(now usage) bool {
+	computed := now.processorTime-w.last.processorTime > idleProcessorTime
+	allocated := now.allocated-w.last.allocated > idleAllocations
+	w.last = now
+	w.needed = min(w.needed, now.occupied)
+	if computed || allocated {
+		return false
+	}
+	surplus := now.occupied + now.free - w.needed
+	return surplus > max(leastSurplus, w.needed/8)
+}
+
+// release collects garbage twice, because the content of a sync.Pool survives one collection.
+func (w *idleWatch) release() {
+	runtime.GC()
+	debug.FreeOSMemory()
+	w.last = currentUsage()
+	w.needed = w.last.occupied
+}
+
+func currentUsage() usage {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+	}
+	metrics.Read(samples)
+	var times syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &times) // fails only for invalid arguments
+	return usage{
+		processorTime: time.Duration(times.Utime.Nano() + times.Stime.Nano()),
+		allocated:     int64(samples[0].Value.Uint64()),
+		occupied:      int64(samples[1].Value.Uint64() + samples[2].Value.Uint64()),
+		free:          int64(samples[3].Value.Uint64()),
+	}
+}
