@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -15,14 +17,25 @@ import (
 // milliseconds.
 const maxRecent = 4096
 
+// slabSize is the size in bytes of the buffers that hold the recent events.
+const slabSize = 64 << 10
+
+// recentEvent is an encoded ompb.EventInfo. As messages, the events would be small objects scattered among the garbage
+// of their requests, and would keep several times their size from being given back to the system.
+type recentEvent struct {
+	Index, BucketID uint64
+	encoded         []byte // never changes
+}
+
 // Recent keeps the latest events of all buckets in memory. Every om has them, because every om
 // applies every change. So clients that listen miss nothing when another om becomes the leader.
 type Recent struct {
 	mu     sync.Mutex
-	events []*ompb.EventInfo // a ring of maxRecent, once it is full
-	oldest int               // its first event
-	last   uint64            // index of the latest event
-	next   chan struct{}     // closed by the next Add; nil if no client waits
+	slab   []byte        // the unused rest of the latest buffer
+	events []recentEvent // a ring of maxRecent, once it is full
+	oldest int           // its first event
+	last   uint64        // index of the latest event
+	next   chan struct{} // closed by the next Add; nil if no client waits
 }
 
 // Add adds the events of one or more raft entries.
@@ -31,9 +44,9 @@ func (r *Recent) Add(events []*ompb.EventInfo) {
 	defer r.mu.Unlock()
 	for _, e := range events {
 		if len(r.events) < maxRecent {
-			r.events = append(r.events, e)
+			r.events = append(r.events, r.encode(e))
 		} else {
-			r.events[r.oldest] = e
+			r.events[r.oldest] = r.encode(e)
 			r.oldest = (r.oldest + 1) % maxRecent
 		}
 		r.last = e.Index
@@ -44,9 +57,19 @@ func (r *Recent) Add(events []*ompb.EventInfo) {
 	}
 }
 
+func (r *Recent) encode(e *ompb.EventInfo) recentEvent {
+	if size := proto.Size(e); size > cap(r.slab) {
+		r.slab = make([]byte, 0, max(size, slabSize))
+	}
+	// Only invalid UTF-8 could fail, and the strings are from decoded messages.
+	encoded, _ := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(r.slab, e)
+	r.slab = encoded[len(encoded):]
+	return recentEvent{Index: e.Index, BucketID: e.BucketId, encoded: encoded}
+}
+
 // since returns the events after an index, the index of the latest event, and a channel that is
 // closed when there are more.
-func (r *Recent) since(index uint64) (events []*ompb.EventInfo, last uint64, more <-chan struct{}) {
+func (r *Recent) since(index uint64) (events []recentEvent, last uint64, more <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := len(r.events) - 1; i >= 0; i-- {
@@ -75,7 +98,7 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 		if req.After == 0 {
 			return page
 		}
-		d.fill(page, req, slices.DeleteFunc(events, func(e *ompb.EventInfo) bool { return e.BucketId != bucket }))
+		d.fill(page, req, slices.DeleteFunc(events, func(e recentEvent) bool { return e.BucketID != bucket }))
 		if len(page.Records) > 0 {
 			return page
 		}
@@ -89,11 +112,13 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 
 // fill adds the events that req asks for to page. A page can end within a log entry, because the records of one
 // DeleteObjects can take megabytes.
-func (d *Dispatcher) fill(page *ompb.EventPage, req *ompb.ListenEvents, events []*ompb.EventInfo) {
+func (d *Dispatcher) fill(page *ompb.EventPage, req *ompb.ListenEvents, events []recentEvent) {
 	rule := &notification.Rule{Events: req.Events, Prefix: req.Prefix, Suffix: req.Suffix}
 	var entry uint64
 	var ofEntry, size uint32
-	for _, e := range events {
+	e := new(ompb.EventInfo)
+	for _, recent := range events {
+		_ = proto.Unmarshal(recent.encoded, e) // this process has encoded the event
 		if !notification.Wants(rule, e.Event, e.Key) {
 			continue
 		}

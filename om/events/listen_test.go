@@ -3,7 +3,9 @@ package events
 import (
 	"fmt"
 	"reflect"
+	"runtime"
 	"testing"
+	"weak"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -57,5 +59,19 @@ func TestPagesOfAnySizeHaveEachEventOnce(t *testing.T) {
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("pages of %d: %s", perPage, got)
 		}
+	}
+}
+
+func TestRecentKeepsNoMessageAlive(t *testing.T) {
+	var r Recent
+	event := &ompb.EventInfo{Index: 2, Key: "key"}
+	message := weak.Make(event)
+	r.Add([]*ompb.EventInfo{event})
+	runtime.GC()
+	if message.Value() != nil {
+		t.Error("the message is still in memory")
+	}
+	if events, _, _ := r.since(1); len(events) != 1 {
+		t.Errorf("%d events", len(events))
 	}
 }
