@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // Person is the part of a Mark that describes a user of an identity provider. The sessions that had begun until the
@@ -34,7 +35,12 @@ func PersonMark(webIdentity string) string {
 }
 
 // readableName matches the names that cannot be mistaken for anything else in a line of output.
-var readableName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.+=@'#-]{0,99}$`)
+var readableName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.+=@'#-]*$`)
+
+// isReadableName counts the characters itself, because a counted repetition of all letters compiles to 2 MiB.
+func isReadableName(name string) bool {
+	return utf8.RuneCountInString(name) <= 100 && readableName.MatchString(name)
+}
 
 // unverifiedPrefix marks a user name that looks like an email address, because many providers let people choose any
 // user name. No readableName has a colon.
@@ -43,11 +49,13 @@ const unverifiedPrefix = "unverified:"
 // nameIn returns the name of a person in the claims of a token, or "".
 func nameIn(claims map[string]any) string {
 	isVerified := claims["email_verified"] != nil && !isUnverified(claims, "email")
-	if email, _ := claims["email"].(string); isVerified && readableName.MatchString(email) {
+	if email, _ := claims["email"].(string); isVerified && isReadableName(email) {
 		return email
 	}
 	name, _ := claims["preferred_username"].(string)
-	name = readableName.FindString(name)
+	if !isReadableName(name) {
+		return ""
+	}
 	if strings.Contains(name, "@") {
 		return unverifiedPrefix + name
 	}

@@ -3,6 +3,7 @@ package iam
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -42,6 +43,17 @@ func TestFullDiskRefusesOnlyNewPeopleAndNames(t *testing.T) {
 	} {
 		if err := signIn(c.subject, c.name); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", who, err, c.want)
+		}
+	}
+}
+
+func TestNameHasAtMostAHundredCharacters(t *testing.T) {
+	longest := strings.Repeat("é", 100)
+	for name, want := range map[string]string{longest: longest, longest + "a": "", "a b": ""} {
+		for _, claim := range []string{"preferred_username", "email"} {
+			if got := nameIn(map[string]any{claim: name, "email_verified": true}); got != want {
+				t.Errorf("%s %q: %q", claim, name, got)
+			}
 		}
 	}
 }
