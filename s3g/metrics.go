@@ -21,6 +21,7 @@ type metrics struct {
 	inFlight   prometheus.Gauge
 	shed       prometheus.Counter
 	refused    atomic.Int64 // the part of shed that clients saw as an error
+	uncharted  atomic.Bool  // a request has ended since the last step of the load chart
 	unlogged   prometheus.Counter
 	operations map[string]*opMetrics
 	registry   *prometheus.Registry
@@ -114,5 +115,15 @@ func (g *gateway) count(o *request.Outcome) {
 	g.metrics.sent.Add(float64(w.Bytes))
 	if r.ContentLength > 0 {
 		g.metrics.received.Add(float64(r.ContentLength))
+	}
+	g.metrics.uncharted.Store(true)
+}
+
+// chartLoad ends a step of the console's load chart.
+func (g *gateway) chartLoad() {
+	if g.metrics.uncharted.Swap(false) {
+		g.consoleAPI.Load.Add()
+	} else {
+		g.consoleAPI.Load.AddIdle()
 	}
 }

@@ -200,7 +200,7 @@ func (s *Server) watch(ctx context.Context) {
 				s.reportProblems(ctx)
 			}
 		case <-step:
-			s.gateway.consoleAPI.Load.Add()
+			s.gateway.chartLoad()
 		case <-report:
 			s.reportProblems(ctx)
 		case <-repeat:

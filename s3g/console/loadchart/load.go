@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// Step is the interval at which Add must be called.
+	// Step is the interval at which Add or AddIdle must be called.
 	Step    = 10 * time.Second
 	dayStep = 5 * time.Minute
 )
@@ -56,6 +56,17 @@ func (h *History) Add() {
 	now := h.totals()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.add(now)
+}
+
+// AddIdle ends a step in which no request has ended. Reading the metrics would make most of an idle store's garbage.
+func (h *History) AddIdle() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.add(h.hour.last)
+}
+
+func (h *History) add(now totals) {
 	h.hour.add(now)
 	if h.added++; h.added%int(dayStep/Step) == 0 {
 		h.day.add(now)
