@@ -3,6 +3,7 @@
 // per second and of the processor time of an operation, how both relate to the first server, and the peak memory.
 //
 //	bench compare [-get] [-large] [-parts] [-delete] [-list] [-callers 1] [-folders 4] bin/ozone old/ozone minio weed
+//	bench compare -idle 5m [-large -time 1m] [-folders 4] bin/ozone minio
 //	bench compare -cluster old/bin bin
 //	bench compare -four-servers [-delay 1ms] [-scheme http] path/to/minio bin/ozone [bin]
 //
@@ -71,6 +72,7 @@ func Run(ctx context.Context, args []string) error {
 	parts := flags.Bool("parts", false, "like -large, as multipart uploads")
 	remove := flags.Bool("delete", false, "delete each object after writing it")
 	list := flags.Bool("list", false, "list pages of 1,000 keys")
+	idle := flags.Duration("idle", 0, "instead of the speed, measure the memory this long after uploads")
 	callers := flags.Int("callers", 0, "requests at a time; 0: the usual number for the job")
 	folders := flags.Int("folders", 1, "folders of each server, as for several disks")
 	cluster := flags.Bool("cluster", false, "compare clusters of processes; the arguments are directories with programs")
@@ -102,6 +104,8 @@ func Run(ctx context.Context, args []string) error {
 	var err error
 	if *fourServers {
 		err = runOnMachines(ctx, flags.Args(), *scheme, *delay, *rounds, *length, jobs)
+	} else if *idle > 0 {
+		err = idleAfterLoad{large: *large, length: *length, pause: *idle}.run(ctx, flags.Args(), start)
 	} else {
 		err = run(ctx, flags.Args(), start, *rounds, *length, jobs)
 	}

@@ -9,6 +9,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
+// Memory returns the anonymous memory of the processes and of all their descendants in MiB.
+func Memory(roots ...int) int64 {
+	return anonymousPages(ProcessTree(roots...)) * int64(os.Getpagesize()) >> 20
+}
+
 // WatchMemory samples the memory of the processes and of all their descendants until stop is called, which returns the
 // largest sum in MiB. Mapped files do not count, because the kernel can drop their pages.
 func WatchMemory(roots ...int) (stop func() int64) {
