@@ -19,7 +19,7 @@ func (fullStore) ChangeIAM(context.Context, uint64, []client.IAMDocument) (uint6
 
 // Nobody could lock out a person whose name the store has not recorded.
 func TestFullDiskRefusesOnlyNewPeopleAndNames(t *testing.T) {
-	m := &memory{documents: map[string]client.IAMDocument{}}
+	m := &fake{documents: map[string]client.IAMDocument{}}
 	s := newService(t, m, Config{SessionKey: []byte("k")}, nil)
 	signIn := func(subject, name string) error {
 		caller := &Caller{WebIdentity: "id.example.com " + subject}

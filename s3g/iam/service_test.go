@@ -13,7 +13,7 @@ import (
 
 // Changes at other gateways only delay a change. At the same gateway, they wait for each other.
 func TestConflictsDelayOnly(t *testing.T) {
-	m := &memory{documents: map[string]client.IAMDocument{}, conflicts: 100}
+	m := &fake{documents: map[string]client.IAMDocument{}, conflicts: 100}
 	if err := NewDirectory(m, time.Now).CreateGroup(t.Context(), "g"); err != nil {
 		t.Error(err)
 	}
@@ -30,7 +30,7 @@ func TestPagesAreComputedAlone(t *testing.T) {
 
 // MinIO's clients name policies without an ARN, so only an import can give a policy the name "readonly".
 func TestNamesOfBuiltInPolicies(t *testing.T) {
-	m := &memory{documents: map[string]client.IAMDocument{}}
+	m := &fake{documents: map[string]client.IAMDocument{}}
 	s := newService(t, m, Config{}, nil)
 	if status, body := serve(t, s, Request{Caller: root()}, "CreatePolicy", "PolicyName", "readonly",
 		"PolicyDocument", allowAll); status != 409 {
@@ -60,7 +60,7 @@ func TestOwnAccessKeysWithoutName(t *testing.T) {
 	for name, who := range map[string]Request{
 		"root": {Caller: root()}, "open mode": {Caller: OpenCaller("anybody"), Open: true},
 	} {
-		s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{RootAccessKey: "admin"}, nil)
+		s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{RootAccessKey: "admin"}, nil)
 		status, body := serve(t, s, who, "CreateAccessKey")
 		id := element(body, "AccessKeyId")
 		if status != 200 || id == "" {
@@ -83,7 +83,7 @@ func TestOwnAccessKeysWithoutName(t *testing.T) {
 
 // An access key of root with a policy cannot create one without, also if the request names no user.
 func TestLimitedKeysOfRoot(t *testing.T) {
-	s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{RootAccessKey: "admin"}, nil)
+	s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{RootAccessKey: "admin"}, nil)
 	key := NewAccessKey()
 	if err := s.AddAccessKey(t.Context(), "admin", key, AccessKeyDetails{Policy: strings.Replace(allowAll, `"*"`, `"iam:CreateAccessKey"`, 1)}); err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestLimitedKeysOfRoot(t *testing.T) {
 
 // A name cannot look like the path of another user, group or policy.
 func TestNamesHaveNoSlash(t *testing.T) {
-	d := NewDirectory(&memory{documents: map[string]client.IAMDocument{}}, time.Now)
+	d := NewDirectory(&fake{documents: map[string]client.IAMDocument{}}, time.Now)
 	_, err := d.CreateUser(t.Context(), Identity{Name: "ann/private"})
 	for _, err := range []error{err, d.CreateGroup(t.Context(), "a/b"), d.PutPolicy(t.Context(), "a/b", allowAll)} {
 		if !HasCode(err, "ValidationError") {
@@ -113,7 +113,7 @@ func TestNamesHaveNoSlash(t *testing.T) {
 
 // Policies can have spaces around them, for example the last line break of a file.
 func TestSpacesAroundPolicies(t *testing.T) {
-	s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{}, nil)
+	s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{}, nil)
 	text := "\n " + allowAll + "\n"
 	if status, body := serve(t, s, Request{Caller: root()}, "CreatePolicy", "PolicyName", "aws", "PolicyDocument", text); status != 200 {
 		t.Fatal(body)
@@ -135,7 +135,7 @@ func TestSpacesAroundPolicies(t *testing.T) {
 
 // Names of users, groups and roles ignore case, as on AWS: in requests and in the order of lists.
 func TestNamesIgnoreCase(t *testing.T) {
-	s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{}, nil)
+	s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{}, nil)
 	do := func(want int, form ...string) string {
 		t.Helper()
 		status, body := serve(t, s, Request{Caller: root()}, form...)
@@ -165,7 +165,7 @@ func TestNamesIgnoreCase(t *testing.T) {
 
 // Two statements with the same Sid are a mistake that AWS refuses. Older policies that have them remain valid.
 func TestDuplicateSids(t *testing.T) {
-	s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{}, nil)
+	s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{}, nil)
 	same := `{"Version":"2012-10-17","Statement":[{"Sid":"a","Effect":"Allow","Action":"*","Resource":"*"},{"Sid":"a","Effect":"Allow","Action":"*","Resource":"*"}]}`
 	if status, body := serve(t, s, Request{Caller: root()}, "CreatePolicy", "PolicyName", "p", "PolicyDocument",
 		same); status != 400 {
@@ -205,7 +205,7 @@ func TestARNsWithoutAccount(t *testing.T) {
 
 // Programs ask for these before they change something, and expect these responses.
 func TestWhatNeverExists(t *testing.T) {
-	s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{}, nil)
+	s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{}, nil)
 	for action, want := range map[string]int{"ListSAMLProviders": 200, "ListServerCertificates": 200,
 		"GetAccountPasswordPolicy": 404, "GetServerCertificate": 501} {
 		if status, body := serve(t, s, Request{Caller: root()}, action); status != want {
@@ -224,7 +224,7 @@ func TestLimitedKeysCreateNoOthers(t *testing.T) {
 		"expiry":   {AccessKeyDetails{Expires: time.Now().Add(time.Hour)}, 403},
 		"policy":   {AccessKeyDetails{Policy: allowAll}, 403},
 	} {
-		s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{}, nil)
+		s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{}, nil)
 		who := signedWithNewKey(t, s, "owner", c.details)
 		if status, body := serve(t, s, who, "CreateAccessKey"); status != c.want {
 			t.Errorf("%s: %d %s", name, status, body)

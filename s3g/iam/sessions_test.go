@@ -17,7 +17,7 @@ func element(doc, name string) string {
 
 // A new secret ends the sessions that began with the old one, at each gateway as soon as it knows the new one.
 func TestSessionsEndWithTheirSecret(t *testing.T) {
-	m, key := new(memory), []byte("the same at all gateways")
+	m, key := new(fake), []byte("the same at all gateways")
 	secrets := map[string]string{"owner": "old"}
 	s := newService(t, m, Config{SessionKey: key}, secrets)
 	begin := func(secret string) func(s *Service) error {
@@ -53,7 +53,7 @@ func TestSessionsEndWithTheirSecret(t *testing.T) {
 
 // After the administrator's secret has been changed in the configuration, sessions of root end too.
 func TestSessionsOfRootEnd(t *testing.T) {
-	m, cfg := new(memory), Config{SessionKey: []byte("k"), RootAccessKey: "admin", RootSecretKey: "leaked"}
+	m, cfg := new(fake), Config{SessionKey: []byte("k"), RootAccessKey: "admin", RootSecretKey: "leaked"}
 	before := newService(t, m, cfg, nil)
 	_, body := serve(t, before, Request{Caller: root(), AccessKey: "admin", Secret: "leaked"}, "AssumeRole",
 		"DurationSeconds", "604800") // MinIO's longest
@@ -116,7 +116,7 @@ func TestDenyOfAssumeRoleWithoutRole(t *testing.T) {
 		{`"Action":"sts:AssumeRole","Resource":"arn:aws:iam::*:role/admin"`, "900", 200},
 		{`"Action":"s3:*","Resource":"*"`, "900", 200},
 	} {
-		s := newService(t, &memory{documents: map[string]client.IAMDocument{}}, Config{}, nil)
+		s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{}, nil)
 		policy := `{"Version":"2012-10-17","Statement":{"Effect":"Deny",` + c.deny + `}}`
 		user := Identity{Name: "ann", Inline: map[string]string{"p": policy}}
 		if _, err := s.Directory().CreateUser(t.Context(), user); err != nil {
@@ -177,7 +177,7 @@ func TestChainsOfRolesExpireWithTheirAccessKey(t *testing.T) {
 }
 
 func TestAdditionalKeysOfRootEndWithThePassword(t *testing.T) {
-	m := &memory{documents: map[string]client.IAMDocument{}}
+	m := &fake{documents: map[string]client.IAMDocument{}}
 	start := func(password string) *Service {
 		return newService(t, m, Config{RootAccessKey: "admin", RootSecretKey: password}, nil)
 	}

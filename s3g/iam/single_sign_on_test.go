@@ -18,7 +18,7 @@ import (
 
 func TestSignOnSessionsEndWithTheirSettings(t *testing.T) {
 	gateway := func(secret string) *Service {
-		return newService(t, new(memory), Config{SessionKey: []byte("k"), SingleSignOn: SingleSignOn{ClientSecret: secret}}, nil)
+		return newService(t, new(fake), Config{SessionKey: []byte("k"), SingleSignOn: SingleSignOn{ClientSecret: secret}}, nil)
 	}
 	s := gateway("old")
 	sealed, _, err := s.sealer.seal(&token{Key: "ASIA", Kind: signOnSession, ID: "ann", Proof: s.signOnProof(), Expires: s.now().Unix() + 900})
@@ -101,7 +101,7 @@ func mayRead(s *State, session *token, key string) bool {
 // stateWithPolicy returns a state that has one policy of its own.
 func stateWithPolicy(t *testing.T, name, version, statements string) *State {
 	t.Helper()
-	d := NewDirectory(&memory{documents: map[string]client.IAMDocument{}}, time.Now)
+	d := NewDirectory(&fake{documents: map[string]client.IAMDocument{}}, time.Now)
 	document := `{"Version":"` + version + `","Statement":[` + statements + `]}`
 	err := d.Update(t.Context(), func(tx *Tx) error {
 		tx.SetPolicyDocument(name, document)

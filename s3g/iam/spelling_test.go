@@ -46,8 +46,8 @@ const (
 )
 
 // guardedStore returns a store with the entities above, and the names of the documents that must not change.
-func guardedStore(t testing.TB) (*memory, []string) {
-	m := &memory{documents: map[string]client.IAMDocument{}}
+func guardedStore(t testing.TB) (*fake, []string) {
+	m := &fake{documents: map[string]client.IAMDocument{}}
 	err := NewDirectory(m, time.Now).Update(t.Context(), func(tx *Tx) error {
 		for _, d := range []struct{ path, user, group, key, policy string }{
 			{"/guarded/", "chief", "chiefs", "AKIACHIEFCHIEFCHIEF1", guardedText},
@@ -101,13 +101,13 @@ func spellings(v string) []string {
 
 // attempt is a request that FuzzDeny sends, and its result.
 type attempt struct {
-	store  *memory
+	store  *fake
 	answer *httptest.ResponseRecorder
 }
 
 // try performs an operation with one parameter that may name something protected.
-func try(t testing.TB, initial *memory, operation, parameter, value string) attempt {
-	m := &memory{version: initial.version, documents: maps.Clone(initial.documents)}
+func try(t testing.TB, initial *fake, operation, parameter, value string) attempt {
+	m := &fake{version: initial.version, documents: maps.Clone(initial.documents)}
 	s, err := New(m, Config{Now: time.Now}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -13,20 +13,20 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// memory is a Store without om. Its user "owner" was created with "ozone s3" and has no document.
-type memory struct {
+// fake is a Store without om. Its user "owner" was created with "ozone s3" and has no document.
+type fake struct {
 	version   uint64
 	documents map[string]client.IAMDocument
 	ownerGone bool // or has another secret
 	conflicts int  // how many changes will fail
 }
 
-func (m *memory) IAM(context.Context, uint64) (client.IAMChanges, error) {
+func (m *fake) IAM(context.Context, uint64) (client.IAMChanges, error) {
 	all := slices.Collect(maps.Values(m.documents))
 	return client.IAMChanges{Version: m.version, Complete: true, Documents: all}, nil
 }
 
-func (m *memory) ChangeIAM(_ context.Context, ifVersion uint64, documents []client.IAMDocument) (uint64, error) {
+func (m *fake) ChangeIAM(_ context.Context, ifVersion uint64, documents []client.IAMDocument) (uint64, error) {
 	if m.conflicts > 0 || ifVersion != m.version {
 		m.conflicts--
 		return 0, ozerr.New(ozerr.PreconditionFailed, "another version")
@@ -41,30 +41,30 @@ func (m *memory) ChangeIAM(_ context.Context, ifVersion uint64, documents []clie
 	return m.version, nil
 }
 
-func (m *memory) GetUser(_ context.Context, q client.UserQuery) (client.User, error) {
+func (m *fake) GetUser(_ context.Context, q client.UserQuery) (client.User, error) {
 	if q.Name == "owner" || m.documents["user/"+q.Name].Content != nil {
 		return client.User{Name: q.Name, HasSecret: q.Name == "owner"}, nil
 	}
 	return client.User{}, ozerr.New(ozerr.UserNotFound, "no user %s", q.Name)
 }
 
-func (m *memory) ListUsers(context.Context, string, string, int) ([]client.User, bool, error) {
+func (m *fake) ListUsers(context.Context, string, string, int) ([]client.User, bool, error) {
 	return nil, false, nil
 }
 
-func (m *memory) StoredSecret(context.Context, string) (string, error) { return "", nil }
+func (m *fake) StoredSecret(context.Context, string) (string, error) { return "", nil }
 
-func (m *memory) changeOwner(name string) error {
+func (m *fake) changeOwner(name string) error {
 	m.ownerGone = m.ownerGone || name == "owner"
 	return nil
 }
 
-func (m *memory) DeleteUser(_ context.Context, name string) error      { return m.changeOwner(name) }
-func (m *memory) ChangeSecret(_ context.Context, name, _ string) error { return m.changeOwner(name) }
-func (m *memory) RevokeSecret(_ context.Context, name string) error    { return m.changeOwner(name) }
+func (m *fake) DeleteUser(_ context.Context, name string) error      { return m.changeOwner(name) }
+func (m *fake) ChangeSecret(_ context.Context, name, _ string) error { return m.changeOwner(name) }
+func (m *fake) RevokeSecret(_ context.Context, name string) error    { return m.changeOwner(name) }
 
 // newService returns a service for a store whose users have the secrets in this map, by access key. A nil map has none.
-func newService(t testing.TB, m *memory, cfg Config, secrets map[string]string) *Service {
+func newService(t testing.TB, m *fake, cfg Config, secrets map[string]string) *Service {
 	t.Helper()
 	cfg.Now = time.Now
 	s, err := New(m, cfg, func(_ context.Context, accessKey string) (client.Credential, error) {
