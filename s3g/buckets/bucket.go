@@ -56,9 +56,10 @@ func New(cfg Defaults, store storage.Store, who *access.Control, encryption *enc
 	log zerolog.Logger) *Service {
 	s := &Service{
 		cfg: cfg, store: store, access: who, encryption: encryption, log: log,
-		openCORS:  cors.Open(cfg.CORSOrigins),
-		cors:      cache.NewDocuments(client.DocumentCORS, store, who.CacheBytes, cache.Content(cors.Parse)),
-		lifecycle: cache.NewDocuments(client.DocumentLifecycle, store, who.CacheBytes, cache.Content(expiration.Decode)),
+		openCORS: cors.Open(cfg.CORSOrigins),
+		cors:     cache.NewDocuments(client.DocumentCORS, store, who.CacheBytes, cache.Content(cors.Parse)),
+		lifecycle: cache.NewDocuments(client.DocumentLifecycle, store, who.CacheBytes,
+			cache.Content(expiration.Decode)),
 	}
 	s.listening, s.StopListening = context.WithCancel(context.Background())
 	return s
