@@ -1,5 +1,5 @@
 // While a store is restored from a backup of the whole store, the backup is a datanode that is being
-// decommissioned. A gateway serves its blocks (see s3g/backup/DESIGN.md), and om simulates its heartbeats.
+// decommissioned. A gateway serves its blocks (see backup/DESIGN.md), and om simulates its heartbeats.
 
 package om
 

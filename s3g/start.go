@@ -5,9 +5,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
-	"github.com/mini-ozone/mini-ozone/s3g/backup"
 )
 
 // Peers are the other servers of a store, as a gateway reaches them.

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
@@ -26,7 +27,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 

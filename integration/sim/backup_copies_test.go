@@ -15,10 +15,10 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/s3g/backup"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
 )
 
 // TestBackupAfterARollback puts a store back to a snapshot of its machine. The backup has blocks that were written

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
-	"github.com/mini-ozone/mini-ozone/s3g/backup"
 )
 
 func excludeCache(cfg *backup.Config) { cfg.Exclude = []string{"cache"} }

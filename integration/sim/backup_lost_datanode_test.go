@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
 )
 
 // backupWait runs "ozone backup wait".

@@ -21,6 +21,9 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -31,9 +34,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/mini-ozone/mini-ozone/s3g/backup"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
 )
 
 type objects = map[string][32]byte

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	wholestore "github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
@@ -22,8 +24,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	wholestore "github.com/mini-ozone/mini-ozone/s3g/backup"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
 )
 
 // scenario runs a test with a cluster that has the object "early". Deletions free their blocks after five minutes.

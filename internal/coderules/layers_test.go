@@ -34,11 +34,11 @@ type rule struct {
 }
 
 var rules = []rule{
-	{from: []string{"datanode", "s3g"}, to: []string{"om/..."}, exempt: []string{"s3g/backup/restore"},
+	{from: []string{"datanode", "s3g"}, to: []string{"om/..."}, exempt: []string{"backup/restore"},
 		why: "these servers know om only as an interface; a restore writes om's files before any server runs"},
 	{from: []string{"om", "internal"}, to: []string{"internal/client/..."}, exempt: []string{"internal/client"},
 		why: "only the servers above om use the client"},
-	{from: []string{"s3g"}, to: []string{"proto/..."}, direct: true, exempt: []string{"s3g/backup"},
+	{from: []string{"s3g"}, to: []string{"proto/..."}, direct: true, exempt: []string{"backup"},
 		why: "the gateway's types are the client's plain structs"},
 	{from: []string{"om/fleet"}, to: []string{"om/membership", "om/blocks", "om/repair", "om/lifecycle", "om/events", "om/secrets", "om/raftnode"},
 		why: "the other parts of om build on the fleet"},
@@ -69,7 +69,7 @@ var rules = []rule{
 // optionalParts has the folder of each optional part, and the only files outside of optional parts that import it.
 // docs/design.md has the same list.
 var optionalParts = map[string][]string{
-	"s3g/backup":                {"s3g/start.go", "s3g/config.go"},
+	"backup":                    {"s3g/start.go", "s3g/config.go"},
 	"cmd/ozone/internal/backup": {"cmd/ozone/internal/root/root.go"},
 	"cmd/ozone/internal/minio":  {"cmd/ozone/main.go", "cmd/ozone/internal/root/root.go"},
 	"s3g/minio":                 {"s3g/optional.go"},

@@ -14,12 +14,12 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/s3g/backup"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/restore"
 )
 
 // NewCommand returns "ozone backup".

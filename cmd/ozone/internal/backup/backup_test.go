@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/s3g/backup"
 )
 
 func TestErrorsHaveOneCode(t *testing.T) {

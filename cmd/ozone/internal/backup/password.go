@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/s3g/backup"
-	"github.com/mini-ozone/mini-ozone/s3g/backup/place"
 )
 
 func newPasswordCommand(s *cli.Session) *cobra.Command {

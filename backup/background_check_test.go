@@ -1,0 +1,93 @@
+package backup
+
+import (
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+)
+
+// slowLink delays some requests by ten minutes.
+type slowLink struct {
+	http.RoundTripper
+	isSlow  func(*http.Request) bool
+	delayed atomic.Int64
+}
+
+func (l *slowLink) RoundTrip(r *http.Request) (*http.Response, error) {
+	if l.isSlow(r) {
+		l.delayed.Add(1)
+		time.Sleep(10 * time.Minute)
+	}
+	return l.RoundTripper.RoundTrip(r)
+}
+
+// slowDown replaces the Writer by one behind a slowLink.
+func (f *fixture) slowDown(method, folder string, retention bool) *slowLink {
+	link := &slowLink{RoundTripper: f, isSlow: func(r *http.Request) bool {
+		return r.Method == method && strings.Contains(r.URL.Path, folder) && r.URL.Query().Has("retention") == retention
+	}}
+	f.cfg.Transport = link
+	var err error
+	f.at, err = place.Open(f.t.Context(), f.cfg.Place(f.cfg.From), false)
+	must(f.t, err)
+	f.restart()
+	return link
+}
+
+// stepInTime changes the store, and fails unless the service makes a point within a minute.
+func (f *fixture) stepInTime(s *Service) error {
+	f.t.Helper()
+	synctest.Wait() // a check may be reading the index
+	f.index++
+	began := time.Now()
+	err := s.step(f.t.Context(), f.t.Context())
+	if took := time.Since(began); took > time.Minute || f.w.index != f.index {
+		f.t.Errorf("after %v, the backup is at %d of %d: %v", took, f.w.index, f.index, err)
+	}
+	return err
+}
+
+func TestPointsContinueDuringUpkeep(t *testing.T) {
+	for _, method := range []string{http.MethodGet, http.MethodDelete, http.MethodPut} { // check, prune, renew
+		t.Run(method, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t)
+				f.writeChains(38, 31, 24, 17, 10, 3)
+				link := f.slowDown(method, packsFolder, method == http.MethodPut)
+				must(t, f.round(1))
+				s := f.service()
+				defer s.stopCheck()
+				for range 17 {
+					for _, pause := range []time.Duration{time.Minute, time.Hour, 23 * time.Hour} {
+						must(t, f.stepInTime(s))
+						time.Sleep(pause)
+					}
+				}
+				if link.delayed.Load() == 0 || time.Since(s.verified) > 2*day {
+					t.Errorf("%d requests were slow, and the last check was at %v", link.delayed.Load(), s.verified)
+				}
+				f.wantBlocks(1)
+			})
+		})
+	}
+}
+
+func TestDamageThatASlowCheckFindsIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.slowDown(http.MethodGet, packsFolder, false)
+		must(t, f.round(1))
+		f.damage(f.newest().Packs()[0].Name)
+		s := f.service()
+		defer s.stopCheck()
+		must(t, f.stepInTime(s))
+		time.Sleep(time.Hour)
+		wantError(t, f.stepInTime(s), place.ErrDamaged)
+		f.wantBlocks(1)
+	})
+}

@@ -1,0 +1,175 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+// Each check reads one in checkedShare packs, but at least leastChecked.
+const (
+	checkedShare = 100
+	leastChecked = 8
+)
+
+// Checked is the result of a check.
+type Checked struct {
+	Damage     []error   // of the newest point; the next round replaces what is damaged
+	MendedKeys []string  // key files that were damaged, and have been written again
+	Pruned     int       // files
+	Oldest     time.Time // of the points that remain
+}
+
+// CheckDue reports whether a check should begin before the next round. A check is due once a day, or four times
+// per retention period if that is more often, and before a chain is replaced because of its age. A check is
+// also due while rounds fail, because the repository may be full and need pruning.
+func (w *Writer) CheckDue() bool {
+	period := w.checkPeriod()
+	ends := time.Since(w.chainBegan()) >= period && w.verified.Before(w.last.Time) && !w.last.InFuture()
+	rested := time.Since(w.checked).Abs() >= min(w.checkPause, period/24)
+	due := w.header.Index > 0 && (ends || time.Since(w.verified).Abs() > period)
+	return rested && (due || w.verified.Before(w.checked) || (w.failed && !w.last.Time.IsZero()))
+}
+
+func (w *Writer) checkPeriod() time.Duration { return min(day, w.keep/4) }
+
+// check is the upkeep of a repository: it verifies one point, prunes, and renews locks. That can take hours.
+//
+// Invariant: a check has a copy of what its Writer knew at the beginning, and changes the Writer only in endCheck. So
+// rounds may run meanwhile. For pruning, their points are like those of a second Writer.
+type check struct {
+	store      Store
+	at         *place.Place
+	keep       time.Duration
+	last       Point
+	knownSince time.Time
+	packs      []*backuppb.Pack // only their names and sizes are read
+	incomplete bool             // the last point is known to need a damaged file
+	renewal    renewal
+
+	Checked
+	damaged map[string]error // by the names of the files
+	err     error
+	passed  bool
+}
+
+// Check verifies the newest point: that all its files exist, that its metadata can be
+// read, and a sample of its packs. If nothing is damaged or hidden, it prunes the backup.
+func (w *Writer) Check(ctx context.Context) (Checked, error) {
+	if w.last.Time.IsZero() {
+		return Checked{}, nil
+	}
+	c := w.beginCheck()
+	c.run(ctx)
+	return w.endCheck(c)
+}
+
+func (w *Writer) beginCheck() *check {
+	w.checked, w.checkPause = time.Now(), min(max(2*w.checkPause, 30*time.Second), day)
+	w.checking = true
+	return &check{store: w.store, at: w.at, keep: w.keep, last: w.last, knownSince: w.knownSince,
+		packs: slices.Clone(w.catalog.packs), incomplete: w.damaged}
+}
+
+// endCheck takes over the results of a check that has run.
+func (w *Writer) endCheck(c *check) (Checked, error) {
+	w.checking = false
+	c.renewal.record()
+	if len(c.Damage) > 0 {
+		w.doWithout(c.damaged)
+	}
+	if c.passed {
+		w.verified = time.Now()
+		if !w.failed {
+			w.checkPause = 0
+		}
+	}
+	return c.Checked, c.err
+}
+
+func (c *check) run(ctx context.Context) {
+	c.err = c.verifyAndPrune(ctx)
+	if c.passed {
+		c.err = c.renewal.run(ctx, c.at)
+		c.passed = c.err == nil
+	}
+}
+
+func (c *check) verifyAndPrune(ctx context.Context) (err error) {
+	if c.MendedKeys, err = c.at.MendKey(ctx, c.last.Name()); err != nil {
+		return err
+	}
+	files, ofPacks := c.at.List(ctx, packsFolder)
+	points, ofPoints := Points(ctx, c.at)
+	if err := cmp.Or(place.UnlessHidden(ofPacks), place.UnlessHidden(ofPoints)); err != nil {
+		return err
+	}
+	metadata, err := c.verifyChain(ctx, points)
+	if err == nil {
+		err = c.read(ctx, slices.Concat(c.sample(files), metadata))
+	}
+	if err = cmp.Or(err, ofPoints, ofPacks); err != nil || c.incomplete || len(c.Damage) > 0 {
+		return err // older points may be the last intact ones
+	}
+	if points, err = c.prune(ctx, points, files); err != nil {
+		return err
+	}
+	c.passed, c.Pruned = true, len(files)
+	if i := slices.IndexFunc(points, func(p Point) bool { return p.IsBase() && c.decrypts(ctx, p) }); i >= 0 {
+		c.Oldest = points[i].Time
+	}
+	return nil
+}
+
+// verifyChain reads the chain of the last point, and returns its files with metadata.
+func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pack, error) {
+	newest, err := c.store.checkOwner(ctx, c.at, points, withoutBlocks)
+	if err != nil {
+		return nil, err
+	}
+	if newest == nil || newest.Name() != c.last.Name() { // the point is damaged, or there is a newer one by now
+		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
+		newest, err = nil, fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), place.ErrDamaged)
+		if own >= 0 {
+			newest, err = load(ctx, c.at, points, points[own], withoutBlocks)
+		}
+	}
+	if errors.Is(err, place.ErrDamaged) {
+		c.Damage, err = append(c.Damage, err), nil
+	}
+	if newest == nil {
+		return nil, err
+	}
+	return newest.Metadata(), err
+}
+
+// sample returns some random packs, and all that the listing lacks.
+func (c *check) sample(listed place.Files) (sample []*backuppb.Pack) {
+	for n, i := range rand.Perm(len(c.packs)) {
+		if p := c.packs[i]; n < max(len(c.packs)/checkedShare, leastChecked) || !listed.Has(p.Name, p.Size) {
+			sample = append(sample, p)
+		}
+	}
+	return sample
+}
+
+// read notes which of the files are damaged. It reads one at a time, because rounds need the memory and the link too.
+func (c *check) read(ctx context.Context, files []*backuppb.Pack) error {
+	c.damaged = map[string]error{}
+	for _, f := range files {
+		if _, err := c.at.ReadAll(ctx, f.Name, int64(f.Size)); errors.Is(err, place.ErrDamaged) {
+			c.damaged[f.Name] = err
+		} else if err != nil {
+			return err
+		}
+	}
+	c.Damage = append(c.Damage, sortedErrors(c.damaged)...)
+	return nil
+}

@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+)
+
+// Wish says which restore point a user wants. The zero value stands for the newest one.
+type Wish struct {
+	Name string    // see Point.ShortName
+	At   time.Time // the last point up to this time
+}
+
+// AmbiguousError says that several points fit a Wish.
+type AmbiguousError struct {
+	Reason     string
+	Candidates []Point
+}
+
+func (e *AmbiguousError) Error() string { return e.Reason }
+
+// ErrNoSuchPoint says that no point fits a Wish.
+var ErrNoSuchPoint = errors.New("the backup has no such restore point")
+
+// Choose returns the restore point that matches a wish, and warnings about the choice. If that point is
+// damaged, Choose falls back to an earlier one, unless the wish names the point.
+func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Loaded, warnings []error, _ error) {
+	if wish.Name != "" {
+		i := slices.IndexFunc(all, func(p Point) bool { return p.ShortName() == wish.Name })
+		if i < 0 {
+			return nil, nil, ErrNoSuchPoint
+		}
+		point, err := load(ctx, at, all, all[i], withBlocks)
+		if err == nil && point.Point != all[i] {
+			err = ErrNoSuchPoint // the file only has the name of a point
+		}
+		return point, nil, err
+	}
+	points, junk, err := Genuine(ctx, at, all)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(points) == 0 {
+		return nil, nil, cmp.Or(cmp.Or(slices.Collect(maps.Values(junk))...), ErrNoSuchPoint)
+	}
+	order, err := readSuccession(ctx, at, points)
+	if err != nil {
+		return nil, nil, err
+	}
+	chosen, warnings, err := chooseUpTo(points, order, wish.At)
+	if err != nil {
+		return nil, nil, err
+	}
+	point, damage, err := Newest(ctx, at, points[:slices.Index(points, chosen)+1])
+	if err != nil || point == nil {
+		return nil, nil, cmp.Or(err, cmp.Or(damage...), ErrNoSuchPoint)
+	}
+	for _, p := range all {
+		newer := comparePoints(p, chosen) > 0 || p.Time.After(chosen.Time)
+		if junk[p] != nil && newer && (wish.At.IsZero() || !p.Time.After(wish.At)) {
+			damage = append(damage, junk[p])
+		}
+	}
+	for _, d := range damage {
+		warnings = append(warnings, fmt.Errorf("newer restore points are skipped, because %w", d))
+	}
+	return point, warnings, nil
+}
+
+// chooseUpTo returns the last point at or before limit. A zero limit means no limit. A lineage supersedes
+// older lineages, unless they added points after it began.
+func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, warnings []error, _ error) {
+	if slices.ContainsFunc(points, Point.InFuture) {
+		warnings = append(warnings, errors.New(
+			"some restore points have a date in the future, so a clock is or was wrong"))
+	}
+	var youngest, candidates []Point
+	for _, lineage := range slices.Backward(lineages(points)) {
+		for _, p := range lastUpTo(lineage, limit) {
+			if youngest == nil {
+				youngest = lineage
+			}
+			// If the point after p is beyond the limit but older than the youngest lineage, a clock was wrong.
+			misdated := slices.ContainsFunc(lineage, func(later Point) bool {
+				return later.serial > p.serial && !later.InFuture() && order.supersedes(youngest[0], later)
+			})
+			if misdated || !order.supersedes(youngest[0], p) {
+				candidates = append(candidates, p)
+			}
+		}
+	}
+	switch {
+	case len(candidates) == 0:
+		return Point{}, nil, ErrNoSuchPoint
+	case len(candidates) == 1:
+		return candidates[0], warnings, nil
+	case sameLineage(candidates[0], candidates[1]) || order.supersedes(candidates[0], candidates[1]):
+		return Point{}, nil, &AmbiguousError{"a clock was wrong, so several restore points fit that time", candidates}
+	case len(candidates) == 2 && !limit.IsZero() && candidates[1].Time.After(candidates[0].Time) &&
+		wroteAlone(youngest, points):
+		// The original store wrote nothing while the restored store was writing, so the time identifies one lineage.
+		return candidates[1], append(warnings, fmt.Errorf("this restore point is of the original store. "+
+			"A restored copy had written to the backup before, up to restore point %s", candidates[0].ShortName())), nil
+	}
+	return Point{}, nil, &AmbiguousError{"a store and its restored copy have both continued this backup", candidates}
+}
+
+// lastUpTo returns the last point of a lineage up to a limit. There are several if the clock has passed the limit more
+// than once.
+func lastUpTo(lineage []Point, limit time.Time) (last []Point) {
+	if limit.IsZero() {
+		return lineage[len(lineage)-1:]
+	}
+	dated := slices.DeleteFunc(slices.Clone(lineage), func(p Point) bool { return p.InFuture() && p.Time.After(limit) })
+	for i, p := range dated {
+		if !p.Time.After(limit) && (i+1 == len(dated) || dated[i+1].Time.After(limit)) {
+			last = append(last, p)
+		}
+	}
+	return last
+}
+
+// wroteAlone reports whether no other lineage has a point between the first and the last one of a lineage.
+func wroteAlone(lineage, all []Point) bool {
+	first, last := lineage[0], lineage[len(lineage)-1]
+	return !slices.ContainsFunc(all, func(p Point) bool {
+		return !sameLineage(p, first) && p.Time.After(first.Time) && !p.Time.After(last.Time)
+	})
+}

@@ -1,0 +1,88 @@
+package backup
+
+import (
+	"cmp"
+	"crypto/x509"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
+	"github.com/mini-ozone/mini-ozone/internal/memory"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
+	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+)
+
+// Config holds the settings of the backup.
+type Config struct {
+	To       string        `conf:"mini.backup.to"`
+	From     string        `conf:"mini.backup.from"`
+	Password string        `conf:"mini.backup.password"`
+	Interval time.Duration `conf:"mini.backup.interval"`
+	Keep     time.Duration `conf:"mini.backup.keep"`
+	// KeepIsDefault means that the user has not set Keep. If the backup was last written with a longer
+	// retention, that retention then applies.
+	KeepIsDefault bool
+	// Exclude names the buckets whose objects are left out, as in S3 or as /volume/bucket.
+	Exclude []string `conf:"mini.backup.exclude"`
+	// Address is where the blocks of the backup are served during a restore, and while the store lacks blocks.
+	Address string `conf:"mini.backup.address"`
+
+	Memory      memory.Budget  // of the gateway; 0 is ample
+	AdminKey    []byte         // nil in open mode
+	OMAddresses []string       // to find this machine's address, if Address names none
+	Authorities *x509.CertPool // that may sign the certificate of the repository; nil: the system's
+
+	// For tests; the zero values stand for the defaults.
+	Network   rpc.Network
+	Transport http.RoundTripper
+	PackSize  uint64
+}
+
+// FromConf reads the settings.
+func FromConf(c *conf.Config) (cfg Config, err error) {
+	c.Fill(&cfg)
+	cfg.Memory = memory.FromConf(c)
+	cfg.From, cfg.KeepIsDefault = cmp.Or(cfg.From, cfg.To), !c.IsSet("mini.backup.keep")
+	cfg.Authorities, err = authorities.FromConf(c)
+	return cfg, err
+}
+
+// buffers returns the bytes for packs, or for the cache of a restore.
+func (c Config) buffers() int64 { return cmp.Or(c.Memory, memory.Ample).Backup() }
+
+// largestPack returns the size in bytes at which a pack ends.
+func (c Config) largestPack() uint64 {
+	return cmp.Or(c.PackSize, min(packSize, uint64(c.buffers()/packers)))
+}
+
+// Place returns the options for the backup at an address.
+func (c Config) Place(address string) place.Options {
+	return place.Options{Address: address, Password: c.Password, Authorities: c.Authorities, Transport: c.Transport}
+}
+
+// EncryptionKeys returns the keys of server-side encryption that the settings name, as the text of a key file. It
+// returns nil if there are none.
+func EncryptionKeys(c *conf.Config) ([]byte, error) { return ReadEncryptionKeys(c, os.ReadFile) }
+
+// ReadEncryptionKeys is like EncryptionKeys, and calls read for a key file.
+func ReadEncryptionKeys(c *conf.Config, read func(path string) ([]byte, error)) ([]byte, error) {
+	keys, err := configuredKeys(c, read)
+	if keys != nil && c.Bool("mini.s3g.kms.static") { // the default encryption of buckets may depend on it
+		keys = append(keys, "\n"+keyfile.ServesKMS+"\n"...)
+	}
+	return keys, err
+}
+
+func configuredKeys(c *conf.Config, read func(path string) ([]byte, error)) ([]byte, error) {
+	if keys := c.String("ozone.s3g.sse.keys"); keys != "" {
+		return []byte(strings.NewReplacer(",", "\n", " ", "\n").Replace(keys) + "\n"), nil
+	}
+	if file := c.String("ozone.s3g.sse.key.file"); file != "" {
+		return read(file)
+	}
+	return nil, nil
+}

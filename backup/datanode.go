@@ -1,0 +1,197 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+)
+
+const (
+	// aheadShare is the part of the cache that is fetched after a read. With ample memory that is enough for 100 MB/s
+	// with 100 ms of delay.
+	aheadShare = 12
+	// maxRead is the largest payload, as in a datanode.
+	maxRead = 8 << 20
+	// damagedFor is how long a segment counts as damaged before it is fetched again.
+	damagedFor = 10 * time.Second
+)
+
+// datanode answers reads from the packs of a point, like a datanode that has all its containers.
+type datanode struct {
+	ctx     context.Context // of the downloads
+	at      *place.Place
+	catalog atomic.Pointer[Catalog]
+	ahead   int                   // how many segments after a read are fetched too
+	failure atomic.Pointer[error] // of the last download, unless the file was only damaged
+
+	mu        sync.Mutex // guards the start of downloads
+	cache     *lru.Cache[segmentID, *segment]
+	downloads sync.WaitGroup
+}
+
+type segmentID struct {
+	pack   *backuppb.Pack
+	number int64
+}
+
+type segment struct {
+	used   atomic.Bool
+	failed atomic.Pointer[time.Time]
+	done   chan struct{}
+	data   []byte
+	err    error
+}
+
+// newDatanode returns a datanode with a cache of cacheSize bytes. Each datanode with a shard of a container reads all
+// of the container, and the cache makes that one download.
+func newDatanode(ctx context.Context, at *place.Place, catalog *Catalog, cacheSize int64) *datanode {
+	segments := int(cacheSize / place.Segment)
+	cache, _ := lru.New[segmentID, *segment](segments) // fails only for a size of 0
+	d := &datanode{ctx: ctx, at: at, cache: cache, ahead: segments / aheadShare}
+	d.catalog.Store(catalog)
+	return d
+}
+
+// wait blocks until the datanode's context is done and all downloads have finished.
+func (d *datanode) wait() {
+	<-d.ctx.Done()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.downloads.Wait()
+}
+
+// read answers a dnpb.ReadRequest. It returns ozerr.BlockNotFound only for missing or damaged data,
+// because that error makes om treat the block as lost.
+func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	id, from := req.GetBlock(), req.Offset/unit*unit
+	at, found := d.catalog.Load().find(id.GetContainer(), id.GetLocal(), from/pieceSize)
+	if !found || req.Shard != 0 {
+		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks block %d/%d", id.GetContainer(),
+			id.GetLocal())
+	}
+	to := min((req.Offset+min(req.Length, maxRead)+unit-1)/unit*unit, at.blockLength, from+maxRead)
+	resp := &dnpb.ReadResponse{PayloadOffset: from, BlockLength: at.blockLength, Unit: unit}
+	var sums []byte
+	var err error
+	if req.WantChecksums {
+		sums, err = d.append(ctx, nil, at, 0, at.sumsLength())
+	}
+	data := buf[:0]
+	for from < to && err == nil {
+		if from/pieceSize != at.number {
+			if at, found = d.catalog.Load().find(at.container, at.local, from/pieceSize); !found {
+				return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks a piece of a block")
+			}
+		}
+		n := min(to-from, pieceSize-from%pieceSize)
+		data, err = d.append(ctx, data, at, at.sumsLength()+from%pieceSize, n)
+		from += n
+	}
+	if len(sums) == 0 {
+		resp.Checksums = crc32c.Units(nil, data, unit)
+	}
+	for ; len(sums) >= 4; sums = sums[4:] {
+		resp.Checksums = append(resp.Checksums, binary.BigEndian.Uint32(sums))
+	}
+	return resp, data, err
+}
+
+// append appends n bytes of a piece as it is stored, from an offset on.
+func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n uint64) ([]byte, error) {
+	for offset += at.offset; n > 0; {
+		s := d.segment(segmentID{at.pack, int64(offset / place.Segment)})
+		if !s.used.Swap(true) && (at.blockLength > place.Segment || d.isScanned(at, offset)) {
+			d.readAhead(at, offset)
+		}
+		if err := await(ctx, s.done); err != nil {
+			return nil, err
+		}
+		if errors.Is(s.err, place.ErrDamaged) {
+			return nil, ozerr.New(ozerr.BlockNotFound, "%v", s.err)
+		} else if s.err != nil {
+			return nil, ozerr.New(ozerr.Unavailable, "%v", s.err)
+		}
+		part := s.data[offset%place.Segment:]
+		part = part[:min(n, uint64(len(part)))]
+		to, offset, n = append(to, part...), offset+uint64(len(part)), n-uint64(len(part))
+	}
+	return to, nil
+}
+
+// isScanned reports whether the container is being read sequentially, that is, whether the preceding segment was
+// read recently. Small blocks trigger read-ahead only then, so that one small GET does not fetch many megabytes.
+func (d *datanode) isScanned(at located, offset uint64) bool {
+	runs := at.runs
+	id := segmentID{at.pack, int64(offset/place.Segment) - 1}
+	if before := runs[max(at.run-1, 0)]; offset/place.Segment == runs[at.run].Offset/place.Segment {
+		id = segmentID{before.pack, int64((before.Offset + before.Size - 1) / place.Segment)}
+	}
+	s, ok := d.cache.Peek(id)
+	return ok && s.used.Load()
+}
+
+// readAhead begins to fetch the segments of the container that follow an offset in the pack of a piece.
+func (d *datanode) readAhead(at located, offset uint64) {
+	left, last := d.ahead, segmentID{}
+	for i, r := range at.runs[at.run:] {
+		if i > 0 {
+			offset = r.Offset
+		}
+		for n := offset / place.Segment; n*place.Segment < r.Offset+r.Size; n++ {
+			if id := (segmentID{r.pack, int64(n)}); id != last {
+				if left--; left < 0 {
+					return
+				}
+				last = id
+				d.segment(id)
+			}
+		}
+	}
+}
+
+// segment returns a segment from the cache, or begins to fetch it. The download continues even if its
+// reader is cancelled.
+func (d *datanode) segment(id segmentID) *segment {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s, ok := d.cache.Get(id); ok {
+		if at := s.failed.Load(); at == nil || time.Since(*at) < damagedFor {
+			return s
+		}
+	}
+	s := &segment{done: make(chan struct{})}
+	if s.err = d.ctx.Err(); s.err != nil {
+		close(s.done)
+		return s
+	}
+	d.cache.Add(id, s)
+	d.downloads.Go(func() {
+		defer close(s.done)
+		s.data, s.err = d.at.Read(d.ctx, id.pack.Name, int64(id.pack.Size), id.number)
+		if s.err != nil {
+			s.failed.Store(new(time.Now()))
+		}
+		if s.err == nil || errors.Is(s.err, place.ErrDamaged) {
+			d.failure.Store(nil)
+			return
+		}
+		d.failure.Store(&s.err)
+		d.cache.Remove(id)
+	})
+	return s
+}
+
+// trouble returns why the last download has failed, or nil.
+func (d *datanode) trouble() error { return *cmp.Or(d.failure.Load(), new(error)) }

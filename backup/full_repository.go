@@ -1,0 +1,111 @@
+// A round that fills the repository leaves packs that belong to no restore point. Pruning deletes such packs only after
+// a later base, for which there is no room.
+
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+// needs holds the files that restore points need. It is kept while rounds fail, so that each point is read once.
+type needs struct {
+	read    map[string]bool
+	files   map[string]bool
+	unknown stamp // a point of this chain cannot be read, and may need any file that is not of a later chain
+}
+
+func (n *needs) includes(name string) bool { return n.files[name] || stampIn(name) <= n.unknown }
+
+// update reads the points that are new, until a listing shows no further ones.
+func (n *needs) update(ctx context.Context, at *place.Place) error {
+	points, err := Points(ctx, at)
+	points = slices.DeleteFunc(points, func(p Point) bool { return n.read[p.Name()] })
+	if err != nil || len(points) == 0 {
+		return err
+	}
+	for _, p := range points {
+		file, err := readPoint(ctx, at, p.Name(), p.size, withoutBlocks)
+		if errors.Is(err, place.ErrDamaged) {
+			n.unknown = max(n.unknown, p.chain.start)
+		} else if err != nil {
+			return err
+		}
+		for _, f := range slices.Concat(file.GetPacks(), file.GetMetadata()) {
+			n.files[f.Name] = true
+		}
+		n.read[p.Name()] = true
+	}
+	return n.update(ctx, at)
+}
+
+// freeUnneeded deletes the packs that no restore point lists, unless the next point can make good use of them. It
+// reports whether it has deleted any.
+//
+// Invariant: the points are listed after the packs, and all of them are read, so a point of another Writer keeps its
+// packs. An unfinished round of another Writer may lose packs. That Writer looks for them after its point (commit).
+func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
+	if w.checking {
+		return false, nil
+	}
+	files, err := w.at.List(ctx, packsFolder)
+	if err != nil {
+		return false, err
+	}
+	if err := w.spareUseful(ctx, files); err != nil {
+		return false, err
+	}
+	if w.needs == nil {
+		w.needs = &needs{read: map[string]bool{}, files: map[string]bool{}}
+	}
+	if err := w.needs.update(ctx, w.at); err != nil {
+		return false, err
+	}
+	if !w.last.Time.IsZero() && !w.needs.read[w.last.Name()] { // the listing cannot be trusted
+		return false, errUnlisted
+	}
+	maps.DeleteFunc(files, func(name string, _ []int64) bool { return w.needs.includes(name) })
+	if len(files) == 0 {
+		return false, nil
+	}
+	w.forgetPacks(files)
+	for name := range files {
+		removed, err := w.at.Remove(ctx, name)
+		if err != nil {
+			return freed, err
+		}
+		freed = freed || removed
+	}
+	return freed, nil
+}
+
+// spareUseful takes the packs out of a listing of which the next point needs more than two thirds.
+func (w *Writer) spareUseful(ctx context.Context, files place.Files) error {
+	return w.withChanges(ctx, func(_ ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
+		live := map[*backuppb.Pack]uint64{}
+		for at := range w.catalog.listed(blocks) {
+			live[at.pack] += at.stored()
+		}
+		for p, bytes := range live {
+			if 3*bytes > 2*p.Size {
+				delete(files, p.Name)
+			}
+		}
+		return nil
+	})
+}
+
+// forgetPacks stops using files that are about to be deleted. The next point is a base, which lists all its packs.
+func (w *Writer) forgetPacks(files place.Files) {
+	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != nil })
+	w.header, w.unsaved = ombackup.Header{}, 0
+	w.packs.Store(new(w.catalog.packs))
+	w.at.Forget(files)
+}

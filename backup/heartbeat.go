@@ -1,0 +1,96 @@
+// A store whose rounds are slow or fail adds no restore points, just like a store that has stopped. So that a restored
+// copy can tell the two apart, a store writes heartbeats to the repository while its next point is late.
+
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+const (
+	heartbeatEvery = 30 * time.Second
+	// heartbeatSilence is how long no progress file must have appeared before their writer counts as stopped.
+	heartbeatSilence = 4 * heartbeatEvery
+)
+
+// heartbeat is a progress file without packs, which is replaced regularly by one with another name.
+type heartbeat struct {
+	at      *place.Place
+	name    string // "": there is no file
+	written time.Time
+}
+
+// startHeartbeats keeps a heartbeat in the repository whenever the backup is late, until stop is called. The first one
+// is due after one and a half intervals at most, and a restored store waits for two.
+func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
+	var h heartbeat
+	period := min(s.cfg.Interval/4, heartbeatEvery/2)
+	stopWriting := ticks.Go(ctx, func(ctx context.Context) {
+		failing := false
+		for ticks.Sleep(ctx, period) {
+			s.mu.Lock()
+			late := time.Since(s.complete) > s.cfg.Interval+period
+			s.mu.Unlock()
+			if w := s.writer.Load(); !late {
+				h.remove(ctx)
+			} else if w != nil && time.Since(h.written) >= heartbeatEvery {
+				err := h.renew(ctx, w.at)
+				if err != nil && !failing && ctx.Err() == nil {
+					s.log.Warn().Err(err).Msg("could not record in the backup that this store is still running")
+				}
+				failing = err != nil
+			}
+		}
+	})
+	return func() {
+		stopWriting()
+		h.remove(ctx)
+	}
+}
+
+// renew replaces the file.
+func (h *heartbeat) renew(ctx context.Context, at *place.Place) error {
+	ctx, cancel := context.WithTimeout(ctx, heartbeatSilence/2)
+	defer cancel()
+	next := heartbeat{at, fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now())), time.Now()}
+	err := writePoint(ctx, at, next.name, &backuppb.Point{IntervalNs: int64(heartbeatEvery)}, time.Time{})
+	if err != nil {
+		next.remove(ctx) // the file may have arrived
+		return err
+	}
+	h.remove(ctx)
+	*h = next
+	return nil
+}
+
+func (h *heartbeat) remove(ctx context.Context) {
+	if h.name != "" {
+		_, _ = h.at.Remove(ctx, h.name) // the next Writer tries again
+	}
+	*h = heartbeat{}
+}
+
+// progressWatch has the time at which a restored store first saw each progress file, by repository and name.
+type progressWatch map[string]map[string]time.Time
+
+// silenceLeft returns how much longer the progress files of a repository must stay the same.
+func (w progressWatch) silenceLeft(ctx context.Context, at *place.Place) (left time.Duration, _ error) {
+	files, err := at.List(ctx, progressFolder)
+	if err != nil {
+		return 0, err
+	}
+	seen := map[string]time.Time{}
+	for name := range files {
+		seen[name] = cmp.Or(w[at.String()][name], time.Now())
+		left = max(left, heartbeatSilence-time.Since(seen[name]))
+	}
+	w[at.String()] = seen
+	return left, nil
+}

@@ -1,0 +1,226 @@
+// A restored store begins a new lineage of points. This file lets that store and its original notice each other.
+
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// inquiryTimeout is how long the gateways may take to say whether the original still writes.
+const inquiryTimeout = time.Minute
+
+func sameLineage(a, b Point) bool { return a.chain.recovery == b.chain.recovery }
+
+// lineages groups sorted restore points by lineage, oldest lineage first.
+func lineages(points []Point) (all [][]Point) {
+	first := 0
+	for i, p := range points {
+		if i+1 == len(points) || !sameLineage(p, points[i+1]) {
+			all, first = append(all, points[first:i+1]), i+1
+		}
+	}
+	return all
+}
+
+// LastPoints returns the last genuine point of each lineage among some points.
+func LastPoints(ctx context.Context, at *place.Place, points []Point) (last []Point, _ error) {
+	points, _, err := Genuine(ctx, at, points)
+	for _, lineage := range lineages(points) {
+		last = append(last, lineage[len(lineage)-1])
+	}
+	return last, err
+}
+
+// supersededBy returns backuppb.Point.Supersedes for the next point. A restored store supersedes the points that its
+// restore has seen, and a store with recovered metadata those that it has written before.
+func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
+	serials := map[uint64]uint64{}
+	if restored == nil || restored.Recovery != next.chain.recovery {
+		maps.Copy(serials, w.supersedes)
+		if !sameLineage(w.last, next) {
+			serials[w.last.chain.recovery] = w.last.serial
+		}
+		return serials
+	}
+	for _, name := range restored.LastPoints {
+		if p, ok := parsePoint(name, 0); ok {
+			serials[p.chain.recovery] = p.serial
+		}
+	}
+	return serials
+}
+
+// succession has backuppb.Point.Supersedes for each lineage, by its recovery.
+type succession map[uint64]map[uint64]uint64
+
+// readSuccession reads the last point of each lineage but the oldest. The points must be genuine, and at least one.
+func readSuccession(ctx context.Context, at *place.Place, points []Point) (succession, error) {
+	s := succession{}
+	for _, lineage := range lineages(points)[1:] {
+		last := lineage[len(lineage)-1]
+		file, err := readPoint(ctx, at, last.Name(), last.size, withoutBlocks)
+		if err != nil && !errors.Is(err, place.ErrDamaged) {
+			return nil, err
+		}
+		s[last.chain.recovery] = file.GetSupersedes()
+	}
+	return s, nil
+}
+
+// supersedes reports whether the lineage of young began when old had been written.
+func (s succession) supersedes(young, old Point) bool {
+	serial, known := s[young.chain.recovery][old.chain.recovery]
+	return known && old.serial <= serial
+}
+
+// noticeSuccessor fails if a restored copy of the store has begun to write to the backup. It usually takes one request.
+func (w *Writer) noticeSuccessor(ctx context.Context) error {
+	folders, err := w.at.Folders(ctx, pointsFolder)
+	younger := slices.DeleteFunc(folders, func(name string) bool {
+		number, _, _ := strings.Cut(name, "-")
+		recovery, err := strconv.ParseUint(number, 10, 64)
+		return err != nil || recovery <= w.last.chain.recovery || w.examined[name]
+	})
+	if err != nil || len(younger) == 0 {
+		return err
+	}
+	points, err := Points(ctx, w.at)
+	if place.UnlessHidden(err) != nil {
+		return err
+	}
+	if _, err := w.store.checkOwner(ctx, w.at, points, withoutBlocks); err != nil {
+		return err
+	}
+	for _, name := range younger {
+		w.examined[name] = true
+	}
+	return nil
+}
+
+// CheckOriginalStopped fails unless a gateway of a restored store confirms that no other store writes to the backup.
+func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
+	question := &ompb.GetBackupState{Inquiry: &ompb.OriginalInquiry{Id: rand.Text()}}
+	for began := time.Now(); time.Since(began) < inquiryTimeout; {
+		state, err := c.BackupState(ctx, question)
+		switch answer := state.GetInquiry(); {
+		case err != nil:
+			return err
+		case answer.GetObjection() != "":
+			return errors.New(answer.Objection)
+		case answer.GetAnswered():
+			return nil
+		case !ticks.Sleep(ctx, offerEvery/4):
+			return ctx.Err()
+		}
+	}
+	return errors.New("no gateway has read the backup, so it is unknown whether the original still writes")
+}
+
+// answerInquiries answers CheckOriginalStopped until the restored store is resumed.
+func (s *Service) answerInquiries(ctx context.Context) {
+	progress := progressWatch{}
+	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
+		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+		if err == nil && !state.GetRestore().GetPaused() {
+			return
+		}
+		if question := state.GetInquiry(); question != nil && !question.Answered {
+			answer := &ompb.OriginalInquiry{Id: question.Id, Answered: true}
+			if err := s.lookForOriginal(ctx, state.Restore, progress); err != nil {
+				answer.Objection = err.Error()
+			}
+			_, _ = s.store.Client.BackupState(ctx, &ompb.GetBackupState{Inquiry: answer}) // else the question stays
+		}
+	}
+}
+
+// lookForOriginal fails unless the backup shows that the original has stopped writing. The store may have
+// been restored from a copy of the backup, so the repository to which it will write is checked too.
+func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInfo, progress progressWatch) error {
+	source, err := s.openSource(ctx, restored)
+	if err != nil {
+		return err
+	}
+	last, err := unchangedLastPoints(ctx, source, restored, progress)
+	if err != nil {
+		return err
+	}
+	if s.cfg.To != "" && s.cfg.To != s.cfg.From {
+		destination, err := place.Open(ctx, s.cfg.Place(s.cfg.To), false)
+		if err == nil {
+			_, err = unchangedLastPoints(ctx, destination, restored, progress)
+		}
+		if err != nil && !errors.Is(err, place.ErrNotThere) {
+			return err
+		}
+	}
+	return checkNoPointFollows(ctx, source, last, time.Since(s.began))
+}
+
+// unchangedLastPoints returns the last point of each lineage in a repository. It fails if any of these
+// points was not a last point at the time of the restore, or if a further point may be under way.
+func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.RestoreInfo,
+	progress progressWatch) ([]Point, error) {
+	left, err := progress.silenceLeft(ctx, at) // first, because a writer removes these files after it has added a point
+	if err != nil {
+		return nil, err
+	}
+	points, err := Points(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	last, err := LastPoints(ctx, at, points)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range last {
+		if !slices.Contains(restored.LastPoints, p.Name()) {
+			return nil, fmt.Errorf("it seems that the original has added restore points since the restore, because "+
+				"%s ends with another restore point, of %s: "+
+				"stop the original, and restore from there to get its changes",
+				at, p.Time.Format(time.RFC3339))
+		}
+	}
+	if left > 0 {
+		return nil, fmt.Errorf("the original has begun another restore point in %s, so it may still write: "+
+			"stop the original, and try again in %s", at, (left + time.Second).Truncate(time.Second))
+	}
+	return last, nil
+}
+
+// checkNoPointFollows fails unless the writer of each last point has stopped, or its next point is overdue. Without a
+// schedule no point is ever overdue, so only a younger lineage shows that such a writer has been replaced.
+//
+// silent is how long no point has been added. This process measures that time, because the writer's clock may be wrong.
+func checkNoPointFollows(ctx context.Context, at *place.Place, last []Point, silent time.Duration) error {
+	for i, p := range last {
+		file, err := readPoint(ctx, at, p.Name(), p.size, withoutBlocks)
+		if err != nil {
+			return err
+		}
+		switch left := 2*time.Duration(file.IntervalNs) - silent; {
+		case file.Stopped:
+		case file.IntervalNs == 0 && i == len(last)-1:
+			return errors.New(`the last restore point was made by "ozone backup run", ` +
+				`so the backup cannot show whether ` +
+				"the original still writes")
+		case left > 0:
+			return fmt.Errorf("the backup does not show that the original has stopped, so it may still write: "+
+				"try again in %s", (left + time.Second).Truncate(time.Second))
+		}
+	}
+	return nil
+}

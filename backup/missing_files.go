@@ -1,0 +1,87 @@
+// A round shows only that its own files have arrived, and the round of an idle store shows nothing. So before the
+// service calls the backup complete, it looks for the files that the newest point needs.
+
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+// listedPerRound is how many files a round lists on average at most. S3 charges one request for each thousand.
+const listedPerRound = 5000
+
+// errUnlisted means that a file exists, but that a restore would not find it.
+var errUnlisted = errors.New("the repository does not list a file of the newest restore point")
+
+// confirmFiles fails if the repository lacks the newest point or a file that the point needs. The next round then
+// replaces the files. The listing also shows rivals and successors. A large repository is not listed after every
+// round, but a successor is noticed anyway.
+func (w *Writer) confirmFiles(ctx context.Context) error {
+	if err := w.at.CheckSame(ctx); err != nil {
+		return err
+	}
+	if w.sinceListing++; w.sinceListing*listedPerRound < w.listed && !w.stopped {
+		return w.noticeSuccessor(ctx)
+	}
+	listing := ctx
+	if w.stopped && max(w.listed, len(w.catalog.packs)) > listedPerRound { // the size must not make every stop fail
+		var cancel context.CancelFunc
+		listing, cancel = context.WithTimeout(ctx, lastRoundTimeout/3)
+		defer cancel()
+	}
+	files, err := w.at.Inventory(listing, w.last.Name(), packsFolder, pointsFolder)
+	if listing.Err() != nil {
+		return cmp.Or(ctx.Err(), w.noticeSuccessor(ctx))
+	} else if err != nil {
+		return err
+	}
+	w.listed, w.listedBytes, w.sinceListing = len(files), bytesOf(files), 0
+	points := pointsAmong(files)
+	if len(points) > 0 && !sameLineage(points[len(points)-1], w.last) {
+		if err := w.noticeSuccessor(ctx); err != nil {
+			return err
+		}
+	}
+	if err := w.dropUnlisted(ctx, files); err != nil {
+		return err
+	}
+	return w.noticeRivals(ctx, points)
+}
+
+// dropUnlisted fails if a listing lacks files of the newest point. Unless the files are only hidden, it stops using
+// them, and returns place.ErrDamaged.
+func (w *Writer) dropUnlisted(ctx context.Context, files place.Files) error {
+	missing := slices.DeleteFunc(slices.Concat(w.chainFiles, w.catalog.packs), func(f *backuppb.Pack) bool {
+		return files.Has(f.Name, f.Size)
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	_, err := w.at.ReadAll(ctx, missing[0].Name, int64(missing[0].Size))
+	if err == nil { // sending hidden files again would never end
+		w.listed = 0 // so the next round lists the files again
+		return fmt.Errorf(`%w, %s/%s: run "ozone backup verify"`, errUnlisted, w.at, missing[0].Name)
+	}
+	if !errors.Is(err, place.ErrDamaged) {
+		return err
+	}
+	damaged := map[string]error{}
+	for _, f := range missing {
+		damaged[f.Name] = err
+	}
+	w.doWithout(damaged)
+	return damageFound(err, len(missing))
+}
+
+// damageFound returns the error for a number of damaged files, given the error of the first.
+func damageFound(first error, files int) error {
+	return fmt.Errorf(`%w; new restore points do without such files (%d), `+
+		`and "ozone backup verify" says which older ones are incomplete`, first, files)
+}

@@ -1,0 +1,91 @@
+// A base lists every block of the store. So the file of a point is decoded one pack at a time, and only a reader that
+// builds a catalog keeps the blocks.
+
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+// detail says whether the packs of a point are read with their Runs.
+type detail bool
+
+const (
+	withBlocks    detail = true
+	withoutBlocks detail = false
+)
+
+func readPoint(ctx context.Context, at *place.Place, name string, size int64, d detail) (p *backuppb.Point, _ error) {
+	err := at.Scan(ctx, name, size, func(content io.Reader) (err error) {
+		p, err = decodePoint(bufio.NewReader(content), d)
+		return err
+	})
+	if errors.Is(err, place.ErrRefused) { // junk must not keep the other points from being read
+		return nil, fmt.Errorf("%w, so it counts as %w", err, place.ErrDamaged)
+	}
+	return p, err
+}
+
+func decodePoint(in *bufio.Reader, d detail) (*backuppb.Point, error) {
+	p := &backuppb.Point{}
+	var field bytes.Buffer
+	for {
+		if _, err := in.Peek(1); err == io.EOF {
+			return p, nil
+		} else if err != nil {
+			return nil, err
+		}
+		field.Reset()
+		if err := copyField(&field, in); err != nil {
+			return nil, err
+		}
+		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(field.Bytes(), p); err != nil {
+			return nil, err
+		}
+		if d == withoutBlocks && len(p.Packs) > 0 {
+			p.Packs[len(p.Packs)-1].Runs = nil
+		}
+	}
+}
+
+// copyField copies one field of a Point in protobuf's encoding: its tag, and a number or a length with so many bytes.
+func copyField(to *bytes.Buffer, in *bufio.Reader) error {
+	tag, err := binary.ReadUvarint(in)
+	if err != nil {
+		return err
+	}
+	value, err := binary.ReadUvarint(in)
+	if err != nil {
+		return err
+	}
+	to.Write(protowire.AppendVarint(protowire.AppendVarint(nil, tag), value))
+	switch number, kind := protowire.DecodeTag(tag); kind {
+	case protowire.VarintType:
+	case protowire.BytesType:
+		_, err = io.CopyN(to, in, int64(value))
+	default:
+		err = fmt.Errorf("field %d of the restore point has an unknown type", number)
+	}
+	return err
+}
+
+func writePoint(ctx context.Context, at *place.Place, name string, p *backuppb.Point, lock time.Time) error {
+	data, err := proto.MarshalOptions{}.MarshalAppend(place.Buffer(proto.Size(p)), p)
+	if err != nil {
+		return err
+	}
+	return at.Write(ctx, name, data, lock)
+}

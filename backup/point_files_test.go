@@ -1,0 +1,51 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+func TestLargePointIsReadInParts(t *testing.T) {
+	dir := t.TempDir()
+	at, err := place.Open(t.Context(), place.Options{Address: dir, Password: "long enough"}, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := &backuppb.Point{Cluster: "c", KeepNs: -1, Supersedes: map[uint64]uint64{1: 2, 3: 4}, Secure: true}
+	for i := range 30 {
+		runs := []*backuppb.Run{{Pieces: make([]byte, 600_000), Crcs: []uint32{uint32(i)}}}
+		want.Packs = append(want.Packs, &backuppb.Pack{Name: fmt.Sprint(i), Runs: runs})
+	}
+	name, size := pointsFolder+"chain/point", int64(proto.Size(want))
+	if err := writePoint(t.Context(), at, name, want, time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := readPoint(t.Context(), at, name, size, withBlocks); !proto.Equal(got, want) {
+		t.Error("the point differs:", err)
+	}
+	for _, pack := range want.Packs {
+		pack.Runs = nil
+	}
+	if got, err := readPoint(t.Context(), at, name, size, withoutBlocks); !proto.Equal(got, want) {
+		t.Error("without its blocks, the point differs:", err)
+	}
+	const sealedSegment = place.Segment + 16
+	for _, length := range []int64{size, 16 * sealedSegment, 8 * sealedSegment} {
+		if err := os.Truncate(filepath.Join(dir, name), length); err != nil {
+			t.Fatal(err)
+		}
+		got, err := readPoint(t.Context(), at, name, size, withBlocks)
+		if got != nil || !errors.Is(err, place.ErrDamaged) {
+			t.Errorf("a point that ends after %d bytes: %v", length, err)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package restore
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/state"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// edit changes the tables of a point into those of a store whose only datanode is the backup.
+type edit struct {
+	Options
+	Result
+	point   *backup.Loaded
+	now     time.Time
+	catalog *backup.Catalog
+	last    []backup.Point // of each lineage
+	small   bool           // the original had too few datanodes for three copies, so a single copy was not a choice
+
+	emptying *state.Emptying
+}
+
+// emptyExcluded returns raftnode.ErrEditAgain until the buckets that the backup has left out are empty.
+func (e *edit) emptyExcluded(tx *table.Txn) error {
+	if e.emptying == nil {
+		excluded := state.ExcludedBuckets(tx, e.point.Files[0].ExcludedBuckets)
+		for _, b := range excluded {
+			e.Excluded = append(e.Excluded, state.NameInBackup(b))
+		}
+		slices.Sort(e.Excluded)
+		e.Excluded, e.emptying = slices.Compact(e.Excluded), excluded.Emptying()
+	}
+	if e.emptying.Done() {
+		return nil
+	}
+	return cmp.Or(e.emptying.Step(tx, e.point.Time), raftnode.ErrEditAgain)
+}
+
+func (e *edit) apply(tx *table.Txn) {
+	nodes := keysOf(table.Nodes.Iter(tx, nil))
+	e.small = len(nodes) < 3
+	for _, id := range nodes {
+		table.Nodes.Delete(tx, id)
+	}
+	// A restored store gets a new admin key, and om refuses that if it has handed out tokens before.
+	for _, name := range keysOf(table.TokenKeys.Iter(tx, nil)) {
+		table.TokenKeys.Delete(tx, name)
+	}
+	node := &ompb.NodeInfo{Node: &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode},
+		OpState: string(ompb.InMaintenance), RegisteredNs: e.now.UnixNano()}
+	table.Nodes.Put(tx, []byte(ompb.BackupNode), node)
+	for _, name := range keysOf(table.Buckets.Iter(tx, nil)) {
+		b := table.Buckets.Get(tx, name)
+		if e.fit(&b.Replication, &b.Scheme) {
+			e.Changed = append(e.Changed, "/"+b.Volume+"/"+b.Name)
+		}
+		b.Replication = e.grown(b.Replication)
+		table.Buckets.Put(tx, name, b)
+	}
+	for _, id := range keysOf(table.Containers.Iter(tx, nil)) {
+		c := table.Containers.Get(tx, id)
+		e.moveToBackup(tx, c)
+		table.Containers.Put(tx, id, c)
+	}
+	_, e.Objects = state.TotalUsage(tx)
+	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true,
+		Recovery: max(uint64(e.now.UnixMicro()), state.Recovery(tx)+1)}
+	for _, p := range e.last {
+		row.LastPoints = append(row.LastPoints, p.Name())
+	}
+	if !e.Attacked.IsZero() {
+		row.AttackedNs = e.Attacked.UnixNano()
+	}
+	e.MissingKeys = missingKeys(tx, 0, e.Keyrings)
+	table.Restore.Put(tx, nil, row)
+	forgetPassedChecks(tx)
+}
+
+// forgetPassedChecks removes the results that prove nothing about the new store. A failed check still stops deletions.
+func forgetPassedChecks(tx *table.Txn) {
+	if last := table.Check.Get(tx, nil).GetLast(); last != nil && !last.Passed {
+		table.Check.Put(tx, nil, &ompb.CheckRecord{Last: last})
+	} else {
+		table.Check.Delete(tx, nil)
+	}
+}
+
+func keysOf(rows *table.Iter) (keys [][]byte) {
+	defer rows.Close()
+	for ok := rows.Seek(nil); ok; ok = rows.Next() {
+		keys = append(keys, slices.Clone(rows.Key()))
+	}
+	return keys
+}
+
+// fit changes a redundancy for which the machine has too few disks, and reports whether it did.
+func (e *edit) fit(replication, scheme *string) bool {
+	s, _ := ompb.ParseScheme(*scheme)
+	switch disks := len(e.Free); {
+	case disks == 1 && (*replication != ompb.ReplicationOne || *scheme != ""):
+		*replication, *scheme = ompb.ReplicationOne, ""
+	case disks > 1 && s.Shards() > disks:
+		*replication, *scheme = ompb.ReplicationThree, ""
+	default:
+		return false
+	}
+	return true
+}
+
+// grown returns the replication in the new store. A single copy that nobody has chosen becomes "", which stands for the
+// default of that store.
+func (e *edit) grown(replication string) string {
+	if e.small && replication == ompb.ReplicationOne && len(e.Free) != 1 {
+		return ""
+	}
+	return replication
+}
+
+// moveToBackup makes the backup the only member of a container. The container is fenced, because no writer of the
+// original can commit a block here. So it is not preserved either, which would keep it from being encoded.
+func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
+	c.State, c.Fenced, c.Preserved = dnpb.ContainerState_CLOSED, true, false
+	c.Nodes, c.Encoding, c.UsedBytes, c.Blocks = []string{ompb.BackupNode}, nil, 0, 0
+	if e.fit(&c.Replication, &c.Scheme) {
+		c.FixedScheme = false
+	}
+	c.Replication = e.grown(c.Replication)
+	missing := &ompb.SetMissingBlocks{Container: c.Id}
+	for b := range state.BlocksOf(tx, c.Id, 0) {
+		if !b.Freed {
+			c.UsedBytes, c.Blocks = c.UsedBytes+b.Length, c.Blocks+1
+			if !e.catalog.Has(c.Id, b.Local, b.Length) {
+				missing.Locals = append(missing.Locals, b.Local)
+			}
+		}
+	}
+	e.Lacking += uint64(len(missing.Locals))
+	if missing.Locals != nil {
+		table.Missing.Put(tx, table.U64(c.Id), missing)
+	} else if table.Missing.Get(tx, table.U64(c.Id)) != nil { // the backup has what the original had lost
+		table.Missing.Delete(tx, table.U64(c.Id))
+	}
+	e.Bytes += c.UsedBytes
+	if c.Blocks == 0 {
+		return
+	}
+	if e.Free == nil {
+		e.SingleCopies = e.SingleCopies || c.Replication == ompb.ReplicationOne
+		return
+	}
+	e.Load += float64(c.UsedBytes) / float64(max(e.schemeOf(c).Room(e.Free), 1))
+}
+
+// schemeOf estimates how a container will be stored. Copies count as a scheme with one data shard.
+func (e *edit) schemeOf(c *ompb.ContainerInfo) ompb.Scheme {
+	s := ompb.ResolveScheme("", c.Scheme, ompb.SchemeAuto, func() ompb.Scheme {
+		return fleet.AutoScheme(make([]fleet.Candidate, len(e.Free)))
+	})
+	if c.UsedBytes/c.Blocks <= ompb.SmallBlock {
+		s = s.Copies()
+	}
+	if s.Shards() == 0 {
+		return ompb.Scheme{Data: 1, Parity: min(len(e.Free), 3) - 1}
+	}
+	return s
+}

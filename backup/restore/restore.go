@@ -1,0 +1,154 @@
+// Package restore makes the metadata of a new store from a point of a backup. The store then reads its blocks from the
+// backup, until om has moved them to its disks.
+package restore
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/om/table"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
+)
+
+// Options describe the new store.
+type Options struct {
+	Dir, ID string // om's directory and id
+	// Free has the free bytes of each disk of a store on one machine. It is nil for a cluster.
+	Free []uint64
+	// Points are all points that the backup had when the point was chosen.
+	Points []backup.Point
+	// Keyrings have the encryption keys that are available to the new store.
+	Keyrings []backup.Keyring
+	// Incomplete accepts a point that lacks blocks or encryption keys.
+	Incomplete bool
+	// Attacked is that of the place's options. The store will use it too.
+	Attacked time.Time
+	// Progress is called with the number of bytes of metadata that have been read.
+	Progress func(bytes int)
+}
+
+// Result says what was restored.
+type Result struct {
+	Objects, Bytes uint64     // versions, and bytes of all blocks
+	Lacking        uint64     // blocks that the backup does not have
+	MissingKeys    []string   // ids of encryption keys that objects need, and that no keyring has
+	Changed        []string   // buckets whose redundancy does not fit on the disks, and has become the default
+	Excluded       []string   // buckets that the backup has left out, and that are empty
+	SingleCopies   bool       // some data have one copy, and will not get more by themselves
+	Load           float64    // the share of the free space that the data will take; 0 for a cluster
+	IAM            *iam.State // without secrets
+}
+
+// Restore creates om's directory. It leaves nothing in it if it fails.
+func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Options) (Result, error) {
+	files, hidden := at.List(ctx, "packs/")
+	if err := place.UnlessHidden(hidden); err != nil {
+		return Result{}, err
+	}
+	var present []*backuppb.Pack
+	why := "the store could not read them when the restore point was made"
+	for _, p := range point.Packs() {
+		if files.Has(p.Name, p.Size) {
+			present = append(present, p)
+		} else if hidden != nil {
+			why = hidden.Error()
+		} else {
+			why = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", at, p.Name)
+		}
+	}
+	last, err := backup.LastPoints(ctx, at, o.Points)
+	if err != nil {
+		return Result{}, err
+	}
+	z, err := zstd.NewReader(&metadata{ctx: ctx, at: at, points: point.Files, progress: o.Progress})
+	if err != nil {
+		return Result{}, err
+	}
+	defer z.Close()
+	e := &edit{Options: o, point: point, last: last, now: beginning(last), catalog: backup.NewCatalog(present)}
+	err = raftnode.Restore(o.Dir, o.ID, z, e.now, func(tx *table.Txn) error {
+		if err := e.emptyExcluded(tx); err != nil {
+			return err
+		}
+		e.apply(tx)
+		e.IAM = readIAM(tx)
+		switch {
+		case tx.Err() != nil:
+			return tx.Err()
+		case e.Lacking > 0 && !o.Incomplete:
+			return fmt.Errorf("this restore point lacks %d blocks: %s. "+
+				"Choose another restore point with --at, or restore the rest with --incomplete", e.Lacking, why)
+		case len(e.MissingKeys) > 0 && !o.Incomplete:
+			return fmt.Errorf("this restore point lacks encryption keys that its objects need: %s. Name all keys with "+
+				"OZONE_SSE_KEYS or ozone.s3g.sse.key.file, here and for the new store, "+
+				"or restore the rest with --incomplete", strings.Join(e.MissingKeys, ", "))
+		}
+		return nil
+	})
+	return e.Result, err
+}
+
+func readIAM(tx *table.Txn) *iam.State {
+	var documents []client.IAMDocument
+	for name, row := range table.IAM.Scan(tx, nil, nil) {
+		d := client.IAMDocument{Name: string(name), Content: slices.Clone(row.Content)}
+		for _, k := range row.Keys {
+			d.Keys = append(d.Keys, client.AccessKey{ID: k.Id, Inactive: k.Inactive})
+		}
+		documents = append(documents, d)
+	}
+	return iam.StateOf(documents)
+}
+
+// beginning returns the time that numbers the new lineage. It follows the other lineages even if a clock is wrong.
+func beginning(last []backup.Point) time.Time {
+	now := time.Now()
+	for _, p := range last {
+		if next := p.Recovery().Add(time.Microsecond); next.After(now) {
+			now = next
+		}
+	}
+	return now
+}
+
+// metadata reads the compressed metadata of consecutive points.
+type metadata struct {
+	ctx      context.Context
+	at       *place.Place
+	progress func(int)
+	points   []*backuppb.Point
+	file     int // the next one of the first point
+	rest     []byte
+}
+
+func (m *metadata) Read(b []byte) (n int, err error) {
+	for len(m.rest) == 0 {
+		if len(m.points) == 0 {
+			return 0, io.EOF
+		}
+		p := m.points[0]
+		if m.file == len(p.Metadata) {
+			m.rest, m.points, m.file = p.MetadataEnd, m.points[1:], 0
+			continue
+		}
+		if m.rest, err = m.at.ReadAll(m.ctx, p.Metadata[m.file].Name, int64(p.Metadata[m.file].Size)); err != nil {
+			return 0, err
+		}
+		m.file++
+	}
+	n = copy(b, m.rest)
+	m.rest = m.rest[n:]
+	m.progress(n)
+	return n, m.ctx.Err()
+}

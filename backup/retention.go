@@ -1,0 +1,169 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// tinyPacks is how many packs of less than a megabyte there must be before they are joined.
+const tinyPacks = 16
+
+// retire returns the packs that a new base with these blocks stops using. A piece is dead if no listed
+// block needs it. A pack is retired if at least a third of it is dead, or if it is one of many tiny packs.
+// So that deleted data do not stay forever, a pack with any dead piece is also retired after the retention
+// period, or at once after a purge. The live pieces of retired packs are sent again from the store.
+//
+// After a failed round, packs with live pieces are kept, because they may hold a block that the store has lost.
+func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
+	live, tiny, tinyPack := map[*backuppb.Pack]uint64{}, 0, w.packSize/24
+	for at := range w.catalog.listed(pages) {
+		live[at.pack] += at.stored()
+	}
+	for p := range live {
+		if p.Size < tinyPack {
+			tiny++
+		}
+	}
+	retired := map[*backuppb.Pack]bool{}
+	for _, p := range w.catalog.packs {
+		if dead := live[p] < p.Size; dead && purged {
+			p.DeadSinceNs = 1 // overdue, also if this round cannot replace it
+		} else if dead && (p.DeadSinceNs == 0 || p.DeadSinceNs > now.UnixNano()) {
+			p.DeadSinceNs = now.UnixNano()
+		}
+		overdue := p.DeadSinceNs != 0 && now.Sub(time.Unix(0, p.DeadSinceNs)) > w.keep
+		wasteful := 3*live[p] <= 2*p.Size || (p.Size < tinyPack && tiny >= tinyPacks)
+		retired[p] = live[p] == 0 || (!w.failed && (overdue || wasteful))
+	}
+	return retired
+}
+
+// prune deletes the chains that were superseded longer ago than the retention period, and the packs that
+// only those chains needed. files is a listing of the packs, which must have been taken before points was
+// listed. prune returns the remaining points, and reduces files to the packs that it has deleted.
+//
+// Invariant: a chain uses only packs of its parent, and packs that were written for it or after the start of its
+// parent. So a pack from before all remaining chains is needed only if the base of a chain without a remaining parent
+// lists it. Usually that is one base.
+func (c *check) prune(ctx context.Context, points []Point, files place.Files) ([]Point, error) {
+	state, err := c.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+	if err != nil || state.Restoring { // the restore may read from any point
+		clear(files)
+		return points, err
+	}
+	oldest, err := c.oldestNeededBase(ctx, points)
+	if err != nil {
+		return nil, err
+	}
+	limit := cmp.Or(oldest.chain.start, stampOf(time.Now().Add(-c.keep)))
+	if points, err = c.pruneChains(ctx, points, oldest); err != nil {
+		return nil, err
+	}
+	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
+	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
+	remaining := map[stamp]bool{}
+	for _, b := range bases {
+		limit = min(limit, b.chain.start)
+		if !remaining[b.chain.parent] {
+			file, err := readPoint(ctx, c.at, b.Name(), b.size, withoutBlocks)
+			if errors.Is(err, place.ErrRefused) && c.hasRelative(ctx, b, points) { // the refusal may end
+				return nil, fmt.Errorf("no packs are pruned: %w", err)
+			} else if errors.Is(err, place.ErrDamaged) {
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+			for _, p := range file.Packs {
+				delete(files, p.Name)
+			}
+		}
+		remaining[b.chain.start] = true
+	}
+	for _, p := range c.packs {
+		delete(files, p.Name)
+	}
+	maps.DeleteFunc(files, func(name string, _ []int64) bool { return stampIn(name) >= limit })
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	for name := range files {
+		g.Go(func() error { _, err := c.at.Remove(ctx, name); return err })
+	}
+	return points, g.Wait()
+}
+
+// hasRelative reports whether a genuine point continues a base or its chain, or has the same parent, as
+// after "ozone backup run" beside a gateway's backup. Such a base is probably genuine. If it is not, it
+// delays pruning only until the related point has expired.
+func (c *check) hasRelative(ctx context.Context, base Point, points []Point) bool {
+	return slices.ContainsFunc(points, func(p Point) bool {
+		sibling := p.chain.parent == base.chain.parent && p.chain.parent != noParent
+		return (p.chain == base.chain || p.chain.parent == base.chain.start || sibling) && c.decrypts(ctx, p)
+	})
+}
+
+// oldestNeededBase returns the last base that is older than the retention period, or the zero Point.
+func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
+	points, _, err := Genuine(ctx, c.at, points)
+	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(c.knownSince), c.keep)) {
+		if p.IsBase() && time.Since(p.Time) > c.keep && p.chain.start <= c.last.chain.start && c.decrypts(ctx, p) {
+			return p, nil
+		}
+	}
+	return Point{}, err
+}
+
+// expired returns the points that are older than keep even if a clock has jumped. waited is how much time has
+// certainly passed since the last point.
+//
+// The age of a point is the sum of the gaps between it and all later points. A running store never leaves a gap of
+// more than keep/3, and a longer gap cannot be distinguished from a clock jump. The most recent long gap is
+// therefore ignored. Each earlier long gap counts as keep/3, so that infrequent backups are pruned too.
+func expired(points []Point, now time.Time, waited, keep time.Duration) []Point {
+	age, later := waited, now.Add(-waited)
+	var longGap time.Duration
+	for i, p := range slices.Backward(points) {
+		switch gap := later.Sub(p.Time); {
+		case gap > keep/3:
+			age, later, longGap = age+longGap, p.Time, keep/3
+		case gap > 0:
+			age, later = age+gap, p.Time
+		}
+		if age > keep {
+			return points[:i+1]
+		}
+	}
+	return nil
+}
+
+// pruneChains deletes the chains that end before a base. Each chain is deleted newest point first, so that
+// a partly deleted chain can still be restored.
+func (c *check) pruneChains(ctx context.Context, points []Point, base Point) ([]Point, error) {
+	stays := map[chain]bool{c.last.chain: true}
+	for _, p := range points {
+		// A point made by a clone, or by the original of a restored store, may be newer than its sort order suggests.
+		later := comparePoints(p, base) >= 0 || (p.Time.After(base.Time) && !p.InFuture())
+		stays[p.chain] = stays[p.chain] || later
+	}
+	for _, p := range slices.Backward(points) {
+		if !stays[p.chain] {
+			removed, err := c.at.Remove(ctx, p.Name())
+			if err != nil {
+				return nil, err
+			}
+			stays[p.chain] = !removed
+		}
+	}
+	return slices.DeleteFunc(points, func(p Point) bool { return !stays[p.chain] }), nil
+}

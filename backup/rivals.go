@@ -1,0 +1,121 @@
+// A restore chooses the point with the highest serial number. A clone of the store can add such points too, and a
+// virtual machine that returns to a memory snapshot finds the points that it wrote after that snapshot. So a Writer
+// looks for the points of such rivals, and adds a newer point.
+// A rival may have used the same block ids for other content.
+
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+)
+
+const (
+	// strayPoints is how many points a gateway may add after it has lost the lease.
+	strayPoints = 2
+	// cloneSilence is how long a clone is reported after its last point. Even an idle clone writes more often.
+	cloneSilence = 3 * shortestChain
+)
+
+var errOvertaken = errors.New("a restore would return a restore point that this server has not written")
+
+// rivals is what a Writer knows of the points that others add to its lineage.
+type rivals struct {
+	known     map[chain]Point // the last point of each chain that the Writer has found or written
+	junk      map[Point]bool  // files that only have the names of points
+	newest    Point           // among the points of rivals
+	scheduled int             // how many points are not from "ozone backup run"
+	seen      time.Time       // when the last of those was found
+	overtaken time.Time       // when the Writer has last ended its chain because of a clone
+}
+
+// cloneWarning returns an error if another server has lately kept adding points.
+func (r *rivals) cloneWarning() error {
+	if r.scheduled <= strayPoints || time.Since(r.seen) > cloneSilence {
+		return nil
+	}
+	return fmt.Errorf("a clone of this store has added restore points to the same backup, last seen at %s: "+
+		"if the clone still runs, stop it, or give it a repository of its own", r.seen.UTC().Format(time.RFC3339))
+}
+
+// noticeRivals reads the new points in a sorted listing. A name proves nothing, because others can write to the bucket.
+func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
+	r := &w.rivals
+	for _, p := range points {
+		last, known := r.known[p.chain]
+		if !sameLineage(p, w.last) || r.junk[p] || (known && p.number <= last.number) {
+			continue
+		}
+		file, err := readPoint(ctx, w.at, p.Name(), p.size, withoutBlocks)
+		if errors.Is(err, place.ErrDamaged) {
+			r.junk[p] = true
+			continue
+		} else if err != nil {
+			return err
+		}
+		r.known[p.chain] = p
+		if comparePoints(p, r.newest) > 0 {
+			r.newest = p
+		}
+		if file.IntervalNs > 0 {
+			r.scheduled, r.seen = r.scheduled+1, time.Now()
+		}
+	}
+	return nil
+}
+
+// confirmNewest returns errOvertaken if a restore would prefer the point of a rival. The next round then writes a base,
+// even if nothing has changed. Two running clones would do so in turns, so they wait for shortestChain in between.
+func (w *Writer) confirmNewest() error {
+	r := &w.rivals
+	if comparePoints(r.newest, w.last) <= 0 {
+		return nil
+	}
+	if r.cloneWarning() == nil || w.stopped {
+		w.header = ombackup.Header{}
+	} else if time.Since(r.overtaken) >= shortestChain {
+		w.header, r.overtaken = ombackup.Header{}, time.Now()
+	}
+	return errOvertaken
+}
+
+// checkNumberFree returns errOvertaken if a rival has continued the chain of a new point, which happens only if the
+// memory of this process was copied. A second point with the same number would mix two histories in a restore.
+func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
+	if next.IsBase() {
+		return nil
+	}
+	files, err := w.at.WithPrefix(ctx, fmt.Sprintf("%s/%06d-", path.Dir(next.Name()), next.number))
+	if err == nil && len(files) > 0 {
+		files, err = w.at.WithPrefix(ctx, pointsFolder)
+	}
+	if err == nil {
+		err = w.noticeRivals(ctx, pointsAmong(files))
+	}
+	if err != nil || w.rivals.known[next.chain].number < next.number {
+		return err
+	}
+	w.header = ombackup.Header{}
+	return errOvertaken
+}
+
+// dropRivalPacks stops using the packs that have other content under the id of a listed block, and reports whether
+// there were any. A new Writer inherits such packs if a rival has written the newest point.
+func (w *Writer) dropRivalPacks(pages []ombackup.BlockPage) bool {
+	packs := map[string]error{}
+	for at, block := range w.catalog.listed(pages) {
+		if at.blockLength != block.Length || (at.crc != nil && *at.crc != block.CRC) {
+			packs[at.pack.Name] = errOvertaken
+		}
+	}
+	if len(packs) > 0 {
+		w.doWithout(packs)
+	}
+	return len(packs) > 0
+}

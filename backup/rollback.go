@@ -1,0 +1,31 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+)
+
+// examinedBases limits the files that BeforeRollback reads. Each start of a store writes a base.
+const examinedBases = 10
+
+// BeforeRollback returns an earlier restore point with changes that the chosen point lacks, because the store has gone
+// back in its log since. Only the operator knows whether that was a rollback, or an old disk that started by mistake.
+// points are sorted. Files that cannot be read are skipped.
+func BeforeRollback(ctx context.Context, at *place.Place, points []Point, chosen Point) (_ Point, found bool) {
+	bases := 0
+	for i := slices.Index(points, chosen); i > 0 && bases < examinedBases && sameLineage(points[i-1], chosen); i-- {
+		earlier, later := points[i-1], points[i]
+		if !later.IsBase() || earlier.Time.After(later.Time) {
+			continue
+		}
+		bases++
+		before, errBefore := readPoint(ctx, at, earlier.Name(), earlier.size, withoutBlocks)
+		after, errAfter := readPoint(ctx, at, later.Name(), later.size, withoutBlocks)
+		if errBefore == nil && errAfter == nil && before.Index > after.Index {
+			return earlier, true
+		}
+	}
+	return Point{}, false
+}

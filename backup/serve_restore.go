@@ -1,0 +1,220 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/system/bootid"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	// offerEvery is how often a gateway tells om that it serves the backup.
+	offerEvery = time.Second
+	// reopenAfter is the pause after the backup could not be opened.
+	reopenAfter = 3 * time.Second
+	// watchEvery is how often a gateway asks om, outside of a restore, whether any blocks are missing.
+	watchEvery = 10 * time.Second
+)
+
+// Read implements client.Blocks for ompb.BackupNode. Just after a start, it waits until the backup is open.
+func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	if req.ProgressMs > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(req.ProgressMs)*time.Millisecond,
+			ozerr.New(ozerr.InProgress, "the block is being fetched from the backup"))
+		defer cancel()
+	}
+	if err := await(ctx, s.tried); err != nil {
+		return nil, nil, err
+	}
+	restored, newest := s.node.Load(), s.newest.Load()
+	if newest != nil {
+		resp, data, err := newest.read(ctx, req, buf)
+		if restored == nil || err == nil || errors.Is(err, ozerr.InProgress) {
+			return resp, data, err
+		}
+	}
+	if restored != nil {
+		return restored.read(ctx, req, buf)
+	}
+	return nil, nil, ozerr.New(ozerr.Unavailable, `the backup is not open; "ozone admin status" says why`)
+}
+
+// await waits until done is closed. If the read's time limit expires first, await returns
+// ozerr.InProgress, which tells the client to ask again.
+func await(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+	}
+	if cause := context.Cause(ctx); errors.Is(cause, ozerr.InProgress) {
+		return cause
+	}
+	return ozerr.Ended(ctx, "reading from the backup")
+}
+
+// Write implements client.Blocks. It always fails.
+func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
+	return ozerr.New(ozerr.NotSupported, "a backup is only read")
+}
+
+// serveRestore serves the blocks of the backup whenever om needs them: during a restore, and while blocks are missing.
+func (s *Service) serveRestore(ctx context.Context) {
+	request, tried := &ompb.GetBackupState{}, sync.OnceFunc(func() { close(s.tried) })
+	defer tried()
+	defer s.noteOffered()
+	if s.cfg.From == "" {
+		return
+	}
+	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
+		state, err := s.store.Client.BackupState(ctx, request)
+		pause = offerEvery
+		if err != nil {
+			continue
+		}
+		if !state.Restoring {
+			tried()
+			s.noteOffered()
+			pause = watchEvery
+			if state.Lacking {
+				s.serveMissing(ctx, state)
+			}
+			continue
+		}
+		if request.Error != "" && !ticks.Sleep(ctx, max(pause, reopenAfter)) { // om has been told by now
+			return
+		}
+		pause, err = 0, s.servePoint(ctx, state.Restore, tried)
+		if err == nil || ctx.Err() != nil {
+			request.Error = ""
+			continue
+		}
+		tried()
+		if request.Error != err.Error() {
+			s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
+		}
+		request.Error = err.Error()
+	}
+}
+
+// AwaitOffer waits a few seconds at most until om knows where the backup is served, or does not need it. Before that,
+// the objects of a restored cluster cannot be read.
+func (s *Service) AwaitOffer() { ticks.Sleep(s.offered, 3*offerEvery) }
+
+// openSource opens the backup from which the store was restored.
+func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*place.Place, error) {
+	where := s.cfg.Place(s.cfg.From)
+	if ns := restored.GetAttackedNs(); ns != 0 {
+		where.Attacked = time.Unix(0, ns)
+	}
+	return place.Open(ctx, where, false)
+}
+
+// openPoint returns a datanode with the blocks of the restored point, which works until ctx ends.
+func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*datanode, error) {
+	at, err := s.openSource(ctx, restored)
+	if err != nil {
+		return nil, err
+	}
+	points, err := Points(ctx, at)
+	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == restored.GetPoint() })
+	if place.UnlessHidden(err) != nil || i < 0 {
+		return nil, cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, restored.GetPoint()))
+	}
+	point, err := load(ctx, at, points, points[i], withBlocks)
+	if err != nil {
+		return nil, err
+	}
+	return newDatanode(ctx, at, NewCatalog(point.Packs()), s.cfg.buffers()), nil
+}
+
+// servePoint serves a restore point until om no longer needs it. It calls opened once the attempt to
+// open the point has finished, to release waiting reads.
+func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, opened func()) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	address, closeServer, err := s.listen(ctx)
+	if err != nil {
+		return err
+	}
+	stopOffering := func() {}
+	if s.offered.Err() == nil { // reads wait for the first attempt, so they may come while the backup is being opened
+		stopOffering = ticks.Go(ctx, func(ctx context.Context) { s.offer(ctx, address, func() error { return nil }) })
+	}
+	d, err := s.openPoint(ctx, restored)
+	stopOffering()
+	if err != nil {
+		s.noteOffered()
+		opened() // the server waits for its reads
+		closeServer()
+		return err
+	}
+	s.node.Store(d)
+	opened()
+	s.offer(ctx, address, d.trouble)
+	s.node.Store(nil)
+	closeServer()
+	stop()
+	d.wait()
+	return nil
+}
+
+// offer tells om periodically where the backup is served, until the restore has ended.
+func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
+	var folder *ompb.BackupFolder
+	if place.IsFolder(s.cfg.From) {
+		folder = &ompb.BackupFolder{BootId: bootid.Read()}
+		folder.Path, folder.Device = place.Locate(ctx, s.cfg.From)
+	}
+	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
+		offer := &ompb.GetBackupState{Address: address, Folder: folder}
+		if err := trouble(); err != nil {
+			offer.Error = err.Error()
+		}
+		state, err := s.store.Client.BackupState(ctx, offer)
+		if err != nil {
+			continue
+		}
+		s.noteOffered()
+		if !state.Restoring {
+			return
+		}
+	}
+}
+
+// listen answers the reads of datanodes and other gateways. In secure mode only holders of the admin key can connect,
+// and block tokens are not checked.
+func (s *Service) listen(ctx context.Context) (address string, stop func(), err error) {
+	l, err := cmp.Or[rpc.Network](s.cfg.Network, new(rpc.TCP)).Listen(s.cfg.Address)
+	if err != nil {
+		return "", nil, fmt.Errorf("mini.backup.address: %w", err)
+	}
+	if address, err = rpc.Advertised(ctx, l.Addr().String(), s.cfg.OMAddresses); err != nil {
+		return "", nil, errors.Join(err, l.Close())
+	}
+	server := rpc.NewServer(s.log)
+	server.Key = s.cfg.AdminKey
+	rpc.Bulk(server, "dn.Read",
+		func(ctx context.Context, req *dnpb.ReadRequest, _ []byte) (*dnpb.ReadResponse, rpc.Payload, error) {
+			resp, data, err := s.Read(ctx, req, nil)
+			return resp, rpc.Payload{Bytes: data}, err
+		})
+	s.running.Go(func() {
+		if err := server.Serve(l); err != nil {
+			s.log.Error().Err(err).Msg("the backup cannot be read over the network any more")
+		}
+	})
+	return address, func() { _ = server.Close() }, nil
+}

@@ -1,0 +1,365 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/rs/zerolog"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+// lostAfter is for how long rounds must have failed before a block counts as lost.
+const lostAfter = 10 * time.Minute
+
+const (
+	// lastRoundTimeout is how long Shutdown waits for the final restore point.
+	lastRoundTimeout = 15 * time.Second
+	// leaseAndRoundTimeout takes its place in a gateway that needs the lease first. After a start or an election, om
+	// withholds the lease for 15 seconds.
+	leaseAndRoundTimeout = 25 * time.Second
+)
+
+// slowDrain is how long a stopping gateway waits for its clients before it makes an additional restore point.
+const slowDrain = 2 * time.Second
+
+// Service is the part of a gateway that makes the backup, and serves it during a restore or a repair.
+type Service struct {
+	cfg     Config
+	store   Store
+	log     zerolog.Logger
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	began   time.Time
+
+	wake      chan struct{}   // starts a round before it is due
+	finishing context.Context // ends when the last round is due
+	finish    context.CancelFunc
+	leased    atomic.Bool // this gateway has the lease, or had it for the last round
+	finished  chan error  // receives the result of the last round
+
+	offered     context.Context // ends when AwaitOffer need not wait any longer
+	noteOffered context.CancelFunc
+
+	tried  chan struct{}            // closed after the first attempt to serve a restore
+	node   atomic.Pointer[datanode] // nil unless a restore is served
+	newest atomic.Pointer[datanode] // nil unless the packs of the Writer are served
+	writer atomic.Pointer[Writer]   // nil without the lease
+
+	// Only backUp uses these five.
+	checking *backgroundCheck // nil between checks
+	checked  error            // of the last check
+	failing  time.Time        // since when rounds have been failing
+	keys     keySearch
+	probed   error // of the last probe between rounds
+
+	mu       sync.Mutex
+	complete time.Time // everything before it is in a point
+	verified time.Time
+	oldest   time.Time
+	size     string // describes the size of the repository
+	excluded string // describes the buckets that are left out
+	failure  error
+	damage   string // what the last check has found, and the round after it has replaced
+}
+
+// Start starts the service. If cfg names no backup repository, the service does nothing.
+func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
+	if cfg.From != "" && cfg.Password == "" {
+		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	s := &Service{cfg: cfg, store: store, log: log, stop: stop, began: time.Now(), tried: make(chan struct{})}
+	s.finishing, s.finish = context.WithCancel(ctx)
+	s.finished, s.wake = make(chan error, 1), make(chan struct{}, 1)
+	s.offered, s.noteOffered = context.WithCancel(ctx)
+	s.running.Go(func() { s.serveRestore(ctx) })
+	if cfg.From != "" {
+		s.running.Go(func() { s.answerInquiries(ctx) })
+	}
+	if cfg.To != "" {
+		s.running.Go(func() { s.finished <- s.run(ctx) })
+	}
+	return s, nil
+}
+
+// run makes the backup whenever this gateway has the lease. It returns nil only after a successful last round.
+func (s *Service) run(ctx context.Context) error {
+	for {
+		err := s.store.Client.RunWithLease(ctx, client.BackupJob, s.report, s.backUp)
+		if s.finishing.Err() != nil {
+			return err
+		}
+		s.leased.Store(false)
+		s.log.Warn().Err(err).Msg("this gateway has stopped making the backup, and will try again")
+		ticks.Sleep(s.finishing, time.Second)
+	}
+}
+
+// WhileDraining calls drain, which waits for the gateway's clients, and starts a round if they are slow. The process
+// may be killed before it gets to Shutdown: by default, Docker waits only ten seconds.
+func (s *Service) WhileDraining(drain func() error) error {
+	defer time.AfterFunc(slowDrain, func() {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}).Stop()
+	return drain()
+}
+
+// Shutdown makes a final restore point, and closes the service. If no gateway has the lease, Shutdown waits for the
+// lease. It fails if the final point fails or times out. The caller must have stopped serving clients.
+func (s *Service) Shutdown() error {
+	timeout := lastRoundTimeout
+	if !s.leased.Load() {
+		timeout = leaseAndRoundTimeout
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	context.AfterFunc(ctx, s.stop)
+	s.finish()
+	if s.cfg.To == "" || (!s.leased.Load() && s.isTrial(ctx)) {
+		return s.Close()
+	}
+	if continues, failure := s.anotherContinues(ctx); continues {
+		return errors.Join(failure, s.Close())
+	}
+	err := <-s.finished
+	if err != nil && !errors.Is(err, errAfterFinalPoint) {
+		err = fmt.Errorf("the final restore point has failed, so the backup may lack the last changes: %w",
+			cmp.Or(ctx.Err(), err))
+	}
+	return errors.Join(err, s.Close())
+}
+
+// isTrial reports whether the store is known to be a trial, which makes no backups.
+func (s *Service) isTrial(ctx context.Context) bool {
+	state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+	return err == nil && state.GetRestore().GetPaused()
+}
+
+// anotherContinues waits until another gateway has confirmed that it continues the backup. That gateway's next restore
+// point will have all that this one has written. The first new heartbeat may have been under way already, so only the
+// second is proof. The result is false if this gateway gets the lease first, or ctx ends. failure is the error that the
+// other gateway reports.
+func (s *Service) anotherContinues(ctx context.Context) (continues bool, failure error) {
+	const oldAndTwoNew = 3
+	seen, reported := map[uint64]bool{}, ""
+	for ok := true; ok && !s.leased.Load(); ok = ticks.Sleep(ctx, time.Second/2) {
+		status, _ := s.store.Client.Status(ctx) // after an error it has no jobs, and the loop asks again
+		for _, j := range status.Jobs {
+			if j.Job == client.BackupJob && j.Heartbeat != 0 {
+				seen[j.Heartbeat], reported = true, j.Error
+			}
+		}
+		if len(seen) < oldAndTwoNew {
+			continue
+		}
+		if reported != "" {
+			failure = errors.New("another gateway continues the backup, but reports an error: " + reported)
+		}
+		return true, failure
+	}
+	return false, nil
+}
+
+// Close stops the service. A round that is under way is given up.
+func (s *Service) Close() error {
+	s.stop()
+	s.running.Wait()
+	return nil
+}
+
+// backUp runs one round per interval until ctx is done, or until it has run the final round for Shutdown.
+func (s *Service) backUp(ctx context.Context) error {
+	s.leased.Store(true)
+	defer s.writer.Store(nil)
+	defer s.stopCheck()
+	defer s.startHeartbeats(ctx)()
+	regular, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.finishing, cancel)()
+	for pause := time.Duration(0); s.awaitRound(regular, pause) && ctx.Err() == nil; {
+		began := time.Now()
+		err := s.step(ctx, regular)
+		if regular.Err() != nil {
+			break
+		}
+		s.mu.Lock()
+		if err != nil && (s.failure == nil || s.failure.Error() != err.Error()) {
+			s.log.Error().Err(err).Msg("the backup has failed, will retry")
+		}
+		s.failure = err
+		s.mu.Unlock()
+		pause = s.cfg.Interval - time.Since(began)
+	}
+	if s.finishing.Err() == nil {
+		return ctx.Err()
+	}
+	return s.step(ctx, regular)
+}
+
+// step begins a check if one is due, and makes a restore point. Once the context regular is
+// done, the check is skipped.
+func (s *Service) step(ctx, regular context.Context) error {
+	w, err := s.open(ctx)
+	if err != nil {
+		return err
+	}
+	excluded := w.DescribeExcluded(ctx)
+	s.note(func() { s.excluded = excluded })
+	s.advanceCheck(regular, w)
+	w.interval, w.stopped = s.cfg.Interval, regular.Err() != nil
+	if w.stopped {
+		s.checked = nil
+	}
+	began, err := time.Now(), s.checked
+	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrSwapped) {
+		if err = s.round(ctx, w); errors.Is(err, errOvertaken) {
+			err = s.round(ctx, w)
+		}
+	}
+	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
+		s.writer.Store(nil) // the next step opens whatever is there now
+		s.stopCheck()
+		s.checked = nil
+		if errors.Is(err, place.ErrSwapped) && !w.at.OnDisk() { // removable disks may be rotated on purpose
+			s.noteDamage()
+		}
+	}
+	if errors.Is(err, errOvertaken) {
+		s.note(func() { s.complete = time.Time{} })
+		return cmp.Or(w.rivals.cloneWarning(), err)
+	}
+	if err != nil {
+		if !errors.Is(s.checked, place.ErrDamaged) {
+			s.checked = nil // the check failed for the same reason as the round, and will be repeated
+		}
+		if w.damaged || errors.Is(err, place.ErrSwapped) || errors.Is(err, errUnlisted) {
+			s.note(func() { s.complete = time.Time{} })
+		}
+		s.failing = cmp.Or(s.failing, began)
+		return err
+	}
+	s.failing = time.Time{}
+	if !w.stopped {
+		ctx = regular // a search for missing keys must not delay the final round
+	}
+	return s.noteComplete(ctx, w, began)
+}
+
+// noteComplete records a successful round, unless a restore would lack a key. It returns what the status must report.
+func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) error {
+	var err error
+	if w.stopped {
+		err = s.checkKeysAtStop(ctx, w.last.chain)
+	} else {
+		err = s.checkKeys(ctx, w.last.chain)
+	}
+	if err != nil {
+		return err
+	}
+	s.note(func() { s.complete = began })
+	if w.stopped { // clones have been overtaken
+		return nil
+	}
+	return cmp.Or(s.checked, w.rivals.cloneWarning())
+}
+
+// round makes a restore point if the store has changed, and confirms that a restore would find it, with its files.
+func (s *Service) round(ctx context.Context, w *Writer) error {
+	if err := w.Round(ctx, !s.failing.IsZero() && time.Since(s.failing) > lostAfter); err != nil {
+		return err
+	}
+	err := w.confirmFiles(ctx)
+	s.note(func() { s.size = w.describeSize() })
+	if errors.Is(err, place.ErrDamaged) {
+		s.noteDamage()
+	}
+	if err == nil && w.stopped && w.sinceListing > 0 {
+		s.log.Warn().Msg(`the backup is too large to be listed at a stop; "ozone backup verify" checks its older files`)
+	}
+	return cmp.Or(err, w.confirmNewest())
+}
+
+func (s *Service) noteDamage() {
+	s.note(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })
+}
+
+func (s *Service) open(ctx context.Context) (*Writer, error) {
+	if w := s.writer.Load(); w != nil {
+		return w, nil
+	}
+	at, err := OpenForWriting(ctx, s.cfg.Place(s.cfg.To), !place.IsFolder(s.cfg.To))
+	if err != nil {
+		return nil, err
+	}
+	w, err := NewWriter(ctx, s.store, at, s.cfg)
+	if err != nil {
+		return nil, err
+	}
+	s.writer.Store(w)
+	s.note(func() { s.complete, s.verified, s.oldest = w.complete, w.verified, time.Time{} })
+	return w, nil
+}
+
+func (s *Service) note(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+func (s *Service) report() client.JobReport {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := client.JobReport{Title: "Backup", Complete: s.complete, LateAfter: 2*s.cfg.Interval + 3*time.Minute,
+		Keep: s.cfg.Keep}
+	if s.finishing.Err() == nil {
+		r.Heartbeat = rand.Uint64() | 1
+	}
+	var text []string
+	if w := s.writer.Load(); w != nil {
+		text = append(text, "in "+w.at.String())
+		if w.locked.Load() {
+			text[0] += ", locked"
+			if w.at.AtMinIO() {
+				text[0] += " (but MinIO's locks do not hold against a stolen key)"
+			}
+		}
+		if sent, needed := w.Progress(); sent < needed {
+			text = append(text, fmt.Sprintf("%s of %s sent", humanize.IBytes(sent), humanize.IBytes(needed)))
+		}
+	}
+	if s.size != "" {
+		text = append(text, s.size)
+	}
+	if s.excluded != "" {
+		text = append(text, s.excluded)
+	}
+	if !s.oldest.IsZero() {
+		text = append(text, "restore points back to "+s.oldest.UTC().Format(time.DateOnly))
+	}
+	if !s.verified.IsZero() {
+		text = append(text, "checked "+humanize.Time(s.verified))
+	}
+	if s.damage != "" {
+		text = append(text, s.damage)
+	}
+	r.Text = strings.Join(text, "; ")
+	if s.failure != nil {
+		r.Error, r.Failed = s.failure.Error(), 1
+	}
+	return r
+}

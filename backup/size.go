@@ -1,0 +1,46 @@
+package backup
+
+import (
+	"github.com/dustin/go-humanize"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+)
+
+// leastChurn is how many bytes of history a bucket must have to be named. Below that, metadata may outweigh them.
+const leastChurn = 1 << 20
+
+func bytesOf(files place.Files) (total uint64) {
+	for _, sizes := range files {
+		for _, size := range sizes {
+			total += uint64(max(size, 0))
+		}
+	}
+	return total
+}
+
+// describeSize returns the size of the repository for the status, or "" if the size is not known yet.
+func (w *Writer) describeSize() string {
+	if w.listedBytes == 0 {
+		return ""
+	}
+	text := humanize.IBytes(w.listedBytes) + " stored"
+	if w.churnDominates() {
+		text += ", mostly deleted and overwritten objects, lately of " + w.header.Churn.Bucket +
+			" (mini.backup.exclude leaves a bucket out)"
+	}
+	return text
+}
+
+// churnDominates reports whether most of the repository is objects that are gone, and one bucket can account for them.
+// The bucket's history shows the churn of one undo window, and the repository has that of the whole retention period.
+func (w *Writer) churnDominates() bool {
+	churn, kept, windows := w.header.Churn, w.keep, 1.0
+	if w.locks {
+		kept *= 2
+	}
+	if churn.Window > 0 {
+		windows += float64(kept) / float64(churn.Window)
+	}
+	half := w.listedBytes / 2
+	return churn.LiveBytes < half && churn.Bytes >= leastChurn && float64(churn.Bytes)*windows > float64(half)
+}

@@ -1,0 +1,168 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+)
+
+// doWithout makes the next point a base that needs none of the damaged files.
+func (w *Writer) doWithout(damaged map[string]error) {
+	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
+	w.header, w.unsaved, w.damaged = ombackup.Header{}, 0, true
+}
+
+// verifyMissing reads the packs with the blocks that a restored store lacks, because the restore has probably found
+// them damaged. A Writer reads each of them once.
+func (w *Writer) verifyMissing(ctx context.Context) error {
+	suspects := map[*backuppb.Pack]bool{}
+	note := func(o client.MissingObject) error {
+		for at := range w.catalog.pieces(o.Container, o.Local, o.Local) {
+			if !w.cleared[at.pack] {
+				suspects[at.pack] = true
+			}
+		}
+		return nil
+	}
+	c := w.store.Client
+	if err := cmp.Or(c.MissingObjects(ctx, note), c.MissingPastVersions(ctx, note)); err != nil {
+		return err
+	}
+	damaged, err := verifyFiles(ctx, w.at, slices.Collect(maps.Keys(suspects)), func(int) {})
+	if len(damaged) > 0 {
+		w.doWithout(damaged)
+	}
+	if err == nil {
+		maps.Copy(w.cleared, suspects)
+	}
+	return err
+}
+
+// decrypts reports whether a point's file can be read and decrypted. Its name proves nothing, because
+// anybody with write access to the bucket can create such a file.
+func (c *check) decrypts(ctx context.Context, p Point) bool {
+	_, err := c.at.Read(ctx, p.Name(), p.size, 0)
+	return err == nil
+}
+
+func sortedErrors(byName map[string]error) (all []error) {
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		all = append(all, byName[name])
+	}
+	return all
+}
+
+// verifyFiles reads and decrypts files, and returns the errors of the damaged ones by their names.
+func verifyFiles(ctx context.Context, at *place.Place, files []*backuppb.Pack,
+	progress func(bytes int)) (map[string]error, error) {
+	var mu sync.Mutex
+	damaged := map[string]error{}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(packers)
+	for _, f := range files {
+		g.Go(func() error {
+			_, err := at.ReadAll(ctx, f.Name, int64(f.Size))
+			mu.Lock()
+			defer mu.Unlock()
+			progress(int(f.Size))
+			if errors.Is(err, place.ErrDamaged) {
+				damaged[f.Name], err = err, nil
+			}
+			return err
+		})
+	}
+	return damaged, g.Wait()
+}
+
+// Verdict says which points can be restored.
+type Verdict struct {
+	Intact, Broken []Point
+	Damage         []error // of files; a point is also broken if it lacks blocks that the store could not read
+	Junk           []error // of files that have the name of a point, but cannot have been one
+	Bytes          uint64  // that were read
+}
+
+// Chains returns the intact points of each chain, beginning with the base. The newest chain comes first.
+func (v Verdict) Chains() [][]Point {
+	chains := map[chain][]Point{}
+	for _, p := range slices.SortedFunc(slices.Values(v.Intact), comparePoints) {
+		chains[p.chain] = append(chains[p.chain], p)
+	}
+	return slices.SortedFunc(maps.Values(chains), func(a, b []Point) int { return comparePoints(b[0], a[0]) })
+}
+
+// Verify reads every file that the points need. It calls progress with the size of each.
+func Verify(ctx context.Context, at *place.Place, points []Point, progress func(bytes int)) (v Verdict, err error) {
+	listed, err := at.List(ctx, packsFolder)
+	if err != nil {
+		return v, err
+	}
+	genuine, junk, err := Genuine(ctx, at, points)
+	if err != nil {
+		return v, err
+	}
+	points = slices.DeleteFunc(slices.Clone(points), func(p Point) bool {
+		// A chain has only one point with each number. An unreadable file is therefore junk if a
+		// genuine point has its number. Otherwise it must be treated as a damaged point.
+		hasItsNumber := func(g Point) bool { return g.chain == p.chain && g.number == p.number }
+		foreign := junk[p] != nil && slices.ContainsFunc(genuine, hasItsNumber)
+		if foreign {
+			v.Junk = append(v.Junk, junk[p])
+		}
+		return foreign
+	})
+	intact, read, damaged := map[chain]int{}, map[string]bool{}, map[string]error{}
+	for c, p := range chainEnds(points) {
+		l, err := load(ctx, at, points, p, withBlocks)
+		if errors.Is(err, place.ErrDamaged) {
+			damaged[p.Name()] = err
+		} else if err != nil {
+			return v, err
+		}
+		if l == nil {
+			continue
+		}
+		files := slices.DeleteFunc(append(l.Packs(), l.Metadata()...), func(f *backuppb.Pack) bool {
+			known := read[f.Name]
+			read[f.Name] = true
+			if !listed.Has(f.Name, f.Size) { // a restore goes by the listing
+				damaged[f.Name] = fmt.Errorf("%s/%s is %w", at, f.Name, place.ErrDamaged)
+			}
+			return known
+		})
+		found, err := verifyFiles(ctx, at, files, func(n int) { v.Bytes += uint64(n); progress(n) })
+		if err != nil {
+			return v, err
+		}
+		maps.Copy(damaged, found)
+		isDamaged := func(f *backuppb.Pack) bool { return damaged[f.Name] != nil }
+		for _, f := range l.Files {
+			if f.Lost > 0 || slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged) {
+				break
+			}
+			intact[c]++
+		}
+	}
+	for _, p := range points {
+		if junk[p] != nil {
+			v.Broken, damaged[p.Name()] = append(v.Broken, p), junk[p]
+		} else if p.number < intact[p.chain] {
+			v.Intact = append(v.Intact, p)
+		} else {
+			v.Broken = append(v.Broken, p)
+		}
+	}
+	v.Damage = sortedErrors(damaged)
+	return v, nil
+}

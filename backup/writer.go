@@ -1,0 +1,493 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/internal/ticks"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
+)
+
+const (
+	day = 24 * time.Hour
+	// shortestChain is how long a chain is continued at least, even if its changes exceed half the size of its base.
+	shortestChain = 10 * time.Minute
+	// clockSkew is how far the clocks of two machines are expected to differ at most.
+	clockSkew = time.Minute
+	// metadataFile is the size of the files with metadata. om waits only a minute while one is written.
+	metadataFile = 8 << 20
+	// metadataInPoint is how much of the metadata is stored in the point itself.
+	metadataInPoint = 256 << 10
+)
+
+// Store is the store that is backed up.
+type Store struct {
+	Client         *client.Client
+	OMs            []ombackup.Source // each om by itself
+	EncryptionKeys []byte            // the text of the gateways' key file; nil if there is none
+	Keyring        Keyring           // has those keys
+}
+
+// Writer adds restore points to a backup. Only Progress may be called while another method runs.
+type Writer struct {
+	store    Store
+	at       *place.Place
+	keep     time.Duration
+	packSize uint64
+	exclude  []string      // see Config
+	interval time.Duration // until the next round; 0: none is planned
+
+	locks      bool        // the repository has object lock
+	stopped    bool        // see backuppb.Point
+	keyVersion string      // see backuppb.Point
+	locked     atomic.Bool // this Writer has written a point with locks
+
+	catalog  *Catalog // all packs that the next point may use
+	unsaved  int      // how many packs at the end of the catalog are in no point yet
+	progress []string // the progress files that list those packs
+	damaged  bool     // the newest point needs a file that is damaged or missing
+	failed   bool     // the last round has failed
+	lost     []wanted // what the newest point lacks
+
+	chainFiles   []*backuppb.Pack // the points of the current chain, and their files with metadata
+	listed       int              // how many files confirmFiles has last found in the repository
+	listedBytes  uint64           // their size
+	sinceListing int              // rounds since then
+
+	cleared  map[*backuppb.Pack]bool // packs that verifyMissing need not read again
+	examined map[string]bool         // folders of chains that noticeSuccessor need not read again
+
+	last       Point           // the newest point that is known; zero if there is none
+	index      uint64          // of om's log at that point
+	began      time.Time       // the time of its base
+	knownSince time.Time       // when this Writer has written or found that point, by the monotonic clock
+	complete   time.Time       // its time when the Writer was made, unless it lacks blocks
+	header     ombackup.Header // of that point; zero: its chain cannot be continued
+	excess     int64           // bytes by which the changes in the chain exceed half of its base
+	verified   time.Time       // when the last check has succeeded
+	checked    time.Time       // when it began, with whatever result
+	checkPause time.Duration   // grows while checks or rounds fail, because each check reads many packs
+
+	checking bool   // a check has begun, and relies on the packs that the catalog had then
+	needs    *needs // nil unless the repository is full
+
+	supersedes map[uint64]uint64 // see backuppb.Point
+	rivals     rivals
+
+	sent, needed atomic.Uint64
+	packs        atomic.Pointer[[]*backuppb.Pack] // of the catalog after the last round, for serveMissing
+
+	secretKey []byte // om's, in the last round
+}
+
+// OpenForWriting is like place.Open, but adds advice to the error if the repository has no backup yet.
+func OpenForWriting(ctx context.Context, where place.Options, create bool) (*place.Place, error) {
+	at, err := place.Open(ctx, where, create)
+	if errors.Is(err, place.ErrNotThere) {
+		err = fmt.Errorf(`%w ("ozone backup run --new REPOSITORY" begins one)`, err)
+	}
+	return at, err
+}
+
+// NewWriter returns a Writer that reuses the packs that the backup already has.
+func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
+	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cfg.largestPack(), exclude: cfg.Exclude}
+	w.catalog = NewCatalog(nil)
+	w.cleared, w.examined, w.knownSince = map[*backuppb.Pack]bool{}, map[string]bool{}, time.Now()
+	if err := w.refuseOwnBucket(ctx); err != nil {
+		return nil, err
+	}
+	if w.locks, err = at.HasLocks(ctx); err != nil {
+		return nil, err
+	}
+	points, err := Points(ctx, at)
+	if place.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports hidden files
+		return nil, err
+	}
+	newest, err := w.store.checkOwner(ctx, w.at, points, withBlocks)
+	if err != nil {
+		return nil, err
+	}
+	w.rivals = rivals{known: chainEnds(points), junk: map[Point]bool{}}
+	if newest != nil {
+		w.continueFrom(newest, cfg)
+	}
+	if state, err := store.Client.BackupState(ctx, &ompb.GetBackupState{}); err != nil {
+		return nil, err
+	} else if state.Checking || lacksAfterRestore(state) {
+		w.complete = time.Time{} // the restore may have found damage in that point
+	}
+	if err := w.loadProgress(ctx); err != nil {
+		return nil, err
+	}
+	files, err := at.List(ctx, packsFolder)
+	missing := func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) }
+	w.catalog = w.catalog.without(missing)
+	if newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
+		w.complete, w.damaged = time.Time{}, true
+	}
+	w.packs.Store(new(w.catalog.packs))
+	return w, place.UnlessHidden(err)
+}
+
+func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
+	base := newest.Files[0]
+	w.at.Expect(newest.Name())
+	w.last, w.catalog, w.keyVersion = newest.Point, NewCatalog(newest.Packs()), base.KeyVersion
+	w.index, w.began, w.supersedes = newest.own().Index, newest.began, newest.own().Supersedes
+	if newest.own().Lost == 0 && !newest.InFuture() {
+		w.complete = newest.Time
+	}
+	if base.VerifiedNs > 0 {
+		w.verified = time.Unix(0, base.VerifiedNs)
+	}
+	if cfg.KeepIsDefault {
+		w.keep = max(time.Duration(base.KeepNs), w.keep)
+	}
+}
+
+// refuseOwnBucket keeps a store from backing up its own backup, over and over.
+func (w *Writer) refuseOwnBucket(ctx context.Context) error {
+	inside, err := w.at.IsIn(ctx, func(bucket, key string) string {
+		o, _ := w.store.Client.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: key}, "")
+		return o.ETag
+	})
+	if inside {
+		return fmt.Errorf("%s is in this store itself: choose another backup repository", w.at)
+	}
+	return err
+}
+
+var errOtherWriter = errors.New("has the backup of another store")
+
+// checkOwner returns the newest point, and an error if another store has made it.
+func (s Store) checkOwner(ctx context.Context, at *place.Place, points []Point, d detail) (*Loaded, error) {
+	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{})
+	if err != nil {
+		return nil, err
+	}
+	if state.GetRestore().GetPaused() {
+		return nil, errors.New(`this store was restored, and makes no backups until "ozone backup resume"`)
+	}
+	newest, _, err := loadNewest(ctx, at, points, d)
+	switch {
+	case err != nil || newest == nil:
+		return nil, err
+	case newest.Files[0].Cluster != state.Cluster:
+		return nil, fmt.Errorf("%s %w: restore it, or choose an empty backup repository", at, errOtherWriter)
+	case newest.chain.recovery > state.Recovery:
+		return nil, fmt.Errorf("%s %w: a copy of this one that was restored on %s, and resumed. Stop this store, "+
+			"or give it an empty backup repository", at, errOtherWriter,
+			newest.Recovery().UTC().Format(time.RFC3339))
+	}
+	return newest, nil
+}
+
+// Last returns the newest point. Its time is zero if there is none.
+func (w *Writer) Last() Point { return w.last }
+
+// Progress returns how many bytes of blocks the current round has sent, and has to send in all.
+func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.needed.Load() }
+
+// Round makes a restore point with everything that the store had acknowledged before the call. If nothing has changed,
+// it makes no request to an S3 repository. After an error, the next round does not send the same blocks again. With
+// acceptLost it also makes a point if the store cannot read some blocks, and then returns ErrIncomplete.
+//
+// Invariant: a point is written only after all other blocks that have a reference at its index are in its packs. om
+// lists them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
+func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
+	err := w.tryRound(ctx, acceptLost)
+	if !place.IsFull(err) {
+		return err
+	}
+	freed, failure := w.freeUnneeded(ctx)
+	if failure != nil {
+		return fmt.Errorf("%w, and no space could be freed: %w", err, failure)
+	}
+	if freed {
+		err = w.tryRound(ctx, acceptLost)
+	}
+	if place.IsFull(err) {
+		return fmt.Errorf("%w; give the repository more room, or leave a bucket out (mini.backup.exclude)", err)
+	}
+	return err
+}
+
+func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
+	defer func() {
+		w.failed = err != nil
+		w.packs.Store(new(w.catalog.packs))
+	}()
+	state, err := w.awaitState(ctx)
+	if err != nil {
+		return err
+	}
+	if w.at.OnDisk() && w.header.Index > 0 { // even if nothing has changed: the points may be on another disk now
+		if _, err := w.at.MendKey(ctx, w.last.Name()); err != nil {
+			return err
+		}
+	}
+	if state.Restoring || lacksAfterRestore(state) {
+		if err := w.verifyMissing(ctx); err != nil {
+			return err
+		}
+	}
+	if !bytes.Equal(state.SecretKey, w.secretKey) {
+		w.header, w.secretKey = ombackup.Header{}, state.SecretKey // only a base stores the secret key
+	}
+	r := round{state, acceptLost}
+	w.retryLost(ctx)
+	if w.failed { // while rounds keep failing, they must not fill the place with metadata
+		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
+			_, err := w.sendBlocks(ctx, r, w.next(h), blocks, nil)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, metadata io.Reader) error {
+		if err := w.addPoint(ctx, r, h, blocks, metadata); err != nil {
+			return err
+		}
+		return w.noticeSuccessor(ctx)
+	})
+	return cmp.Or(err, w.incomplete())
+}
+
+// awaitState returns om's backup state. A restored store reuses packs in which the restore may have found
+// damage. For one retention period after the restore, awaitState therefore waits until om knows which
+// blocks are missing, which takes a while after a start or an election.
+func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
+	for range 30 {
+		state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
+		if err != nil || !state.Checking || time.Since(time.UnixMicro(int64(state.Recovery))) > w.keep {
+			return state, err
+		}
+		if !ticks.Sleep(ctx, time.Second) {
+			return nil, ctx.Err()
+		}
+	}
+	return nil, errors.New("no restore point was made, because this store was restored, " +
+		"and not all of its disks and datanodes have said yet which blocks they have: " +
+		"start those that are down, or try again in a few minutes")
+}
+
+// lacksAfterRestore reports whether a restored store lacks blocks, which suggests that their packs are damaged.
+func lacksAfterRestore(state *ompb.BackupState) bool { return state.Lacking && state.Restore != nil }
+
+// round holds the state that the steps of a round share.
+type round struct {
+	*ompb.BackupState
+	acceptLost bool
+}
+
+// withChanges fetches the list of blocks and the metadata from om, and passes them to f, unless nothing has changed.
+func (w *Writer) withChanges(ctx context.Context,
+	f func(ombackup.Header, []ombackup.BlockPage, io.Reader) error) error {
+	asked := time.Now()
+	h, stream, err := w.fetch(ctx)
+	if stream == nil {
+		return err
+	}
+	defer stream.Close()
+	// Any om may answer, so its clock counts only as far as it agrees with that of the writer.
+	if answered := time.Now(); h.Time.Before(asked) || h.Time.After(answered) {
+		h.Time = answered
+	}
+	in := bufio.NewReader(stream)
+	blocks, err := ombackup.ReadBlocks(in)
+	if err != nil {
+		return err
+	}
+	if w.dropRivalPacks(blocks) && h.After != 0 {
+		return errOvertaken // only a base can do without a pack
+	}
+	return f(h, blocks, in)
+}
+
+func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, blocks []ombackup.BlockPage,
+	metadata io.Reader) error {
+	point, file := w.next(h), &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
+	file.Supersedes = w.supersededBy(point, r.Restore)
+	size, err := w.writeMetadata(ctx, point, file, metadata)
+	if err != nil {
+		return err
+	}
+	retired := map[*backuppb.Pack]bool{}
+	if point.IsBase() {
+		// The state is read again, so that it includes every purge that the blocks reflect.
+		state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{})
+		if err != nil {
+			return err
+		}
+		purged := time.Unix(0, state.PurgedNs).Add(clockSkew).After(w.chainBegan())
+		retired = w.retire(blocks, h.Time, purged)
+	}
+	// An unreadable block may still be in a pack that this round retires. So accept losses only after
+	// a failed round, when no packs with live pieces are retired.
+	r.acceptLost = r.acceptLost && w.failed
+	lost, err := w.sendBlocks(ctx, r, point, blocks, retired)
+	if err != nil {
+		return err
+	}
+	if !point.IsBase() {
+		lost = append(lost, w.lost...)
+	}
+	file.Lost, file.IntervalNs, file.Stopped = uint64(len(lost)), int64(w.interval), w.stopped
+	catalog, excess := w.catalog, w.excess+size
+	file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]
+	if point.IsBase() {
+		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
+		file.Packs, file.Secure, file.SecretKey = catalog.packs, h.Secure, r.SecretKey
+		file.EncryptionKeys, file.VerifiedNs = w.store.EncryptionKeys, max(w.verified.Unix(), 0)*int64(time.Second)
+		if err := w.renewLocks(ctx, catalog.packs); err != nil {
+			return err
+		}
+		file.KeepNs, file.KeyVersion, file.ExcludedBuckets = int64(w.keep), w.keyVersion, w.exclude
+	}
+	if err := w.commit(ctx, point, file); err != nil {
+		return err
+	}
+	w.catalog, w.excess, w.unsaved, w.lost, w.supersedes = catalog, excess, 0, lost, file.Supersedes
+	w.advanceTo(point, file, h)
+	w.removeProgress(ctx)
+	return nil
+}
+
+// advanceTo notes that a point has been written.
+func (w *Writer) advanceTo(point Point, file *backuppb.Point, h ombackup.Header) {
+	w.last, w.header, w.index, w.knownSince = point, h, h.Index, time.Now()
+	if point.IsBase() {
+		w.began, w.chainFiles = point.Time, nil
+	}
+	w.chainFiles = append(w.chainFiles, &backuppb.Pack{Name: point.Name(), Size: uint64(proto.Size(file))})
+	w.chainFiles = append(w.chainFiles, file.GetMetadata()...)
+	w.damaged, w.needs = false, nil
+	w.locked.Store(w.locks)
+}
+
+// chainBegan returns the time of the newest point's base. A base with a date in the future may have any age, so then
+// the result is the zero time.
+func (w *Writer) chainBegan() time.Time {
+	if time.Until(w.began) > clockSkew {
+		return time.Time{}
+	}
+	return w.began
+}
+
+// commit writes a restore point, and checks that the repository still has the previous point and the new packs.
+func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) error {
+	if err := w.at.CheckSame(ctx); err != nil { // looks for the point before
+		return err
+	}
+	if err := w.checkNumberFree(ctx, point); err != nil {
+		return err
+	}
+	w.rivals.known[point.chain] = point
+	w.header = ombackup.Header{} // if the outcome stays unknown, the chain ends here
+	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
+		return err
+	}
+	return w.at.CheckSame(ctx) // looks for the packs since then
+}
+
+// fetch asks for the changes since the last point, or for a base if one is due. om may answer with a base anyway.
+func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCloser, err error) {
+	oms, acknowledged, led := ombackup.Sources(ctx, w.store.OMs)
+	if !led {
+		return h, nil, errors.New("no metadata server leads")
+	}
+	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged, ExcludedBuckets: w.exclude}
+	age, changed := time.Since(w.chainBegan()), acknowledged != w.header.Index
+	// Even an idle store needs a base from time to time, because that renews the locks.
+	if age < w.keep/4 && (!changed || (age < day && (w.excess <= 0 || age < shortestChain))) {
+		want.Have, want.Term, want.Cluster, want.Recovery = w.header.Index, w.header.Term, w.header.Cluster,
+			w.header.Recovery
+	}
+	for _, om := range oms {
+		if h, stream, err = ombackup.Stream(ctx, om, want); err == nil {
+			break
+		}
+	}
+	if stream != nil && h.After != 0 && h.Excluded != w.header.Excluded {
+		_, _ = io.Copy(io.Discard, stream) // so that om frees its file
+		_ = stream.Close()
+		w.header = ombackup.Header{} // only a base lists the old blocks of a bucket that is no longer left out
+		return w.fetch(ctx)
+	}
+	return h, stream, err
+}
+
+// next returns the restore point for a header from om. Serial numbers advance with the index of om's log, so they also
+// order the points of two chains that are written concurrently. They keep growing even if the store is rolled back.
+func (w *Writer) next(h ombackup.Header) Point {
+	p := Point{Time: stampOf(h.Time).time(), serial: w.last.serial + 1, chain: w.last.chain, number: w.last.number + 1}
+	if h.Index >= w.index {
+		p.serial = w.last.serial + h.Index - w.index
+	}
+	p.serial = max(p.serial, w.rivals.newest.serial+1)
+	if h.After == 0 {
+		start, parent := stampOf(h.Time), w.last.chain.start
+		if start <= parent { // the random part keeps two chains with the same parent apart
+			start = stampOf(parent.time().Add(time.Microsecond + rand.N(time.Second)))
+		}
+		p.chain, p.number = chain{h.Recovery, start, cmp.Or(parent, noParent)}, 0
+	}
+	return p
+}
+
+// writeMetadata stores the rest of om's stream, and returns its compressed size.
+func (w *Writer) writeMetadata(ctx context.Context, p Point, file *backuppb.Point, from io.Reader) (int64, error) {
+	out := &metadataWriter{ctx: ctx, w: w, point: p, file: file}
+	z, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithZeroFrames(true))
+	if err != nil {
+		return 0, err
+	}
+	_, err = io.Copy(z, from)
+	if err = cmp.Or(err, z.Close()); err == nil && len(file.MetadataEnd) > metadataInPoint {
+		err = out.flush()
+	}
+	return out.size, err
+}
+
+// metadataWriter cuts a stream into files.
+type metadataWriter struct {
+	ctx   context.Context
+	w     *Writer
+	point Point
+	file  *backuppb.Point
+	size  int64
+}
+
+func (m *metadataWriter) Write(b []byte) (int, error) {
+	m.file.MetadataEnd, m.size = append(m.file.MetadataEnd, b...), m.size+int64(len(b))
+	if len(m.file.MetadataEnd) < metadataFile {
+		return len(b), nil
+	}
+	return len(b), m.flush()
+}
+
+func (m *metadataWriter) flush() error {
+	data := m.file.MetadataEnd
+	f := &backuppb.Pack{Name: newName(packsFolder, m.point), Size: uint64(len(data))}
+	m.file.Metadata, m.file.MetadataEnd = append(m.file.Metadata, f), nil
+	return m.w.at.Write(m.ctx, f.Name, data, m.w.lockUntil())
+}
