@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 )
 
 // slowLink delays some requests by ten minutes.
@@ -33,7 +33,7 @@ func (f *fixture) slowDown(method, folder string, retention bool) *slowLink {
 	}}
 	f.cfg.Transport = link
 	var err error
-	f.at, err = place.Open(f.t.Context(), f.cfg.Place(f.cfg.From), false)
+	f.at, err = backend.Open(f.t.Context(), f.cfg.Place(f.cfg.From), false)
 	must(f.t, err)
 	f.restart()
 	return link
@@ -87,7 +87,7 @@ func TestDamageThatASlowCheckFindsIsReplaced(t *testing.T) {
 		defer s.stopCheck()
 		must(t, f.stepInTime(s))
 		time.Sleep(time.Hour)
-		wantError(t, f.stepInTime(s), place.ErrDamaged)
+		wantError(t, f.stepInTime(s), backend.ErrDamaged)
 		f.wantBlocks(1)
 	})
 }

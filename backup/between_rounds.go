@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
@@ -15,7 +15,7 @@ const probeEvery = 2 * time.Minute
 // A folder is left alone meanwhile, so that its disk can sleep.
 func (s *Service) awaitRound(ctx context.Context, pause time.Duration) bool {
 	due := time.Now().Add(pause)
-	for !place.IsFolder(s.cfg.To) && time.Until(due) > probeEvery {
+	for !backend.IsFolder(s.cfg.To) && time.Until(due) > probeEvery {
 		select {
 		case <-ctx.Done():
 			return false

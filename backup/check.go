@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -46,7 +46,7 @@ func (w *Writer) checkPeriod() time.Duration { return min(day, w.keep/4) }
 // rounds may run meanwhile. For pruning, their points are like those of a second Writer.
 type check struct {
 	store      Store
-	at         *place.Place
+	at         *backend.Place
 	keep       time.Duration
 	last       Point
 	knownSince time.Time
@@ -108,7 +108,7 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	}
 	files, ofPacks := c.at.List(ctx, packsFolder)
 	points, ofPoints := Points(ctx, c.at)
-	if err := cmp.Or(place.UnlessHidden(ofPacks), place.UnlessHidden(ofPoints)); err != nil {
+	if err := cmp.Or(backend.UnlessHidden(ofPacks), backend.UnlessHidden(ofPoints)); err != nil {
 		return err
 	}
 	metadata, err := c.verifyChain(ctx, points)
@@ -136,12 +136,12 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 	}
 	if newest == nil || newest.Name() != c.last.Name() { // the point is damaged, or there is a newer one by now
 		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
-		newest, err = nil, fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), place.ErrDamaged)
+		newest, err = nil, fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), backend.ErrDamaged)
 		if own >= 0 {
 			newest, err = load(ctx, c.at, points, points[own], withoutBlocks)
 		}
 	}
-	if errors.Is(err, place.ErrDamaged) {
+	if errors.Is(err, backend.ErrDamaged) {
 		c.Damage, err = append(c.Damage, err), nil
 	}
 	if newest == nil {
@@ -151,7 +151,7 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 }
 
 // sample returns some random packs, and all that the listing lacks.
-func (c *check) sample(listed place.Files) (sample []*backuppb.Pack) {
+func (c *check) sample(listed backend.Files) (sample []*backuppb.Pack) {
 	for n, i := range rand.Perm(len(c.packs)) {
 		if p := c.packs[i]; n < max(len(c.packs)/checkedShare, leastChecked) || !listed.Has(p.Name, p.Size) {
 			sample = append(sample, p)
@@ -164,7 +164,7 @@ func (c *check) sample(listed place.Files) (sample []*backuppb.Pack) {
 func (c *check) read(ctx context.Context, files []*backuppb.Pack) error {
 	c.damaged = map[string]error{}
 	for _, f := range files {
-		if _, err := c.at.ReadAll(ctx, f.Name, int64(f.Size)); errors.Is(err, place.ErrDamaged) {
+		if _, err := c.at.ReadAll(ctx, f.Name, int64(f.Size)); errors.Is(err, backend.ErrDamaged) {
 			c.damaged[f.Name] = err
 		} else if err != nil {
 			return err

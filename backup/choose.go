@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 )
 
 // Wish says which restore point a user wants. The zero value stands for the newest one.
@@ -31,7 +31,7 @@ var ErrNoSuchPoint = errors.New("the backup has no such restore point")
 
 // Choose returns the restore point that matches a wish, and warnings about the choice. If that point is
 // damaged, Choose falls back to an earlier one, unless the wish names the point.
-func Choose(ctx context.Context, at *place.Place, all []Point, wish Wish) (_ *Loaded, warnings []error, _ error) {
+func Choose(ctx context.Context, at *backend.Place, all []Point, wish Wish) (_ *Loaded, warnings []error, _ error) {
 	if wish.Name != "" {
 		i := slices.IndexFunc(all, func(p Point) bool { return p.ShortName() == wish.Name })
 		if i < 0 {

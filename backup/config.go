@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
@@ -60,8 +60,8 @@ func (c Config) largestPack() uint64 {
 }
 
 // Place returns the options for the backup at an address.
-func (c Config) Place(address string) place.Options {
-	return place.Options{Address: address, Password: c.Password, Authorities: c.Authorities, Transport: c.Transport}
+func (c Config) Place(address string) backend.Options {
+	return backend.Options{Address: address, Password: c.Password, Authorities: c.Authorities, Transport: c.Transport}
 }
 
 // EncryptionKeys returns the keys of server-side encryption that the settings name, as the text of a key file. It

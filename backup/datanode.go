@@ -11,7 +11,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
@@ -31,7 +31,7 @@ const (
 // datanode answers reads from the packs of a point, like a datanode that has all its containers.
 type datanode struct {
 	ctx     context.Context // of the downloads
-	at      *place.Place
+	at      *backend.Place
 	catalog atomic.Pointer[Catalog]
 	ahead   int                   // how many segments after a read are fetched too
 	failure atomic.Pointer[error] // of the last download, unless the file was only damaged
@@ -56,8 +56,8 @@ type segment struct {
 
 // newDatanode returns a datanode with a cache of cacheSize bytes. Each datanode with a shard of a container reads all
 // of the container, and the cache makes that one download.
-func newDatanode(ctx context.Context, at *place.Place, catalog *Catalog, cacheSize int64) *datanode {
-	segments := int(cacheSize / place.Segment)
+func newDatanode(ctx context.Context, at *backend.Place, catalog *Catalog, cacheSize int64) *datanode {
+	segments := int(cacheSize / backend.Segment)
 	cache, _ := lru.New[segmentID, *segment](segments) // fails only for a size of 0
 	d := &datanode{ctx: ctx, at: at, cache: cache, ahead: segments / aheadShare}
 	d.catalog.Store(catalog)
@@ -111,19 +111,19 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 // append appends n bytes of a piece as it is stored, from an offset on.
 func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n uint64) ([]byte, error) {
 	for offset += at.offset; n > 0; {
-		s := d.segment(segmentID{at.pack, int64(offset / place.Segment)})
-		if !s.used.Swap(true) && (at.blockLength > place.Segment || d.isScanned(at, offset)) {
+		s := d.segment(segmentID{at.pack, int64(offset / backend.Segment)})
+		if !s.used.Swap(true) && (at.blockLength > backend.Segment || d.isScanned(at, offset)) {
 			d.readAhead(at, offset)
 		}
 		if err := await(ctx, s.done); err != nil {
 			return nil, err
 		}
-		if errors.Is(s.err, place.ErrDamaged) {
+		if errors.Is(s.err, backend.ErrDamaged) {
 			return nil, ozerr.New(ozerr.BlockNotFound, "%v", s.err)
 		} else if s.err != nil {
 			return nil, ozerr.New(ozerr.Unavailable, "%v", s.err)
 		}
-		part := s.data[offset%place.Segment:]
+		part := s.data[offset%backend.Segment:]
 		part = part[:min(n, uint64(len(part)))]
 		to, offset, n = append(to, part...), offset+uint64(len(part)), n-uint64(len(part))
 	}
@@ -134,9 +134,9 @@ func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n 
 // read recently. Small blocks trigger read-ahead only then, so that one small GET does not fetch many megabytes.
 func (d *datanode) isScanned(at located, offset uint64) bool {
 	runs := at.runs
-	id := segmentID{at.pack, int64(offset/place.Segment) - 1}
-	if before := runs[max(at.run-1, 0)]; offset/place.Segment == runs[at.run].Offset/place.Segment {
-		id = segmentID{before.pack, int64((before.Offset + before.Size - 1) / place.Segment)}
+	id := segmentID{at.pack, int64(offset/backend.Segment) - 1}
+	if before := runs[max(at.run-1, 0)]; offset/backend.Segment == runs[at.run].Offset/backend.Segment {
+		id = segmentID{before.pack, int64((before.Offset + before.Size - 1) / backend.Segment)}
 	}
 	s, ok := d.cache.Peek(id)
 	return ok && s.used.Load()
@@ -149,7 +149,7 @@ func (d *datanode) readAhead(at located, offset uint64) {
 		if i > 0 {
 			offset = r.Offset
 		}
-		for n := offset / place.Segment; n*place.Segment < r.Offset+r.Size; n++ {
+		for n := offset / backend.Segment; n*backend.Segment < r.Offset+r.Size; n++ {
 			if id := (segmentID{r.pack, int64(n)}); id != last {
 				if left--; left < 0 {
 					return
@@ -183,7 +183,7 @@ func (d *datanode) segment(id segmentID) *segment {
 		if s.err != nil {
 			s.failed.Store(new(time.Now()))
 		}
-		if s.err == nil || errors.Is(s.err, place.ErrDamaged) {
+		if s.err == nil || errors.Is(s.err, backend.ErrDamaged) {
 			d.failure.Store(nil)
 			return
 		}

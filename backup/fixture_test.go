@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
@@ -142,7 +142,7 @@ type fixture struct {
 	t     *testing.T
 	cfg   Config
 	store Store
-	at    *place.Place
+	at    *backend.Place
 	w     *Writer
 
 	index              uint64
@@ -170,7 +170,7 @@ func newFixture(t *testing.T) *fixture {
 	f.store = Store{Client: client.New(f, f, client.DefaultConfig()), OMs: []ombackup.Source{f}}
 	t.Cleanup(func() { must(t, f.store.Client.Close()) })
 	var err error
-	f.at, err = place.Open(t.Context(), f.cfg.Place(f.cfg.From), true)
+	f.at, err = backend.Open(t.Context(), f.cfg.Place(f.cfg.From), true)
 	must(t, err)
 	f.restart()
 	return f

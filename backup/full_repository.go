@@ -10,7 +10,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
@@ -25,7 +25,7 @@ type needs struct {
 func (n *needs) includes(name string) bool { return n.files[name] || stampIn(name) <= n.unknown }
 
 // update reads the points that are new, until a listing shows no further ones.
-func (n *needs) update(ctx context.Context, at *place.Place) error {
+func (n *needs) update(ctx context.Context, at *backend.Place) error {
 	points, err := Points(ctx, at)
 	points = slices.DeleteFunc(points, func(p Point) bool { return n.read[p.Name()] })
 	if err != nil || len(points) == 0 {
@@ -33,7 +33,7 @@ func (n *needs) update(ctx context.Context, at *place.Place) error {
 	}
 	for _, p := range points {
 		file, err := readPoint(ctx, at, p.Name(), p.size, withoutBlocks)
-		if errors.Is(err, place.ErrDamaged) {
+		if errors.Is(err, backend.ErrDamaged) {
 			n.unknown = max(n.unknown, p.chain.start)
 		} else if err != nil {
 			return err
@@ -87,7 +87,7 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 }
 
 // spareUseful takes the packs out of a listing of which the next point needs more than two thirds.
-func (w *Writer) spareUseful(ctx context.Context, files place.Files) error {
+func (w *Writer) spareUseful(ctx context.Context, files backend.Files) error {
 	return w.withChanges(ctx, func(_ ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
 		live := map[*backuppb.Pack]uint64{}
 		for at := range w.catalog.listed(blocks) {
@@ -103,7 +103,7 @@ func (w *Writer) spareUseful(ctx context.Context, files place.Files) error {
 }
 
 // forgetPacks stops using files that are about to be deleted. The next point is a base, which lists all its packs.
-func (w *Writer) forgetPacks(files place.Files) {
+func (w *Writer) forgetPacks(files backend.Files) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != nil })
 	w.header, w.unsaved = ombackup.Header{}, 0
 	w.packs.Store(new(w.catalog.packs))

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 )
 
 // limitPacks makes the repository refuse all packs beyond a number.
@@ -34,7 +34,7 @@ func TestFullRepositoryFreesWhatNoPointNeeds(t *testing.T) {
 		must(t, f.round(2))
 		delete(f.blocks, 2) // only a restore point needs this block now
 		tooMany := []uint64{3, 4, 5, 6, 7}
-		if err := f.round(tooMany...); !place.IsFull(err) {
+		if err := f.round(tooMany...); !backend.IsFull(err) {
 			t.Fatalf("a round that does not fit: %v", err)
 		}
 		for _, id := range tooMany {

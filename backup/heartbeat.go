@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
@@ -22,7 +22,7 @@ const (
 
 // heartbeat is a progress file without packs, which is replaced regularly by one with another name.
 type heartbeat struct {
-	at      *place.Place
+	at      *backend.Place
 	name    string // "": there is no file
 	written time.Time
 }
@@ -56,7 +56,7 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 }
 
 // renew replaces the file.
-func (h *heartbeat) renew(ctx context.Context, at *place.Place) error {
+func (h *heartbeat) renew(ctx context.Context, at *backend.Place) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatSilence/2)
 	defer cancel()
 	next := heartbeat{at, fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now())), time.Now()}
@@ -81,7 +81,7 @@ func (h *heartbeat) remove(ctx context.Context) {
 type progressWatch map[string]map[string]time.Time
 
 // silenceLeft returns how much longer the progress files of a repository must stay the same.
-func (w progressWatch) silenceLeft(ctx context.Context, at *place.Place) (left time.Duration, _ error) {
+func (w progressWatch) silenceLeft(ctx context.Context, at *backend.Place) (left time.Duration, _ error) {
 	files, err := at.List(ctx, progressFolder)
 	if err != nil {
 		return 0, err

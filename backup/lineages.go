@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -36,7 +36,7 @@ func lineages(points []Point) (all [][]Point) {
 }
 
 // LastPoints returns the last genuine point of each lineage among some points.
-func LastPoints(ctx context.Context, at *place.Place, points []Point) (last []Point, _ error) {
+func LastPoints(ctx context.Context, at *backend.Place, points []Point) (last []Point, _ error) {
 	points, _, err := Genuine(ctx, at, points)
 	for _, lineage := range lineages(points) {
 		last = append(last, lineage[len(lineage)-1])
@@ -67,12 +67,12 @@ func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64
 type succession map[uint64]map[uint64]uint64
 
 // readSuccession reads the last point of each lineage but the oldest. The points must be genuine, and at least one.
-func readSuccession(ctx context.Context, at *place.Place, points []Point) (succession, error) {
+func readSuccession(ctx context.Context, at *backend.Place, points []Point) (succession, error) {
 	s := succession{}
 	for _, lineage := range lineages(points)[1:] {
 		last := lineage[len(lineage)-1]
 		file, err := readPoint(ctx, at, last.Name(), last.size, withoutBlocks)
-		if err != nil && !errors.Is(err, place.ErrDamaged) {
+		if err != nil && !errors.Is(err, backend.ErrDamaged) {
 			return nil, err
 		}
 		s[last.chain.recovery] = file.GetSupersedes()
@@ -98,7 +98,7 @@ func (w *Writer) noticeSuccessor(ctx context.Context) error {
 		return err
 	}
 	points, err := Points(ctx, w.at)
-	if place.UnlessHidden(err) != nil {
+	if backend.UnlessHidden(err) != nil {
 		return err
 	}
 	if _, err := w.store.checkOwner(ctx, w.at, points, withoutBlocks); err != nil {
@@ -159,11 +159,11 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 		return err
 	}
 	if s.cfg.To != "" && s.cfg.To != s.cfg.From {
-		destination, err := place.Open(ctx, s.cfg.Place(s.cfg.To), false)
+		destination, err := backend.Open(ctx, s.cfg.Place(s.cfg.To), false)
 		if err == nil {
 			_, err = unchangedLastPoints(ctx, destination, restored, progress)
 		}
-		if err != nil && !errors.Is(err, place.ErrNotThere) {
+		if err != nil && !errors.Is(err, backend.ErrNotThere) {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 
 // unchangedLastPoints returns the last point of each lineage in a repository. It fails if any of these
 // points was not a last point at the time of the restore, or if a further point may be under way.
-func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.RestoreInfo,
+func unchangedLastPoints(ctx context.Context, at *backend.Place, restored *ompb.RestoreInfo,
 	progress progressWatch) ([]Point, error) {
 	left, err := progress.silenceLeft(ctx, at) // first, because a writer removes these files after it has added a point
 	if err != nil {
@@ -205,7 +205,7 @@ func unchangedLastPoints(ctx context.Context, at *place.Place, restored *ompb.Re
 // schedule no point is ever overdue, so only a younger lineage shows that such a writer has been replaced.
 //
 // silent is how long no point has been added. This process measures that time, because the writer's clock may be wrong.
-func checkNoPointFollows(ctx context.Context, at *place.Place, last []Point, silent time.Duration) error {
+func checkNoPointFollows(ctx context.Context, at *backend.Place, last []Point, silent time.Duration) error {
 	for i, p := range last {
 		file, err := readPoint(ctx, at, p.Name(), p.size, withoutBlocks)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -69,7 +69,7 @@ func (w *Writer) dueLocks(packs []*backuppb.Pack, within time.Duration) renewal 
 }
 
 // run extends the locks in the repository. A round may run meanwhile.
-func (r renewal) run(ctx context.Context, at *place.Place) error {
+func (r renewal) run(ctx context.Context, at *backend.Place) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for i, p := range r.packs {

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
@@ -39,7 +39,7 @@ func BenchmarkTenMillionBlocks(b *testing.B) {
 		}
 	}
 	open := func() *Writer {
-		at, err := place.Open(b.Context(), place.Options{Address: "http://key:secret@host/bucket",
+		at, err := backend.Open(b.Context(), backend.Options{Address: "http://key:secret@host/bucket",
 			Password: "long enough", Transport: sparseBucket(om.dir)}, true)
 		must(err)
 		w, err := NewWriter(b.Context(), Store{Client: c, OMs: []ombackup.Source{om}}, at, Config{Keep: 30 * day})

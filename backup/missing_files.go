@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -56,8 +56,8 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 }
 
 // dropUnlisted fails if a listing lacks files of the newest point. Unless the files are only hidden, it stops using
-// them, and returns place.ErrDamaged.
-func (w *Writer) dropUnlisted(ctx context.Context, files place.Files) error {
+// them, and returns backend.ErrDamaged.
+func (w *Writer) dropUnlisted(ctx context.Context, files backend.Files) error {
 	missing := slices.DeleteFunc(slices.Concat(w.chainFiles, w.catalog.packs), func(f *backuppb.Pack) bool {
 		return files.Has(f.Name, f.Size)
 	})
@@ -69,7 +69,7 @@ func (w *Writer) dropUnlisted(ctx context.Context, files place.Files) error {
 		w.listed = 0 // so the next round lists the files again
 		return fmt.Errorf(`%w, %s/%s: run "ozone backup verify"`, errUnlisted, w.at, missing[0].Name)
 	}
-	if !errors.Is(err, place.ErrDamaged) {
+	if !errors.Is(err, backend.ErrDamaged) {
 		return err
 	}
 	damaged := map[string]error{}

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -28,13 +28,13 @@ const (
 	withoutBlocks detail = false
 )
 
-func readPoint(ctx context.Context, at *place.Place, name string, size int64, d detail) (p *backuppb.Point, _ error) {
+func readPoint(ctx context.Context, at *backend.Place, name string, size int64, d detail) (p *backuppb.Point, _ error) {
 	err := at.Scan(ctx, name, size, func(content io.Reader) (err error) {
 		p, err = decodePoint(bufio.NewReader(content), d)
 		return err
 	})
-	if errors.Is(err, place.ErrRefused) { // junk must not keep the other points from being read
-		return nil, fmt.Errorf("%w, so it counts as %w", err, place.ErrDamaged)
+	if errors.Is(err, backend.ErrRefused) { // junk must not keep the other points from being read
+		return nil, fmt.Errorf("%w, so it counts as %w", err, backend.ErrDamaged)
 	}
 	return p, err
 }
@@ -82,8 +82,8 @@ func copyField(to *bytes.Buffer, in *bufio.Reader) error {
 	return err
 }
 
-func writePoint(ctx context.Context, at *place.Place, name string, p *backuppb.Point, lock time.Time) error {
-	data, err := proto.MarshalOptions{}.MarshalAppend(place.Buffer(proto.Size(p)), p)
+func writePoint(ctx context.Context, at *backend.Place, name string, p *backuppb.Point, lock time.Time) error {
+	data, err := proto.MarshalOptions{}.MarshalAppend(backend.Buffer(proto.Size(p)), p)
 	if err != nil {
 		return err
 	}

@@ -10,13 +10,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
 func TestLargePointIsReadInParts(t *testing.T) {
 	dir := t.TempDir()
-	at, err := place.Open(t.Context(), place.Options{Address: dir, Password: "long enough"}, true)
+	at, err := backend.Open(t.Context(), backend.Options{Address: dir, Password: "long enough"}, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,13 +38,13 @@ func TestLargePointIsReadInParts(t *testing.T) {
 	if got, err := readPoint(t.Context(), at, name, size, withoutBlocks); !proto.Equal(got, want) {
 		t.Error("without its blocks, the point differs:", err)
 	}
-	const sealedSegment = place.Segment + 16
+	const sealedSegment = backend.Segment + 16
 	for _, length := range []int64{size, 16 * sealedSegment, 8 * sealedSegment} {
 		if err := os.Truncate(filepath.Join(dir, name), length); err != nil {
 			t.Fatal(err)
 		}
 		got, err := readPoint(t.Context(), at, name, size, withBlocks)
-		if got != nil || !errors.Is(err, place.ErrDamaged) {
+		if got != nil || !errors.Is(err, backend.ErrDamaged) {
 			t.Errorf("a point that ends after %d bytes: %v", length, err)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -25,7 +25,7 @@ import (
 const (
 	pointsFolder   = "points/"
 	packsFolder    = "packs/"
-	progressFolder = place.Temporary
+	progressFolder = backend.Temporary
 )
 
 // parallel is how many small requests run at a time.
@@ -111,14 +111,14 @@ func parsePoint(name string, size int64) (p Point, ok bool) {
 }
 
 // Points lists the restore points of a backup, newest last. The points of a restored store come after all points of its
-// original. If the listing may be incomplete, Points returns the visible points together with place.ErrHidden.
-func Points(ctx context.Context, at *place.Place) ([]Point, error) {
+// original. If the listing may be incomplete, Points returns the visible points together with backend.ErrHidden.
+func Points(ctx context.Context, at *backend.Place) ([]Point, error) {
 	files, err := at.List(ctx, pointsFolder)
 	return pointsAmong(files), err
 }
 
 // pointsAmong returns the restore points in a listing, newest last.
-func pointsAmong(files place.Files) (points []Point) {
+func pointsAmong(files backend.Files) (points []Point) {
 	for name, sizes := range files {
 		if p, ok := parsePoint(name, slices.Min(sizes)); ok {
 			points = append(points, p)
@@ -131,7 +131,7 @@ func pointsAmong(files place.Files) (points []Point) {
 // Genuine filters out files that are named like restore points but cannot be read or decrypted. junk
 // holds the error for each such file. To save requests, a point is accepted without being read if its
 // number is unique within its chain and the chain has a point with the next number.
-func Genuine(ctx context.Context, at *place.Place, points []Point) (_ []Point, junk map[Point]error, _ error) {
+func Genuine(ctx context.Context, at *backend.Place, points []Point) (_ []Point, junk map[Point]error, _ error) {
 	var mu sync.Mutex
 	points, junk = slices.Clone(points), map[Point]error{}
 	for read, left := map[Point]bool{}, -1; len(points) != left; {
@@ -151,7 +151,7 @@ func Genuine(ctx context.Context, at *place.Place, points []Point) (_ []Point, j
 				_, err := at.Read(ctx, p.Name(), p.size, 0)
 				mu.Lock()
 				defer mu.Unlock()
-				if errors.Is(err, place.ErrDamaged) || errors.Is(err, place.ErrRefused) {
+				if errors.Is(err, backend.ErrDamaged) || errors.Is(err, backend.ErrRefused) {
 					junk[p], err = err, nil
 				}
 				return err
@@ -192,17 +192,17 @@ func (l *Loaded) Metadata() (files []*backuppb.Pack) {
 }
 
 // Newest returns the last of the points that can be read, or nil. damage says why later ones were skipped.
-func Newest(ctx context.Context, at *place.Place, points []Point) (newest *Loaded, damage []error, err error) {
+func Newest(ctx context.Context, at *backend.Place, points []Point) (newest *Loaded, damage []error, err error) {
 	return loadNewest(ctx, at, points, withBlocks)
 }
 
-func loadNewest(ctx context.Context, at *place.Place, points []Point, d detail) (_ *Loaded, damage []error, _ error) {
+func loadNewest(ctx context.Context, at *backend.Place, points []Point, d detail) (_ *Loaded, damage []error, _ error) {
 	tried, ends := map[chain]*Loaded{}, chainEnds(points)
 	for _, p := range slices.Backward(points) {
 		l, known := tried[p.chain]
 		if !known {
 			var broken error
-			if l, broken = load(ctx, at, points, ends[p.chain], d); errors.Is(broken, place.ErrDamaged) {
+			if l, broken = load(ctx, at, points, ends[p.chain], d); errors.Is(broken, backend.ErrDamaged) {
 				damage = append(damage, broken)
 			} else if broken != nil {
 				return nil, nil, broken
@@ -227,9 +227,9 @@ func chainEnds(points []Point) map[chain]Point {
 	return ends
 }
 
-// load reads the chain of a point up to that point. If a file is damaged, load returns place.ErrDamaged
+// load reads the chain of a point up to that point. If a file is damaged, load returns backend.ErrDamaged
 // together with the chain up to the preceding point, or nil if there is none.
-func load(ctx context.Context, at *place.Place, all []Point, last Point, d detail) (*Loaded, error) {
+func load(ctx context.Context, at *backend.Place, all []Point, last Point, d detail) (*Loaded, error) {
 	points := slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
 		return p.chain != last.chain || p.number > last.number
 	})
@@ -239,7 +239,7 @@ func load(ctx context.Context, at *place.Place, all []Point, last Point, d detai
 	g.SetLimit(parallel)
 	for i, p := range points {
 		g.Go(func() (err error) {
-			if files[i], err = readPoint(ctx, at, p.Name(), p.size, d); errors.Is(err, place.ErrDamaged) {
+			if files[i], err = readPoint(ctx, at, p.Name(), p.size, d); errors.Is(err, backend.ErrDamaged) {
 				return nil // somebody else may have added it
 			}
 			return err
@@ -258,7 +258,7 @@ func load(ctx context.Context, at *place.Place, all []Point, last Point, d detai
 	if len(l.Files) > last.number {
 		return l, nil
 	}
-	err := fmt.Errorf("%s/%s/%06d-* is %w", at, path.Dir(last.Name()), len(l.Files), place.ErrDamaged)
+	err := fmt.Errorf("%s/%s/%06d-* is %w", at, path.Dir(last.Name()), len(l.Files), backend.ErrDamaged)
 	if l.Files == nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -57,7 +57,7 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 // Invariant: a chain uses only packs of its parent, and packs that were written for it or after the start of its
 // parent. So a pack from before all remaining chains is needed only if the base of a chain without a remaining parent
 // lists it. Usually that is one base.
-func (c *check) prune(ctx context.Context, points []Point, files place.Files) ([]Point, error) {
+func (c *check) prune(ctx context.Context, points []Point, files backend.Files) ([]Point, error) {
 	state, err := c.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil || state.Restoring { // the restore may read from any point
 		clear(files)
@@ -78,9 +78,9 @@ func (c *check) prune(ctx context.Context, points []Point, files place.Files) ([
 		limit = min(limit, b.chain.start)
 		if !remaining[b.chain.parent] {
 			file, err := readPoint(ctx, c.at, b.Name(), b.size, withoutBlocks)
-			if errors.Is(err, place.ErrRefused) && c.hasRelative(ctx, b, points) { // the refusal may end
+			if errors.Is(err, backend.ErrRefused) && c.hasRelative(ctx, b, points) { // the refusal may end
 				return nil, fmt.Errorf("no packs are pruned: %w", err)
-			} else if errors.Is(err, place.ErrDamaged) {
+			} else if errors.Is(err, backend.ErrDamaged) {
 				continue
 			} else if err != nil {
 				return nil, err

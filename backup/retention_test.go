@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
@@ -115,7 +115,7 @@ func TestRefusedBaseKeepsItsPacksUnlessItIsJunk(t *testing.T) {
 	all := f.points()
 	f.failOn(http.MethodGet, all[0].Name(), http.StatusForbidden)
 	_, err := f.w.Check(t.Context())
-	wantError(t, err, place.ErrRefused)
+	wantError(t, err, backend.ErrRefused)
 
 	junk := Point{Time: time.Now(), chain: chain{start: stampOf(time.Now()), parent: noParent}}
 	f.files[junk.Name()] = f.files[all[0].Name()]

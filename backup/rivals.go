@@ -12,7 +12,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 )
 
@@ -53,7 +53,7 @@ func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 			continue
 		}
 		file, err := readPoint(ctx, w.at, p.Name(), p.size, withoutBlocks)
-		if errors.Is(err, place.ErrDamaged) {
+		if errors.Is(err, backend.ErrDamaged) {
 			r.junk[p] = true
 			continue
 		} else if err != nil {

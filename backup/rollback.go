@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 )
 
 // examinedBases limits the files that BeforeRollback reads. Each start of a store writes a base.
@@ -13,7 +13,7 @@ const examinedBases = 10
 // BeforeRollback returns an earlier restore point with changes that the chosen point lacks, because the store has gone
 // back in its log since. Only the operator knows whether that was a rollback, or an old disk that started by mistake.
 // points are sorted. Files that cannot be read are skipped.
-func BeforeRollback(ctx context.Context, at *place.Place, points []Point, chosen Point) (_ Point, found bool) {
+func BeforeRollback(ctx context.Context, at *backend.Place, points []Point, chosen Point) (_ Point, found bool) {
 	bases := 0
 	for i := slices.Index(points, chosen); i > 0 && bases < examinedBases && sameLineage(points[i-1], chosen); i-- {
 		earlier, later := points[i-1], points[i]

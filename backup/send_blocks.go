@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -184,7 +184,7 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 		}
 		if size > room {
 			room = max(size, min(2*size, s.packSize))
-			buffer = place.Buffer(int(room))
+			buffer = backend.Buffer(int(room))
 		}
 		pack, lock := s.fill(ctx, plan, buffer[:size]), s.lockUntil()
 		if err := ctx.Err(); err != nil {
@@ -295,7 +295,7 @@ func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
 // be pruned at any time, and are left out.
 func (w *Writer) loadProgress(ctx context.Context) error {
 	files, err := w.at.List(ctx, progressFolder)
-	if place.UnlessHidden(err) != nil {
+	if backend.UnlessHidden(err) != nil {
 		return err
 	}
 	known := map[string]bool{}
@@ -309,7 +309,7 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 			continue
 		}
 		file, err := readPoint(ctx, w.at, name, slices.Min(sizes), withBlocks)
-		if err != nil && !errors.Is(err, place.ErrDamaged) {
+		if err != nil && !errors.Is(err, backend.ErrDamaged) {
 			return err
 		}
 		for _, p := range file.GetPacks() {

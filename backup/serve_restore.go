@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/system/bootid"
@@ -114,12 +114,12 @@ func (s *Service) serveRestore(ctx context.Context) {
 func (s *Service) AwaitOffer() { ticks.Sleep(s.offered, 3*offerEvery) }
 
 // openSource opens the backup from which the store was restored.
-func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*place.Place, error) {
+func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*backend.Place, error) {
 	where := s.cfg.Place(s.cfg.From)
 	if ns := restored.GetAttackedNs(); ns != 0 {
 		where.Attacked = time.Unix(0, ns)
 	}
-	return place.Open(ctx, where, false)
+	return backend.Open(ctx, where, false)
 }
 
 // openPoint returns a datanode with the blocks of the restored point, which works until ctx ends.
@@ -130,7 +130,7 @@ func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*d
 	}
 	points, err := Points(ctx, at)
 	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == restored.GetPoint() })
-	if place.UnlessHidden(err) != nil || i < 0 {
+	if backend.UnlessHidden(err) != nil || i < 0 {
 		return nil, cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, restored.GetPoint()))
 	}
 	point, err := load(ctx, at, points, points[i], withBlocks)
@@ -174,9 +174,9 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 // offer tells om periodically where the backup is served, until the restore has ended.
 func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
 	var folder *ompb.BackupFolder
-	if place.IsFolder(s.cfg.From) {
+	if backend.IsFolder(s.cfg.From) {
 		folder = &ompb.BackupFolder{BootId: bootid.Read()}
-		folder.Path, folder.Device = place.Locate(ctx, s.cfg.From)
+		folder.Path, folder.Device = backend.Locate(ctx, s.cfg.From)
 	}
 	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
 		offer := &ompb.GetBackupState{Address: address, Folder: folder}

@@ -14,7 +14,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -226,16 +226,16 @@ func (s *Service) step(ctx, regular context.Context) error {
 		s.checked = nil
 	}
 	began, err := time.Now(), s.checked
-	if !errors.Is(err, errOtherWriter) && !errors.Is(err, place.ErrSwapped) {
+	if !errors.Is(err, errOtherWriter) && !errors.Is(err, backend.ErrSwapped) {
 		if err = s.round(ctx, w); errors.Is(err, errOvertaken) {
 			err = s.round(ctx, w)
 		}
 	}
-	if errors.Is(err, errOtherWriter) || errors.Is(err, place.ErrSwapped) {
+	if errors.Is(err, errOtherWriter) || errors.Is(err, backend.ErrSwapped) {
 		s.writer.Store(nil) // the next step opens whatever is there now
 		s.stopCheck()
 		s.checked = nil
-		if errors.Is(err, place.ErrSwapped) && !w.at.OnDisk() { // removable disks may be rotated on purpose
+		if errors.Is(err, backend.ErrSwapped) && !w.at.OnDisk() { // removable disks may be rotated on purpose
 			s.noteDamage()
 		}
 	}
@@ -244,10 +244,10 @@ func (s *Service) step(ctx, regular context.Context) error {
 		return cmp.Or(w.rivals.cloneWarning(), err)
 	}
 	if err != nil {
-		if !errors.Is(s.checked, place.ErrDamaged) {
+		if !errors.Is(s.checked, backend.ErrDamaged) {
 			s.checked = nil // the check failed for the same reason as the round, and will be repeated
 		}
-		if w.damaged || errors.Is(err, place.ErrSwapped) || errors.Is(err, errUnlisted) {
+		if w.damaged || errors.Is(err, backend.ErrSwapped) || errors.Is(err, errUnlisted) {
 			s.note(func() { s.complete = time.Time{} })
 		}
 		s.failing = cmp.Or(s.failing, began)
@@ -285,7 +285,7 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 	}
 	err := w.confirmFiles(ctx)
 	s.note(func() { s.size = w.describeSize() })
-	if errors.Is(err, place.ErrDamaged) {
+	if errors.Is(err, backend.ErrDamaged) {
 		s.noteDamage()
 	}
 	if err == nil && w.stopped && w.sinceListing > 0 {
@@ -302,7 +302,7 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 	if w := s.writer.Load(); w != nil {
 		return w, nil
 	}
-	at, err := OpenForWriting(ctx, s.cfg.Place(s.cfg.To), !place.IsFolder(s.cfg.To))
+	at, err := OpenForWriting(ctx, s.cfg.Place(s.cfg.To), !backend.IsFolder(s.cfg.To))
 	if err != nil {
 		return nil, err
 	}

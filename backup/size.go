@@ -3,13 +3,13 @@ package backup
 import (
 	"github.com/dustin/go-humanize"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 )
 
 // leastChurn is how many bytes of history a bucket must have to be named. Below that, metadata may outweigh them.
 const leastChurn = 1 << 20
 
-func bytesOf(files place.Files) (total uint64) {
+func bytesOf(files backend.Files) (total uint64) {
 	for _, sizes := range files {
 		for _, size := range sizes {
 			total += uint64(max(size, 0))

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
@@ -64,7 +64,7 @@ func sortedErrors(byName map[string]error) (all []error) {
 }
 
 // verifyFiles reads and decrypts files, and returns the errors of the damaged ones by their names.
-func verifyFiles(ctx context.Context, at *place.Place, files []*backuppb.Pack,
+func verifyFiles(ctx context.Context, at *backend.Place, files []*backuppb.Pack,
 	progress func(bytes int)) (map[string]error, error) {
 	var mu sync.Mutex
 	damaged := map[string]error{}
@@ -76,7 +76,7 @@ func verifyFiles(ctx context.Context, at *place.Place, files []*backuppb.Pack,
 			mu.Lock()
 			defer mu.Unlock()
 			progress(int(f.Size))
-			if errors.Is(err, place.ErrDamaged) {
+			if errors.Is(err, backend.ErrDamaged) {
 				damaged[f.Name], err = err, nil
 			}
 			return err
@@ -103,7 +103,7 @@ func (v Verdict) Chains() [][]Point {
 }
 
 // Verify reads every file that the points need. It calls progress with the size of each.
-func Verify(ctx context.Context, at *place.Place, points []Point, progress func(bytes int)) (v Verdict, err error) {
+func Verify(ctx context.Context, at *backend.Place, points []Point, progress func(bytes int)) (v Verdict, err error) {
 	listed, err := at.List(ctx, packsFolder)
 	if err != nil {
 		return v, err
@@ -125,7 +125,7 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 	intact, read, damaged := map[chain]int{}, map[string]bool{}, map[string]error{}
 	for c, p := range chainEnds(points) {
 		l, err := load(ctx, at, points, p, withBlocks)
-		if errors.Is(err, place.ErrDamaged) {
+		if errors.Is(err, backend.ErrDamaged) {
 			damaged[p.Name()] = err
 		} else if err != nil {
 			return v, err
@@ -137,7 +137,7 @@ func Verify(ctx context.Context, at *place.Place, points []Point, progress func(
 			known := read[f.Name]
 			read[f.Name] = true
 			if !listed.Has(f.Name, f.Size) { // a restore goes by the listing
-				damaged[f.Name] = fmt.Errorf("%s/%s is %w", at, f.Name, place.ErrDamaged)
+				damaged[f.Name] = fmt.Errorf("%s/%s is %w", at, f.Name, backend.ErrDamaged)
 			}
 			return known
 		})

@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
@@ -47,7 +47,7 @@ type Store struct {
 // Writer adds restore points to a backup. Only Progress may be called while another method runs.
 type Writer struct {
 	store    Store
-	at       *place.Place
+	at       *backend.Place
 	keep     time.Duration
 	packSize uint64
 	exclude  []string      // see Config
@@ -96,17 +96,17 @@ type Writer struct {
 	secretKey []byte // om's, in the last round
 }
 
-// OpenForWriting is like place.Open, but adds advice to the error if the repository has no backup yet.
-func OpenForWriting(ctx context.Context, where place.Options, create bool) (*place.Place, error) {
-	at, err := place.Open(ctx, where, create)
-	if errors.Is(err, place.ErrNotThere) {
+// OpenForWriting is like backend.Open, but adds advice to the error if the repository has no backup yet.
+func OpenForWriting(ctx context.Context, where backend.Options, create bool) (*backend.Place, error) {
+	at, err := backend.Open(ctx, where, create)
+	if errors.Is(err, backend.ErrNotThere) {
 		err = fmt.Errorf(`%w ("ozone backup run --new REPOSITORY" begins one)`, err)
 	}
 	return at, err
 }
 
 // NewWriter returns a Writer that reuses the packs that the backup already has.
-func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w *Writer, err error) {
+func NewWriter(ctx context.Context, store Store, at *backend.Place, cfg Config) (w *Writer, err error) {
 	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cfg.largestPack(), exclude: cfg.Exclude}
 	w.catalog = NewCatalog(nil)
 	w.cleared, w.examined, w.knownSince = map[*backuppb.Pack]bool{}, map[string]bool{}, time.Now()
@@ -117,7 +117,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 		return nil, err
 	}
 	points, err := Points(ctx, at)
-	if place.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports hidden files
+	if backend.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports hidden files
 		return nil, err
 	}
 	newest, err := w.store.checkOwner(ctx, w.at, points, withBlocks)
@@ -143,7 +143,7 @@ func NewWriter(ctx context.Context, store Store, at *place.Place, cfg Config) (w
 		w.complete, w.damaged = time.Time{}, true
 	}
 	w.packs.Store(new(w.catalog.packs))
-	return w, place.UnlessHidden(err)
+	return w, backend.UnlessHidden(err)
 }
 
 func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
@@ -177,7 +177,7 @@ func (w *Writer) refuseOwnBucket(ctx context.Context) error {
 var errOtherWriter = errors.New("has the backup of another store")
 
 // checkOwner returns the newest point, and an error if another store has made it.
-func (s Store) checkOwner(ctx context.Context, at *place.Place, points []Point, d detail) (*Loaded, error) {
+func (s Store) checkOwner(ctx context.Context, at *backend.Place, points []Point, d detail) (*Loaded, error) {
 	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func (w *Writer) Progress() (sent, needed uint64) { return w.sent.Load(), w.need
 // lists them from the same view from which it takes the metadata, so a block that vanishes makes the round fail.
 func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
 	err := w.tryRound(ctx, acceptLost)
-	if !place.IsFull(err) {
+	if !backend.IsFull(err) {
 		return err
 	}
 	freed, failure := w.freeUnneeded(ctx)
@@ -223,7 +223,7 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
 	if freed {
 		err = w.tryRound(ctx, acceptLost)
 	}
-	if place.IsFull(err) {
+	if backend.IsFull(err) {
 		return fmt.Errorf("%w; give the repository more room, or leave a bucket out (mini.backup.exclude)", err)
 	}
 	return err

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
@@ -29,7 +29,7 @@ func must(t *testing.T, err error) {
 // unreliable is a store and a bucket. Of all calls to them, the one fails that takes left to zero.
 type unreliable struct {
 	*madeUpStore
-	at   *place.Place
+	at   *backend.Place
 	left atomic.Int64
 }
 
@@ -53,7 +53,7 @@ func newUnreliable(t *testing.T, address string) (u *unreliable, w *Writer) {
 	c := client.New(u, u, client.DefaultConfig())
 	t.Cleanup(func() { must(t, c.Close()) })
 	var err error
-	u.at, err = place.Open(t.Context(), place.Options{Address: address, Password: "long enough", Transport: u}, true)
+	u.at, err = backend.Open(t.Context(), backend.Options{Address: address, Password: "long enough", Transport: u}, true)
 	must(t, err)
 	w, err = NewWriter(t.Context(), Store{Client: c, OMs: []ombackup.Source{u}}, u.at,
 		Config{Keep: 30 * day, PackSize: 2 * madeUpBlock})

@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/om/datakeys"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -30,7 +30,7 @@ func (e *MissingKeysError) Error() string {
 
 // TryKeys tries the encryption keys of every point in a chain, up to the given one. It returns a *MissingKeysError for
 // the first point that lacks some. It unpacks the metadata into a temporary folder.
-func TryKeys(ctx context.Context, at *place.Place, last *backup.Loaded, keyrings []backup.Keyring) (err error) {
+func TryKeys(ctx context.Context, at *backend.Place, last *backup.Loaded, keyrings []backup.Keyring) (err error) {
 	dir, err := os.MkdirTemp("", "ozone-verify-")
 	if err != nil {
 		return err

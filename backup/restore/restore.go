@@ -13,7 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/table"
@@ -51,9 +51,9 @@ type Result struct {
 }
 
 // Restore creates om's directory. It leaves nothing in it if it fails.
-func Restore(ctx context.Context, at *place.Place, point *backup.Loaded, o Options) (Result, error) {
+func Restore(ctx context.Context, at *backend.Place, point *backup.Loaded, o Options) (Result, error) {
 	files, hidden := at.List(ctx, "packs/")
-	if err := place.UnlessHidden(hidden); err != nil {
+	if err := backend.UnlessHidden(hidden); err != nil {
 		return Result{}, err
 	}
 	var present []*backuppb.Pack
@@ -125,7 +125,7 @@ func beginning(last []backup.Point) time.Time {
 // metadata reads the compressed metadata of consecutive points.
 type metadata struct {
 	ctx      context.Context
-	at       *place.Place
+	at       *backend.Place
 	progress func(int)
 	points   []*backuppb.Point
 	file     int // the next one of the first point

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/integration/faults/intercept"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
@@ -208,9 +208,9 @@ func (w writer) tables() {
 }
 
 func (w writer) backup() {
-	p, err := place.Open(w.Context(), place.Options{Address: w.dir, Password: "long enough"}, true)
+	p, err := backend.Open(w.Context(), backend.Options{Address: w.dir, Password: "long enough"}, true)
 	w.promise(w.dir, err)
-	w.promise(w.dir, p.Write(w.Context(), "packs/a/file", append(place.Buffer(7), "content"...), time.Time{}))
+	w.promise(w.dir, p.Write(w.Context(), "packs/a/file", append(backend.Buffer(7), "content"...), time.Time{}))
 }
 
 // spooled is an om that serves only backups.

@@ -20,7 +20,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -184,9 +184,9 @@ func (v *vault) takeRequests() (requests map[string]int) {
 }
 
 // points lists the backup.
-func (v *vault) points() (*place.Place, []backup.Point) {
+func (v *vault) points() (*backend.Place, []backup.Point) {
 	v.t.Helper()
-	at, err := place.Open(v.ctx(), place.Options{Address: vaultAddress, Password: password, Transport: v.direct,
+	at, err := backend.Open(v.ctx(), backend.Options{Address: vaultAddress, Password: password, Transport: v.direct,
 		Attacked: v.attacked}, false)
 	v.must(err)
 	points, err := backup.Points(v.ctx(), at)
@@ -212,7 +212,7 @@ func (v *vault) overwrite(key string, size int64) {
 }
 
 // restoreTo does what "ozone backup restore" does with the last of some points, and starts the site.
-func (v *vault) restoreTo(c *cluster, at *place.Place, points []backup.Point, trial bool) *cluster {
+func (v *vault) restoreTo(c *cluster, at *backend.Place, points []backup.Point, trial bool) *cluster {
 	v.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	defer cancel()
@@ -243,7 +243,7 @@ func (v *vault) restoreTo(c *cluster, at *place.Place, points []backup.Point, tr
 }
 
 // tryPoint returns the objects of a trial restore of the last of some points.
-func (v *vault) tryPoint(at *place.Place, points []backup.Point) map[string][32]byte {
+func (v *vault) tryPoint(at *backend.Place, points []backup.Point) map[string][32]byte {
 	v.t.Helper()
 	c := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
 	defer c.close()

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -48,9 +48,9 @@ func failed(err error) error {
 }
 
 // open opens a backup and lists its points, of which it must have one. If some may be hidden, it returns the others
-// with place.ErrHidden.
+// with backend.ErrHidden.
 func open(ctx context.Context, s *cli.Session, address string,
-	attacked time.Time) (*place.Place, []backup.Point, error) {
+	attacked time.Time) (*backend.Place, []backup.Point, error) {
 	settings, err := s.OutgoingConfig()
 	if err != nil {
 		return nil, nil, err
@@ -61,7 +61,7 @@ func open(ctx context.Context, s *cli.Session, address string,
 	}
 	where := cfg.Place(address)
 	where.Attacked = attacked
-	at, err := place.Open(ctx, where, false)
+	at, err := backend.Open(ctx, where, false)
 	if err != nil {
 		return nil, nil, failed(err)
 	}
@@ -103,7 +103,7 @@ func newListCommand(s *cli.Session) *cobra.Command {
   ozone backup list /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at, points, hidden := open(cmd.Context(), s, args[0], time.Time{})
-			if len(points) == 0 || place.UnlessHidden(hidden) != nil {
+			if len(points) == 0 || backend.UnlessHidden(hidden) != nil {
 				return hidden
 			}
 			points, junk, err := backup.Genuine(cmd.Context(), at, points)
@@ -198,7 +198,7 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 }
 
 // verifyKeys tries the encryption keys of each restore point, as a restore does.
-func verifyKeys(ctx context.Context, s *cli.Session, at *place.Place, v backup.Verdict) error {
+func verifyKeys(ctx context.Context, s *cli.Session, at *backend.Place, v backup.Verdict) error {
 	settings, err := s.Config()
 	if err != nil {
 		return err

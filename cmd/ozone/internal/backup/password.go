@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 )
 
@@ -35,7 +35,7 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			if !lines.Scan() || lines.Text() == cfg.Password {
 				return cli.Usagef("pass a new password on standard input")
 			}
-			at, err := place.Open(cmd.Context(), cfg.Place(args[0]), false)
+			at, err := backend.Open(cmd.Context(), cfg.Place(args[0]), false)
 			if err != nil {
 				return failed(err)
 			}

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/backup/restore"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
@@ -139,10 +139,10 @@ func (r *restoring) keysDir() string {
 }
 
 // choose returns the point that the options ask for.
-func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *backup.Loaded, error) {
+func (r *restoring) choose(ctx context.Context, address string) (*backend.Place, *backup.Loaded, error) {
 	at, points, err := open(ctx, r.Session, address, r.Attacked)
 	switch {
-	case len(points) == 0 || place.UnlessHidden(err) != nil:
+	case len(points) == 0 || backend.UnlessHidden(err) != nil:
 		return nil, nil, err
 	case err != nil && !r.Incomplete:
 		return nil, nil, failed(fmt.Errorf(
@@ -161,7 +161,7 @@ func (r *restoring) choose(ctx context.Context, address string) (*place.Place, *
 	return at, point, r.withAdvice(err)
 }
 
-func (r *restoring) warnOfRollback(ctx context.Context, at *place.Place, chosen backup.Point) {
+func (r *restoring) warnOfRollback(ctx context.Context, at *backend.Place, chosen backup.Point) {
 	if before, found := backup.BeforeRollback(ctx, at, r.Points, chosen); found {
 		fmt.Fprintf(r.Err, "Warning: after %s, the store went back to an older state, so this restore lacks some "+
 			"changes. If an old disk or a clone was started by mistake, restore again with --point %s.\n",
@@ -188,7 +188,7 @@ func (r *restoring) withAdvice(err error) error {
 }
 
 // restore writes the keys and then the metadata, so that a store never starts without its keys.
-func (r *restoring) restore(ctx context.Context, at *place.Place, point *backup.Loaded) (_ restore.Result, err error) {
+func (r *restoring) restore(ctx context.Context, at *backend.Place, point *backup.Loaded) (_ restore.Result, err error) {
 	settings, err := r.Config()
 	if err != nil {
 		return restore.Result{}, err
@@ -343,7 +343,7 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 }
 
 // explain says what was restored, and what to do next.
-func (r *restoring) explain(at *place.Place, point *backup.Loaded, result restore.Result, folders []string) error {
+func (r *restoring) explain(at *backend.Place, point *backup.Loaded, result restore.Result, folders []string) error {
 	var b strings.Builder
 	b.WriteString(r.describe(point, result))
 	base, address := point.Files[0], at.String()

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
@@ -31,7 +31,7 @@ import (
 const bucketThreads = 16
 
 // restoreBucket runs a trial in a temporary folder, and imports one of its buckets into the running store.
-func (r *restoring) restoreBucket(ctx context.Context, address string, at *place.Place,
+func (r *restoring) restoreBucket(ctx context.Context, address string, at *backend.Place,
 	point *backup.Loaded) (err error) {
 	dir, err := os.MkdirTemp("", "ozone-restore-")
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
-	"github.com/mini-ozone/mini-ozone/backup/place"
+	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
@@ -181,7 +181,7 @@ func compareKeys(ctx context.Context, store *backup.Store, optional bool) error 
 	return err
 }
 
-func run(ctx context.Context, s *cli.Session, store backup.Store, at *place.Place, cfg backup.Config) error {
+func run(ctx context.Context, s *cli.Session, store backup.Store, at *backend.Place, cfg backup.Config) error {
 	w, err := backup.NewWriter(ctx, store, at, cfg)
 	if err != nil {
 		return err

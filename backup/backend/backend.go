@@ -1,6 +1,6 @@
-// Package place stores encrypted files that never change, in a folder or in an S3 bucket. It does not know what
+// Package backend stores encrypted files that never change, in a folder or in an S3 bucket. It does not know what
 // they contain.
-package place
+package backend
 
 import (
 	"cmp"

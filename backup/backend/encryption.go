@@ -2,7 +2,7 @@
 // stand in for another. It is encrypted with AES-256-GCM in segments, whose nonces contain their number and whether
 // they are the last. So they can be read one by one, but neither reordered nor cut off. A name is never used twice.
 
-package place
+package backend
 
 import (
 	"crypto/aes"
