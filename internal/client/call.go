@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/outlier"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/pace"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -39,7 +39,7 @@ type call struct {
 	mu     sync.Mutex
 	window *fairqueue.Grant
 	timer  *time.Timer
-	paced  pace.Call
+	paced  outlier.Call
 	ended  bool
 }
 
@@ -80,7 +80,7 @@ func (k *call) run(caller context.Context, send func(context.Context) error) (er
 	if k.peer.begin(k) && k.c.cfg.SpinUp > 0 {
 		limit = max(limit, k.c.cfg.SpinUp)
 	} else { // a disk that spins up is not slow
-		k.paced = k.c.Pace().Begin(pace.Source{Member: k.node.GetId(), Kind: k.kind})
+		k.paced = k.c.Pace().Begin(outlier.Source{Member: k.node.GetId(), Kind: k.kind})
 	}
 	k.mu.Lock()
 	k.timer = time.AfterFunc(limit, func() { k.checkSilence(limit, cancel) })

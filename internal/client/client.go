@@ -11,8 +11,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/outlier"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/pace"
 )
 
 // Client stores and reads objects. It is safe for concurrent use; a process
@@ -54,7 +54,7 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 		reports: make(chan struct{}, maxReports), calls: make(chan func()),
 		uploads: fairqueue.New(cfg.Memory.Uploads()), inTransit: fairqueue.New(cfg.Memory.InTransit()),
 	}
-	c.health.pace = pace.New(pacedNodes{c})
+	c.health.pace = outlier.New(pacedNodes{c})
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}
 	c.inFlight.charged = map[UsageScope]int64{}
 	c.buckets, _ = lru.New[BucketRef, bucketEntry](maxBuckets) // fails only for a size below 1

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
+	"github.com/mini-ozone/mini-ozone/internal/outlier"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/internal/pace"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
@@ -26,11 +26,11 @@ const (
 const spinDownAfter = 2 * time.Minute
 
 // direction separates reads from writes, because links and caches can be full in one direction only.
-type direction = pace.Kind
+type direction = outlier.Kind
 
 const (
-	reading = pace.Reads
-	writing = pace.Writes
+	reading = outlier.Reads
+	writing = outlier.Writes
 )
 
 type peerKey struct {

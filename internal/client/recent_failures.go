@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/pace"
+	"github.com/mini-ozone/mini-ozone/internal/outlier"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
@@ -91,7 +91,7 @@ func (r *recent[K]) left(k K) time.Duration {
 // preference: a failed datanode is still used if there is no other.
 type health struct {
 	avoidFor time.Duration
-	pace     *pace.Watch
+	pace     *outlier.Watch
 
 	failed   recent[string] // nodes
 	full     recent[string] // those of the failed nodes that only had no room

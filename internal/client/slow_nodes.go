@@ -7,15 +7,15 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/internal/pace"
+	"github.com/mini-ozone/mini-ozone/internal/outlier"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
 // Pace returns the judge of the datanodes' speed, so that other users of the same disks can share it.
-func (c *Client) Pace() *pace.Watch { return c.health.pace }
+func (c *Client) Pace() *outlier.Watch { return c.health.pace }
 
-// pacedNodes implements pace.Members.
+// pacedNodes implements outlier.Members.
 type pacedNodes struct{ c *Client }
 
 func (p pacedNodes) find(id string) Blocks {
@@ -34,7 +34,7 @@ func (p pacedNodes) IsRemote(id string) bool {
 
 func (p pacedNodes) Test(ctx context.Context, id string) error {
 	if node, ok := p.find(id).(TestedBlocks); ok {
-		return node.TestSpeed(ctx, pace.TestBytes)
+		return node.TestSpeed(ctx, outlier.TestBytes)
 	}
 	return nil
 }

@@ -8,12 +8,12 @@ package disks
 import (
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/internal/pace"
+	"github.com/mini-ozone/mini-ozone/internal/outlier"
 )
 
 // SharePace makes the journal report its appends to w, and follow the verdicts of w. There, a disk has the id of its
 // datanode.
-func (s *Set) SharePace(w *pace.Watch) { s.pace.Store(w) }
+func (s *Set) SharePace(w *outlier.Watch) { s.pace.Store(w) }
 
 // nodesOf returns the ids of the datanodes of a disk.
 func (s *Set) nodesOf(d *Disk) []string {
@@ -25,11 +25,11 @@ func (s *Set) nodesOf(d *Disk) []string {
 }
 
 // beginAppends begins to measure an append on each of the disks, except those that may have to spin up first.
-func (s *Set) beginAppends(disks []*Disk) map[*Disk]pace.Call {
-	w, calls := s.pace.Load(), map[*Disk]pace.Call{}
+func (s *Set) beginAppends(disks []*Disk) map[*Disk]outlier.Call {
+	w, calls := s.pace.Load(), map[*Disk]outlier.Call{}
 	for _, d := range disks {
 		if nodes := s.nodesOf(d); w != nil && len(nodes) > 0 && !s.Asleep(d) {
-			calls[d] = w.Begin(pace.Source{Member: nodes[0], Kind: pace.Journal})
+			calls[d] = w.Begin(outlier.Source{Member: nodes[0], Kind: outlier.Journal})
 		}
 	}
 	return calls

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/pace"
+	"github.com/mini-ozone/mini-ozone/internal/outlier"
 )
 
 type localMembers struct{}
@@ -20,7 +20,7 @@ func (localMembers) Test(context.Context, string) error { return nil }
 func TestJournalLeavesASlowDiskOnlyForASpare(t *testing.T) {
 	for disks, stays := range map[int]bool{3: true, 4: false} {
 		synctest.Test(t, func(t *testing.T) {
-			s, watch := emptyShelf(t, disks), pace.New(localMembers{})
+			s, watch := emptyShelf(t, disks), outlier.New(localMembers{})
 			defer watch.Close()
 			s.starts()
 			nodes := map[string][]string{}

@@ -24,7 +24,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
-	"github.com/mini-ozone/mini-ozone/internal/pace"
+	"github.com/mini-ozone/mini-ozone/internal/outlier"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
@@ -79,8 +79,8 @@ type Set struct {
 	// later base resets it to 0. Status reads it without the lock.
 	damagedAt atomic.Uint64
 
-	journalBytes atomic.Uint64              // of one copy, in the last round of keepCopies
-	pace         atomic.Pointer[pace.Watch] // see SharePace
+	journalBytes atomic.Uint64                 // of one copy, in the last round of keepCopies
+	pace         atomic.Pointer[outlier.Watch] // see SharePace
 
 	mu            sync.Mutex // never held while a disk is used
 	disks         []*Disk    // one for each path

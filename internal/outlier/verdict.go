@@ -1,7 +1,7 @@
 // This file decides when a slow member is well again. Such a member gets few calls or none, so it is tested instead,
 // and no client has to wait for the experiment.
 
-package pace
+package outlier
 
 import (
 	"context"

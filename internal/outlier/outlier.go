@@ -1,8 +1,8 @@
-// Package pace finds the members of a store that are far slower than the others. It judges by how long callers wait,
+// Package outlier finds the members of a store that are far slower than the others. It judges by how long callers wait,
 // so a dying disk and a bad link are one case.
 //
 // Invariant: a verdict never fails a request and never costs a copy. It only says where new work had better not go.
-package pace
+package outlier
 
 import (
 	"context"
