@@ -11,9 +11,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/tracing"
 	"github.com/mini-ozone/mini-ozone/om/blocks"
+	"github.com/mini-ozone/mini-ozone/om/revert"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
-	"github.com/mini-ozone/mini-ozone/om/takeback"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -38,7 +38,7 @@ func (s *Server) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		err = ozerr.FromProto(resp.Error)
 	}
 	span.End(err)
-	takeback.AuditRevocation(s.log, req, err)
+	revert.AuditRevocation(s.log, req, err)
 	s.metrics.request(op, err, time.Since(start))
 	if err != nil {
 		return nil, s.member.ExplainNoLeader(err)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/om/takeback"
+	"github.com/mini-ozone/mini-ozone/om/revert"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -13,7 +13,7 @@ func (s *Server) takeBack(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	if err := s.node.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
-	service := &takeback.Service{
+	service := &revert.Service{
 		MayRelease: s.cfg.ReleaseLocks, Log: s.log, Now: s.member.Clocks.Now, View: s.node.View, Write: s.write,
 	}
 	if req.GetUndoSettings() != nil {

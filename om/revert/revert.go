@@ -1,7 +1,7 @@
-// Package takeback takes back what a stolen key has done to the settings of buckets and to the locks of versions. It
+// Package revert takes back what a stolen key has done to the settings of buckets and to the locks of versions. It
 // runs on the leader, which reads who has changed what, and proposes the changes that reverse it. The gateway only
 // asks which settings have changed, so only the admin key can take anything back.
-package takeback
+package revert
 
 import (
 	"cmp"
