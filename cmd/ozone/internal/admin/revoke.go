@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/theft"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/compromise"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -69,8 +69,8 @@ type revocation struct {
 	// lockedOut is the operator's word for a name that the store can neither disable nor check.
 	lockedOut bool
 
-	plan  *theft.Plan // the latest one
-	shown []string    // its steps, and those of earlier plans
+	plan  *compromise.Plan // the latest one
+	shown []string         // its steps, and those of earlier plans
 
 	refused []string // what om has refused to disable
 }
@@ -109,7 +109,7 @@ func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
 
 // makePlan also prints the new steps.
 func (r *revocation) makePlan(ctx context.Context, began time.Time) error {
-	plan, err := theft.NewPlan(ctx, r.c.Client, r.name, r.since, began)
+	plan, err := compromise.NewPlan(ctx, r.c.Client, r.name, r.since, began)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (r *revocation) disable(ctx context.Context) error {
 			return nil
 		}
 		// The dates of sessions are whole seconds.
-		hasWaited = changedNothing && ticks.Sleep(ctx, theft.GatewayLag+time.Second)
+		hasWaited = changedNothing && ticks.Sleep(ctx, compromise.GatewayLag+time.Second)
 	}
 	if len(r.refused) > 0 { // each pass has ended the sessions of a role that it could not disable
 		return nil

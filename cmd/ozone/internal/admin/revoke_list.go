@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/theft"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/admin/compromise"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
 // list returns what remains of the theft. After an error, the list is incomplete.
-func (r *revocation) list(ctx context.Context) ([]theft.Finding, error) {
+func (r *revocation) list(ctx context.Context) ([]compromise.Finding, error) {
 	found, err := r.search(ctx, r.plan, true)
 	if err != nil {
 		return found, err
@@ -30,11 +30,11 @@ func (r *revocation) list(ctx context.Context) ([]theft.Finding, error) {
 	return append(found, earlier...), err
 }
 
-func (r *revocation) search(ctx context.Context, plan *theft.Plan, withLocks bool) ([]theft.Finding, error) {
+func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLocks bool) ([]compromise.Finding, error) {
 	found := plan.InIAM()
 	buckets, err := presentAndDeletedBuckets(ctx, r.c)
 	for _, b := range buckets {
-		var locks []theft.Finding
+		var locks []compromise.Finding
 		changes, failed := plan.InBucket(ctx, r.c.Client, b, deletedID(b), r.s.Verbose)
 		if failed == nil && withLocks {
 			locks, failed = r.locksIn(ctx, b)
@@ -48,7 +48,7 @@ func (r *revocation) search(ctx context.Context, plan *theft.Plan, withLocks boo
 }
 
 // locksIn returns the changes of locks that the thief has made with any of the credentials.
-func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]theft.Finding, error) {
+func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]compromise.Finding, error) {
 	found, err := r.locksUntil(ctx, b, time.Time{})
 	ended, ok := r.plan.RootLockedOut()
 	if err != nil || !ok {
@@ -59,7 +59,7 @@ func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]theft.Find
 }
 
 // locksUntil is locksIn for the credentials that the thief has lost at a time. The zero time stands for all others.
-func (r *revocation) locksUntil(ctx context.Context, b client.Bucket, end time.Time) (found []theft.Finding, _ error) {
+func (r *revocation) locksUntil(ctx context.Context, b client.Bucket, end time.Time) (found []compromise.Finding, _ error) {
 	period := " --since " + r.since.Format(time.RFC3339Nano)
 	if !end.IsZero() {
 		period += " --until " + end.Format(time.RFC3339Nano)
@@ -74,8 +74,8 @@ func (r *revocation) locksUntil(ctx context.Context, b client.Bucket, end time.T
 		if n.AccessKey == "" || !r.plan.HasUsed("", n.AccessKey) { // an honest key may have begun a stolen session
 			who = "--user " + cli.ShellQuote(n.User)
 		}
-		found = append(found, theft.Finding{
-			Class: theft.ToRevert, Text: "bucket " + b.Name + ": changed locks, which are final after a day",
+		found = append(found, compromise.Finding{
+			Class: compromise.ToRevert, Text: "bucket " + b.Name + ": changed locks, which are final after a day",
 			Commands: []string{"ozone admin locks release " + who + period},
 		})
 	}
@@ -84,8 +84,8 @@ func (r *revocation) locksUntil(ctx context.Context, b client.Bucket, end time.T
 
 // earlierChanges says whether an earlier --since would find more. Thieves prepare their access before they do the
 // damage by which an operator chooses the time.
-func (r *revocation) earlierChanges(ctx context.Context) ([]theft.Finding, error) {
-	whole, err := theft.NewPlan(ctx, r.c.Client, r.name, time.Unix(1, 0), time.Time{})
+func (r *revocation) earlierChanges(ctx context.Context) ([]compromise.Finding, error) {
+	whole, err := compromise.NewPlan(ctx, r.c.Client, r.name, time.Unix(1, 0), time.Time{})
 	if err != nil {
 		return nil, err
 	}
@@ -94,20 +94,20 @@ func (r *revocation) earlierChanges(ctx context.Context) ([]theft.Finding, error
 	if count == 0 {
 		return nil, err
 	}
-	return []theft.Finding{{Class: theft.ToCheck, Text: fmt.Sprintf("changes from before --since are in effect too "+
+	return []compromise.Finding{{Class: compromise.ToCheck, Text: fmt.Sprintf("changes from before --since are in effect too "+
 		"(%d); --dry-run with an earlier time lists them", count)}}, err
 }
 
-func closable(found []theft.Finding) []theft.Finding {
-	return slices.DeleteFunc(slices.Clone(found), func(f theft.Finding) bool { return f.Class == theft.ToCheck })
+func closable(found []compromise.Finding) []compromise.Finding {
+	return slices.DeleteFunc(slices.Clone(found), func(f compromise.Finding) bool { return f.Class == compromise.ToCheck })
 }
 
-func printFindings(out io.Writer, found []theft.Finding) {
+func printFindings(out io.Writer, found []compromise.Finding) {
 	headings := [...]string{
-		theft.ToRevert: "Changes to revert, unless they are legitimate (an earlier value may allow more):",
-		theft.ToCheck:  "Changes to check yourself:",
+		compromise.ToRevert: "Changes to revert, unless they are legitimate (an earlier value may allow more):",
+		compromise.ToCheck:  "Changes to check yourself:",
 	}
-	slices.SortStableFunc(found, func(a, b theft.Finding) int { return cmp.Compare(a.Class, b.Class) })
+	slices.SortStableFunc(found, func(a, b compromise.Finding) int { return cmp.Compare(a.Class, b.Class) })
 	for i, f := range found {
 		if i == 0 || found[i-1].Class != f.Class {
 			fmt.Fprintf(out, "\n%s\n", headings[f.Class])
@@ -117,7 +117,7 @@ func printFindings(out io.Writer, found []theft.Finding) {
 			fmt.Fprintln(out, "     ", command)
 		}
 	}
-	if slices.ContainsFunc(found, func(f theft.Finding) bool { return len(f.Commands) > 0 }) {
+	if slices.ContainsFunc(found, func(f compromise.Finding) bool { return len(f.Commands) > 0 }) {
 		fmt.Fprintln(out, "\nFor aws, set AWS_ENDPOINT_URL to this store, and use the key of root.")
 	}
 }

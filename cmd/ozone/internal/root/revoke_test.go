@@ -12,8 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
-func (a *attack) operator() *theft {
-	return &theft{a.T, standalone.ClientOf(a.store), client.S3Bucket("photos")}
+func (a *attack) operator() *compromise {
+	return &compromise{a.T, standalone.ClientOf(a.store), client.S3Bucket("photos")}
 }
 
 func sinceNow() string { return " --since " + time.Now().Format(time.RFC3339Nano) }

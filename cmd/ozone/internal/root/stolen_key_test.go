@@ -14,33 +14,35 @@ import (
 )
 
 // theft is a store with the bucket "photos".
-type theft struct {
+type compromise struct {
 	*testing.T
 	c   *client.Client
 	ref client.BucketRef
 }
 
-func newTheft(t *testing.T, options ...ozonetest.Option) *theft {
-	w := &theft{t, standalone.ClientOf(ozonetest.Start(t, options...)), client.S3Bucket("photos")}
+func newCompromise(t *testing.T, options ...ozonetest.Option) *compromise {
+	w := &compromise{t, standalone.ClientOf(ozonetest.Start(t, options...)), client.S3Bucket("photos")}
 	o := client.CreateBucketOptions{Volume: "s3alice", Bucket: "photos", Owner: "alice", S3: true}
 	w.must(w.c.CreateBucket(t.Context(), o))
 	return w
 }
 
-func (w *theft) must(_ any, err error) {
+func (w *compromise) must(_ any, err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w *theft) as(user string) context.Context {
+func (w *compromise) as(user string) context.Context {
 	return client.WithOrigin(client.WithCaller(w.Context(), user), client.Origin{AccessKey: user + "-key"})
 }
 
-func (w *theft) key(name string) client.KeyRef { return client.KeyRef{BucketRef: w.ref, Key: name} }
+func (w *compromise) key(name string) client.KeyRef {
+	return client.KeyRef{BucketRef: w.ref, Key: name}
+}
 
-func (w *theft) ozone(line, in string, code int, want ...string) string {
+func (w *compromise) ozone(line, in string, code int, want ...string) string {
 	w.Helper()
 	r := runWith(w.c, in, strings.Fields(line)...)
 	for _, text := range append(want, "") {
@@ -51,31 +53,31 @@ func (w *theft) ozone(line, in string, code int, want ...string) string {
 	return r.out
 }
 
-func (w *theft) set(user string, changes ...client.BucketChange) {
+func (w *compromise) set(user string, changes ...client.BucketChange) {
 	w.Helper()
 	for _, change := range changes {
 		w.must(w.c.SetBucket(w.as(user), w.ref, change, ""))
 	}
 }
 
-func (w *theft) put(user, key string) {
+func (w *compromise) put(user, key string) {
 	w.Helper()
 	w.must(w.c.PutObject(w.as(user), w.key(key), strings.NewReader(""), client.PutOptions{}))
 }
 
-func (w *theft) lockByDefault(user string, days int) {
+func (w *compromise) lockByDefault(user string, days int) {
 	w.Helper()
 	w.set(user, client.BucketChange{Versioning: "Enabled"},
 		client.BucketChange{ObjectLock: &client.ObjectLock{Mode: "COMPLIANCE", Days: days}})
 }
 
-func (w *theft) lock(user, key string, change client.LockChange) {
+func (w *compromise) lock(user, key string, change client.LockChange) {
 	w.Helper()
 	w.must(w.c.SetObjectLock(w.as(user), w.key(key), change, ""))
 }
 
 // erase lets the thief delete the current version of a key by its id.
-func (w *theft) erase(key string) {
+func (w *compromise) erase(key string) {
 	w.Helper()
 	o, err := w.c.GetObject(w.Context(), w.key(key), "")
 	w.must(nil, err)
@@ -85,7 +87,7 @@ func (w *theft) erase(key string) {
 	w.must(nil, done[0].Err)
 }
 
-func (w *theft) enableLocks(user string) {
+func (w *compromise) enableLocks(user string) {
 	w.Helper()
 	w.set(user, client.BucketChange{Versioning: "Enabled"}, client.BucketChange{ObjectLock: &client.ObjectLock{}})
 }
@@ -95,7 +97,7 @@ func governed(days int) client.LockChange {
 	return client.LockChange{Retention: &client.Retention{Mode: "GOVERNANCE", Until: until}, BypassGovernance: true}
 }
 
-func (w *theft) wantLocks(key string, days int, held bool) {
+func (w *compromise) wantLocks(key string, days int, held bool) {
 	w.Helper()
 	o, err := w.c.GetObject(w.Context(), w.key(key), "")
 	got := 0
@@ -111,7 +113,7 @@ func policyChange(text string) client.BucketChange {
 	return client.BucketChange{Document: &client.Document{Kind: client.DocumentPolicy, Content: []byte(text)}}
 }
 
-func (w *theft) wantPolicy(text string) {
+func (w *compromise) wantPolicy(text string) {
 	w.Helper()
 	if d, err := w.c.GetBucketDocument(w.Context(), w.ref, client.DocumentPolicy, ""); string(d.Content) != text {
 		w.Fatalf("the policy is %q, want %q: %v", d.Content, text, err)
@@ -119,7 +121,7 @@ func (w *theft) wantPolicy(text string) {
 }
 
 func TestUndoTakesBackSettings(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.set("alice", policyChange("good"), client.BucketChange{PublicAccessBlock: &client.PublicAccessBlock{}})
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.set("thief", policyChange(""), policyChange("public"), client.BucketChange{NoPublicAccessBlock: true},
@@ -148,7 +150,7 @@ func TestUndoTakesBackSettings(t *testing.T) {
 }
 
 func TestUndoTakesBackReplication(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	replicate := func(user, bucket string) uint64 {
 		target, err := w.c.SetTarget(w.as(user), w.ref, 0, client.TargetAddress{URL: "http://127.0.0.1:1", Bucket: bucket})
 		w.must(nil, err)
@@ -171,7 +173,7 @@ func TestUndoTakesBackReplication(t *testing.T) {
 }
 
 func TestUndeleteNamesChangedSettings(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.put("alice", "a")
 	before := nextSecond(t).UTC().Format(time.RFC3339)
 	w.set("thief", policyChange("public"))
@@ -182,7 +184,7 @@ func TestUndeleteNamesChangedSettings(t *testing.T) {
 }
 
 // lockEverything overwrites the key "a" and adds "junk", under a new default retention.
-func (w *theft) lockEverything() {
+func (w *compromise) lockEverything() {
 	w.put("alice", "a")
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.lockByDefault("thief", 36500)
@@ -191,7 +193,7 @@ func (w *theft) lockEverything() {
 }
 
 func TestExactUndoTakesBackObjectLock(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.lockEverything()
 	w.ozone("undo photos --at before -y", "", 0, "Restored 1 key")
 	w.wantLocks("a", 0, false)
@@ -207,7 +209,7 @@ func TestExactUndoTakesBackObjectLock(t *testing.T) {
 }
 
 func TestRegulatedStoreReleasesNothing(t *testing.T) {
-	w := newTheft(t, ozonetest.Set("mini.om.lock.release", "false"))
+	w := newCompromise(t, ozonetest.Set("mini.om.lock.release", "false"))
 	w.lockEverything()
 	w.ozone("admin locks release thief -y", "", 255, "mini.om.lock.release")
 	w.ozone("undo photos --at before --settings --exact -y", "", 255, "mini.om.lock.release", "Restored 1 key")
@@ -217,7 +219,7 @@ func TestRegulatedStoreReleasesNothing(t *testing.T) {
 }
 
 func TestReleaseLeavesTheLocksOfOthers(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.lockByDefault("alice", 30)
 	for _, key := range []string{"extended", "lifted", "held twice"} {
 		w.put("alice", key)
@@ -250,7 +252,7 @@ func TestReleaseLeavesTheLocksOfOthers(t *testing.T) {
 func TestReleaseAndUndoWorkInEitherOrder(t *testing.T) {
 	const release, undo = "admin locks release thief-key -y", "undo photos --at before --settings --exact -y"
 	for _, commands := range [][]string{{release, undo}, {undo, release}} {
-		w := newTheft(t)
+		w := newCompromise(t)
 		w.enableLocks("alice")
 		w.put("alice", "free")
 		w.put("alice", "held")
@@ -276,14 +278,14 @@ func TestReleaseAndUndoWorkInEitherOrder(t *testing.T) {
 }
 
 // hideLock leaves a lock that only the history has.
-func (w *theft) hideLock(key string) {
+func (w *compromise) hideLock(key string) {
 	w.enableLocks("thief")
 	w.lock("thief", key, governed(36500))
 	w.erase(key)
 }
 
 func TestObjectLockStaysOnForLocksInTheHistory(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.put("alice", "a")
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.hideLock("a")
@@ -295,7 +297,7 @@ func TestObjectLockStaysOnForLocksInTheHistory(t *testing.T) {
 }
 
 func TestReleaseReachesDeletedBuckets(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.put("alice", "a")
 	w.hideLock("a")
 	w.must(nil, w.c.DeleteBucket(w.as("thief"), w.ref, ""))
@@ -305,7 +307,7 @@ func TestReleaseReachesDeletedBuckets(t *testing.T) {
 }
 
 func TestOnlyWhatIsNamedIsReleased(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.enableLocks("alice")
 	w.put("alice", "a")
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
@@ -320,7 +322,7 @@ func TestOnlyWhatIsNamedIsReleased(t *testing.T) {
 }
 
 func TestReleaseAppliesARemovedDefault(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.lockByDefault("alice", 30)
 	w.enableLocks("thief")
 	w.put("alice", "backup")
@@ -331,7 +333,7 @@ func TestReleaseAppliesARemovedDefault(t *testing.T) {
 }
 
 func TestOneKeyCannotUseUpTheChangesOfALock(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.enableLocks("alice")
 	w.put("alice", "a")
 	for i := range 51 {
@@ -344,7 +346,7 @@ func TestOneKeyCannotUseUpTheChangesOfALock(t *testing.T) {
 }
 
 func TestUndoNamesSuspendedVersioning(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.set("thief", client.BucketChange{Versioning: "Suspended"})
 	w.ozone("undo photos --at before --settings --exact -y", "", 0, "by thief, stays: it is suspended")
@@ -352,7 +354,7 @@ func TestUndoNamesSuspendedVersioning(t *testing.T) {
 
 func TestUndoDoesNotFillASwappedBucket(t *testing.T) {
 	for _, lastPolicy := range []string{"", "public"} {
-		w := newTheft(t)
+		w := newCompromise(t)
 		w.put("alice", "a")
 		w.set("thief", policyChange(lastPolicy))
 		w.set("alice", client.BucketChange{Owner: "alice"})
@@ -366,7 +368,7 @@ func TestUndoDoesNotFillASwappedBucket(t *testing.T) {
 }
 
 // beginUpload creates an upload with one part, and returns the function that completes it.
-func (w *theft) beginUpload(user, key string) (complete func(user string)) {
+func (w *compromise) beginUpload(user, key string) (complete func(user string)) {
 	w.Helper()
 	upload, err := w.c.CreateUpload(w.as(user), w.key(key), client.UploadOptions{Protection: client.Protection{LegalHold: true}})
 	w.must(nil, err)
@@ -379,7 +381,7 @@ func (w *theft) beginUpload(user, key string) (complete func(user string)) {
 }
 
 func TestLocksOfAnUploadBelongToItsCreator(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.lockByDefault("alice", 30)
 	w.beginUpload("alice", "backup")("thief")
 	w.beginUpload("thief", "junk")("alice")
@@ -389,7 +391,7 @@ func TestLocksOfAnUploadBelongToItsCreator(t *testing.T) {
 }
 
 func TestUndoNamesUnfinishedUploads(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.enableLocks("alice")
 	w.beginUpload("thief", "earlier")
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
@@ -400,7 +402,7 @@ func TestUndoNamesUnfinishedUploads(t *testing.T) {
 }
 
 func TestUndoCountsKeysAndVersionsSeparately(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.enableLocks("alice")
 	for range 3 {
 		w.put("alice", "a")
@@ -420,7 +422,7 @@ func TestUndoNamesTargetsThatItCannotCorrect(t *testing.T) {
 			plan.LostDeletions = true
 		}
 	}
-	w := &theft{t, c, client.S3Bucket("photos")}
+	w := &compromise{t, c, client.S3Bucket("photos")}
 	w.ozone("sh bucket create s3v/photos", "", 0)
 	w.must(w.c.SetTarget(w.as("alice"), w.ref, 0, client.TargetAddress{URL: "http://127.0.0.1:1", Bucket: "mirror"}))
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
@@ -431,7 +433,7 @@ func TestUndoNamesTargetsThatItCannotCorrect(t *testing.T) {
 }
 
 func TestMergeRefusesAForkThatExpires(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.set("alice", client.BucketChange{Owner: "alice"}, client.BucketChange{Versioning: "Enabled"})
 	w.must(w.c.CreateBucket(t.Context(), client.CreateBucketOptions{Volume: "s3alice", Bucket: "empty", Owner: "alice", S3: true}))
 	w.put("alice", "a")
@@ -442,7 +444,7 @@ func TestMergeRefusesAForkThatExpires(t *testing.T) {
 
 // The settings of a thief's bucket could publish the objects.
 func TestMergeAsksBeforeItUsesOtherSettings(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.put("alice", "a")
 	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
 	w.ozone("sh bucket create s3v/photos", "", 0)
@@ -453,7 +455,7 @@ func TestMergeAsksBeforeItUsesOtherSettings(t *testing.T) {
 }
 
 func TestReleaseCountsNoVersionThatNeverHadALock(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.enableLocks("alice")
 	w.putAll("thief", "free", "held")
 	w.ozone("admin locks release thief-key --dry-run", "", 0, "Nothing to release")
@@ -464,7 +466,7 @@ func TestReleaseCountsNoVersionThatNeverHadALock(t *testing.T) {
 
 // A revocation lists such a version until it is released.
 func TestReleaseCountsAVersionThatMissedARemovedDefault(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.lockByDefault("alice", 30)
 	w.enableLocks("thief")
 	w.put("thief", "junk")

@@ -12,14 +12,14 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-func (w *theft) putAll(user string, names ...string) {
+func (w *compromise) putAll(user string, names ...string) {
 	w.Helper()
 	for _, name := range names {
 		w.put(user, name)
 	}
 }
 
-func (w *theft) deleteAll(user string, names ...string) {
+func (w *compromise) deleteAll(user string, names ...string) {
 	w.Helper()
 	var keys []client.DeleteKey
 	for _, name := range names {
@@ -29,14 +29,14 @@ func (w *theft) deleteAll(user string, names ...string) {
 }
 
 // addLine writes objects and deletes them.
-func (w *theft) addLine(user string, names ...string) {
+func (w *compromise) addLine(user string, names ...string) {
 	w.Helper()
 	w.putAll(user, names...)
 	w.deleteAll(user, names...)
 }
 
 // fillList hides all earlier lines with fewer than three objects.
-func (w *theft) fillList() {
+func (w *compromise) fillList() {
 	w.Helper()
 	for i := range ompb.LatestAccidents + ompb.LargestAccidents {
 		w.addLine(fmt.Sprint("job", i), "jobs/a", "jobs/b", "jobs/c")
@@ -44,7 +44,7 @@ func (w *theft) fillList() {
 }
 
 // follow runs the command that an output prints after a label.
-func (w *theft) follow(out, label string, want ...string) string {
+func (w *compromise) follow(out, label string, want ...string) string {
 	w.Helper()
 	_, command, found := strings.Cut(out, label+": ozone ")
 	if !found {
@@ -54,7 +54,7 @@ func (w *theft) follow(out, label string, want ...string) string {
 	return w.ozone(strings.ReplaceAll(command, "'", ""), "yes\n", 0, want...)
 }
 
-func (w *theft) wantKeys(want ...string) {
+func (w *compromise) wantKeys(want ...string) {
 	w.Helper()
 	listing, err := w.c.ListObjects(w.Context(), w.ref, client.ListOptions{})
 	w.must(nil, err)
@@ -68,7 +68,7 @@ func (w *theft) wantKeys(want ...string) {
 }
 
 func TestUndoOfOneObjectOrFolder(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.addLine("alice", "hello.txt", "hello.txt.bak", "dir/a", "dir2/b", "both", "both/c")
 	for _, bucket := range []string{"photos", "s3://photos", "/s3v/photos"} {
 		out := w.ozone("undo -y "+bucket+"/hello.txt", "", 0, "Restored 1 key")
@@ -85,7 +85,7 @@ func TestUndoOfOneObjectOrFolder(t *testing.T) {
 }
 
 func TestUndoRefusesWhatItCannotFind(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.put("alice", "intact")
 	w.addLine("alice", "hello.txt")
 	for _, arguments := range []string{"photos/helo.txt", "photos/hello --at 1h", "photos/dir/ --at 1h"} {
@@ -101,7 +101,7 @@ func TestUndoRefusesWhatItCannotFind(t *testing.T) {
 }
 
 func TestLineOfTheListStandsForACommand(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.addLine("bob", "withdrawn")
 	w.addLine("", "a", "b")
 	w.fillList()
@@ -113,7 +113,7 @@ func TestLineOfTheListStandsForACommand(t *testing.T) {
 
 // A sync from the wrong folder overwrites one object, and deletes the others.
 func TestUndoMentionsEarlierChangesOfItsUser(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	old := strings.Fields("0 1 2 3 4 5 6 7 8 9")
 	w.putAll("alice", append(old, "index.html")...)
 	w.put("sync", "index.html")
@@ -127,7 +127,7 @@ func TestUndoMentionsEarlierChangesOfItsUser(t *testing.T) {
 }
 
 func TestUndeleteSaysThatReplicationHasEnded(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.put("alice", "a")
 	w.must(w.c.SetTarget(w.as("alice"), w.ref, 0, client.TargetAddress{URL: "http://127.0.0.1:1", Bucket: "mirror"}))
 	w.ozone("sh bucket delete -r -y s3v/photos", "", 0)
@@ -137,7 +137,7 @@ func TestUndeleteSaysThatReplicationHasEnded(t *testing.T) {
 }
 
 func TestUndeleteAsksBeforeItPutsOldObjectsUnderANewPolicy(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.put("alice", "secret")
 	before := nextSecond(t).UTC().Format(time.RFC3339)
 	w.put("thief", "secret")
@@ -151,7 +151,7 @@ func TestUndeleteAsksBeforeItPutsOldObjectsUnderANewPolicy(t *testing.T) {
 }
 
 func TestPreviewNamesObjectsThatComeBackPublic(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.putAll("alice", "private", "secret")
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	public := client.ACL{Grants: []client.Grant{{URI: identity.AllUsers, Permission: "READ"}}}
@@ -161,7 +161,7 @@ func TestPreviewNamesObjectsThatComeBackPublic(t *testing.T) {
 }
 
 func TestUndoFailsForAMistypedUser(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.putAll("app", "manifest", "segment")
 	w.must(w.c.SetUser(t.Context(), client.UserChange{Name: "idle"}))
 	w.ozone("sh snapshot create /s3v/photos before", "", 0)

@@ -11,7 +11,7 @@ import (
 
 // An application finds its bucket empty, and writes a new manifest.
 func TestUndoNamesAKeyThatWasWrittenAfterItsPeriod(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.putAll("app", "manifest", "segment")
 	w.deleteAll("thief", "manifest", "segment")
 	w.put("app", "manifest")
@@ -21,7 +21,7 @@ func TestUndoNamesAKeyThatWasWrittenAfterItsPeriod(t *testing.T) {
 }
 
 func TestUndoByUserFailsForAKeyThatAnotherUserHasWrittenSince(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.putAll("app", "manifest", "segment")
 	w.ozone("sh snapshot create /s3v/photos intact", "", 0)
 	w.deleteAll("thief", "manifest", "segment")
@@ -33,7 +33,7 @@ func TestUndoByUserFailsForAKeyThatAnotherUserHasWrittenSince(t *testing.T) {
 }
 
 func TestReversalNamesTheKeysThatWereWrittenAfterTheUndo(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.putAll("app", "manifest", "segment")
 	w.deleteAll("thief", "manifest", "segment")
 	out := w.ozone("undo photos -y", "1\n", 0, "Restored 2 keys")
@@ -45,7 +45,7 @@ func TestUndoFailsForAKeyThatIsWrittenMeanwhile(t *testing.T) {
 	store := ozonetest.Start(t)
 	c, replies := connect(t, store)
 	other, _ := connect(t, store)
-	w, app := &theft{t, c, client.S3Bucket("photos")}, &theft{t, other, client.S3Bucket("photos")}
+	w, app := &compromise{t, c, client.S3Bucket("photos")}, &compromise{t, other, client.S3Bucket("photos")}
 	var hasWritten atomic.Bool
 	replies.edit = func(r *ompb.Response) {
 		if r.GetUndoPlan() != nil && !hasWritten.Swap(true) {
@@ -63,7 +63,7 @@ func TestUndoLeavesWhatWasWrittenAfterItsPreview(t *testing.T) {
 		store := ozonetest.Start(t)
 		c, replies := connect(t, store)
 		other, _ := connect(t, store)
-		w, app := &theft{t, c, client.S3Bucket("photos")}, &theft{t, other, client.S3Bucket("photos")}
+		w, app := &compromise{t, c, client.S3Bucket("photos")}, &compromise{t, other, client.S3Bucket("photos")}
 		var hasWritten atomic.Bool
 		replies.edit = func(r *ompb.Response) {
 			if r.GetUndoPlan() != nil && !hasWritten.Swap(true) {

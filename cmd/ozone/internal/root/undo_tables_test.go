@@ -21,13 +21,13 @@ import (
 
 // lake is a store with the bucket "lake".
 type lake struct {
-	*theft
+	*compromise
 	s3 *s3raw.Client
 }
 
 func newLake(t *testing.T) *lake {
 	store := ozonetest.Start(t)
-	l := &lake{&theft{t, standalone.ClientOf(store), client.S3Bucket("lake")}, s3raw.New(store.Endpoint())}
+	l := &lake{&compromise{t, standalone.ClientOf(store), client.S3Bucket("lake")}, s3raw.New(store.Endpoint())}
 	l.s3.MustPut(t, "/lake", nil)
 	return l
 }

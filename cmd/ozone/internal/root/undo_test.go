@@ -229,7 +229,7 @@ func TestUndoByUserNamesExpiredObjects(t *testing.T) {
 
 func TestUndoRefusesAPolicyForAnEarlierName(t *testing.T) {
 	const deny = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":["arn:aws:s3:::%s/*"]}}`
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.set("alice", policyChange(fmt.Sprintf(deny, "photos")))
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
 	w.set("alice", policyChange(""))
@@ -245,7 +245,7 @@ func TestUndoRefusesAPolicyForAnEarlierName(t *testing.T) {
 }
 
 func TestUndeleteNamesWhatAnotherUserHasDeleted(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.put("alice", "kept")
 	w.put("alice", "withdrawn")
 	w.must(w.c.DeleteObjects(w.as("bob"), w.ref, []client.DeleteKey{{Key: "withdrawn"}}, ""))
@@ -254,7 +254,7 @@ func TestUndeleteNamesWhatAnotherUserHasDeleted(t *testing.T) {
 }
 
 func TestTwoUndosAreTakenBackInTurn(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	for _, snapshot := range []string{"first", "second", "third"} {
 		w.put("app", "k")
 		w.ozone("sh snapshot create s3v/photos "+snapshot, "", 0)

@@ -7,7 +7,7 @@ import (
 )
 
 func TestUndoFailsIfAnErasedMarkerLeavesADeletedObjectVisible(t *testing.T) {
-	w := newTheft(t)
+	w := newCompromise(t)
 	w.set("alice", client.BucketChange{Versioning: "Enabled"})
 	w.put("app", "withdrawn")
 	deleted, err := w.c.DeleteObjects(w.as("app"), w.ref, []client.DeleteKey{{Key: "withdrawn"}}, "")

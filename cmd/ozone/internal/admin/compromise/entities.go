@@ -1,4 +1,4 @@
-package theft
+package compromise
 
 import (
 	"cmp"

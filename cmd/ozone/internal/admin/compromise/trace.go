@@ -1,6 +1,6 @@
-// Package theft follows a stolen key through the history of IAM (trace.go), disables the credentials that its thief has
+// Package compromise follows a stolen key through the history of IAM (trace.go), disables the credentials that its thief has
 // gained (plan.go), and lists what else the thief has changed (findings.go). It reverts nothing.
-package theft
+package compromise
 
 import (
 	"context"
