@@ -240,7 +240,7 @@ func TestSessionsOfARoleAreOneUserOfTheHistory(t *testing.T) {
 			t.Fatal(status, body)
 		}
 	}
-	all, err := standalone.ClientOf(w.cluster).ListAccidents(t.Context(), client.S3Bucket("office"), client.UndoOptions{})
+	all, err := standalone.ClientOf(w.cluster).ListChangeSets(t.Context(), client.S3Bucket("office"), client.UndoOptions{})
 	if err != nil || len(all) != 1 || !strings.HasPrefix(all[0].Description, "role/app deleted 2 objects") {
 		t.Errorf("%v, %v", all, err)
 	}

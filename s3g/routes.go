@@ -282,7 +282,7 @@ func (g *gateway) bucketExtensionRows() []row {
 		{method: "DELETE", sub: "ozone-snapshot", op: "DeleteSnapshot",
 			action: "admin:SetBucketHistory", handle: h.DeleteSnapshot},
 		{method: "GET", sub: "ozone-accidents", op: "ListAccidents", params: []string{"prefix"}, routine: always,
-			action: "s3:ListBucket", handle: h.ListAccidents},
+			action: "s3:ListBucket", handle: h.ListChangeSets},
 		{method: "POST", sub: "ozone-undo", op: "UndoChanges",
 			params: []string{
 				"prefix", "by", "until", "exact", "all", "deleted", "deleted-by", "keep-settings",

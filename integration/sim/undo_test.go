@@ -17,7 +17,7 @@ import (
 
 const undoBucket = "undo"
 
-// undoClient has accidents and undoes them. In each round it writes two new keys, deletes one and overwrites the other,
+// undoClient has change sets and undoes them. In each round it writes two new keys, deletes one and overwrites the other,
 // and then undoes both. It gives up a round if the outcome of a write is unknown, because that write may come later.
 type undoClient struct {
 	t        *testing.T

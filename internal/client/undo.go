@@ -44,8 +44,8 @@ func historyFrom(h *ompb.HistoryInfo) *History {
 	}
 }
 
-// Accident is a series of deletions and overwrites by one user, or a burst within such a series.
-type Accident struct {
+// ChangeSet is a series of deletions and overwrites by one user, or a burst within such a series.
+type ChangeSet struct {
 	Description string // such as "alice deleted 48,112 objects (31 GiB) in holiday/"
 	Began       time.Time
 	At, Until   Moment // the period, as in UndoOptions
@@ -53,11 +53,11 @@ type Accident struct {
 	IsPart      bool // of a longer series, which counts these changes too
 }
 
-// ListAccidents returns the latest and the largest accidents that can be undone, the latest first. Of the options, it
+// ListChangeSets returns the latest and the largest change sets that can be undone, the latest first. Of the options, it
 // uses Prefix, SingleKey, By, Until, ExpectedOwner and DeletedID. The time that it takes grows with the history of the
 // bucket.
-func (c *Client) ListAccidents(ctx context.Context, ref BucketRef, o UndoOptions) ([]Accident, error) {
-	op := &ompb.ListAccidents{
+func (c *Client) ListChangeSets(ctx context.Context, ref BucketRef, o UndoOptions) ([]ChangeSet, error) {
+	op := &ompb.ListChangeSets{
 		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, DeletedId: o.DeletedID,
 		Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By, Until: momentTo(o.Until),
 	}
@@ -66,11 +66,11 @@ func (c *Client) ListAccidents(ctx context.Context, ref BucketRef, o UndoOptions
 		if err != nil {
 			return nil, err
 		}
-		op.SoFar = cmp.Or(resp.GetAccidents(), &ompb.AccidentList{})
+		op.SoFar = cmp.Or(resp.GetChangeSets(), &ompb.ChangeSetList{})
 	}
-	slices.Reverse(op.SoFar.Accidents)
-	return mapSlice(op.SoFar.Accidents, func(a *ompb.Accident) Accident {
-		return Accident{
+	slices.Reverse(op.SoFar.ChangeSets)
+	return mapSlice(op.SoFar.ChangeSets, func(a *ompb.ChangeSet) ChangeSet {
+		return ChangeSet{
 			Description: a.Describe(), Began: fromNS(a.FirstNs), IsPart: a.IsPart,
 			At: Moment{Index: a.FirstIndex - 1}, Until: Moment{Index: a.LastIndex}, By: a.User,
 		}

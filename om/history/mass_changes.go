@@ -14,14 +14,14 @@ import (
 const (
 	leastMassChange = 100       // objects
 	massChangeShown = time.Hour // after its last change
-	maxCounted      = 1_000_000 // keys; an accident for which more would have to be counted is a mass change
+	maxCounted      = 1_000_000 // keys; a change set for which more would have to be counted is a mass change
 )
 
-// watched accumulates the accidents of a bucket, so that the leader reads each removal only once.
+// watched accumulates the change sets of a bucket, so that the leader reads each removal only once.
 type watched struct {
-	ompb.AccidentList
+	ompb.ChangeSetList
 	objects, bytes uint64 // of the history when the list was last complete
-	verdicts       map[accidentID]*verdict
+	verdicts       map[changeSetID]*verdict
 	series         series
 	slow           slowChanges
 	renames        renames
@@ -30,22 +30,22 @@ type watched struct {
 }
 
 func newWatched() *watched {
-	return &watched{series: series{latest: map[string]*ompb.Accident{}}, slow: slowChanges{}, fresh: freshRenames{}}
+	return &watched{series: series{latest: map[string]*ompb.ChangeSet{}}, slow: slowChanges{}, fresh: freshRenames{}}
 }
 
-type accidentID struct {
+type changeSetID struct {
 	user     string
 	index    uint64
 	isSeries bool
 }
 
-// verdict caches whether an accident is a mass change. A positive verdict stands even if the bucket grows later.
+// verdict caches whether a change set is a mass change. A positive verdict stands even if the bucket grows later.
 type verdict struct {
 	mass    bool
-	objects uint64 // of the accident when it was last judged
+	objects uint64 // of the change set when it was last judged
 }
 
-// MassChanges describes the accidents of the last hour that have deleted or overwritten much of a bucket.
+// MassChanges describes the change sets of the last hour that have deleted or overwritten much of a bucket.
 func (s *Service) MassChanges() []string {
 	if found := s.massChanges.Load(); found != nil {
 		return *found
@@ -120,7 +120,7 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
 	}
 	hasChanged := w.objects != b.Objects || w.bytes != b.Bytes
 	if hasChanged || w.More {
-		state.FindAccidents(tx, b.id, &w.AccidentList, isLoss, func(r *ompb.Removal, index uint64, past []byte) {
+		state.FindChangeSets(tx, b.id, &w.ChangeSetList, isLoss, func(r *ompb.Removal, index uint64, past []byte) {
 			// A rename must not make an old object look like a temporary one.
 			count(r, index, state.BeforeRenames(tx, b.id, table.Past.Get(tx, past)))
 		})
@@ -138,9 +138,9 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
 func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []string, learned routines) {
 	known, isMass := routines(slices.Clone(b.Routines)), w.newJudge(tx, b)
 	shown := map[string]bool{} // by user
-	var alarming []*ompb.Accident
-	report := func(accidents []*ompb.Accident, advice string) {
-		for _, a := range accidents {
+	var alarming []*ompb.ChangeSet
+	report := func(changeSets []*ompb.ChangeSet, advice string) {
+		for _, a := range changeSets {
 			if !isMass(a) {
 				known = known.with(a, routineDelay)
 				continue
@@ -155,7 +155,7 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 		}
 	}
 	// A whole series also counts temporary objects, which add up without a limit.
-	report(slices.DeleteFunc(state.Accidents(&w.AccidentList), func(a *ompb.Accident) bool { return !a.IsBurst }), "")
+	report(slices.DeleteFunc(state.ChangeSets(&w.ChangeSetList), func(a *ompb.ChangeSet) bool { return !a.IsBurst }), "")
 	report(w.series.besides(alarming), " in several steps (undo that with --at and --by)")
 	w.series.forget(since)
 	for _, a := range w.slow.sums(since + int64(massChangeShown-state.Guarded)) {
@@ -169,14 +169,14 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 }
 
 // newJudge returns isMassChange with a cache. Only the verdicts that the function is asked for stay in the cache.
-func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.Accident) bool {
+func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.ChangeSet) bool {
 	earlier := w.verdicts
-	w.verdicts = map[accidentID]*verdict{}
-	return func(a *ompb.Accident) bool {
+	w.verdicts = map[changeSetID]*verdict{}
+	return func(a *ompb.ChangeSet) bool {
 		if a.Objects() < leastMassChange {
 			return false
 		}
-		id := accidentID{a.User, a.FirstIndex, slices.Contains(w.series.large, a)}
+		id := changeSetID{a.User, a.FirstIndex, slices.Contains(w.series.large, a)}
 		v := earlier[id]
 		if v == nil || a.Objects() < v.objects { // the sum of a day falls again
 			v = &verdict{}
@@ -189,9 +189,9 @@ func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.Accident) bool {
 	}
 }
 
-// isMassChange reports whether an accident has changed a third of the keys of a bucket. For lifecycle
+// isMassChange reports whether a change set has changed a third of the keys of a bucket. For lifecycle
 // rules, the threshold is nine tenths.
-func isMassChange(tx *table.Txn, b bucket, a *ompb.Accident) bool {
+func isMassChange(tx *table.Txn, b bucket, a *ompb.ChangeSet) bool {
 	most := 3*a.Objects() - a.Deleted // keys that may be left
 	if a.User == ompb.LifecycleActor {
 		most = a.Objects() / 9

@@ -150,7 +150,7 @@ func TestUndoneChangeIsNoRoutine(t *testing.T) {
 	r := newRigInThePast(t, 2*time.Hour)
 	r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: r.putMany("one", "a/", 110)}))
 	r.work()
-	attack := r.read(ompb.New(&ompb.ListAccidents{Ref: ref("one")})).GetAccidents().Accidents[0]
+	attack := r.read(ompb.New(&ompb.ListChangeSets{Ref: ref("one")})).GetChangeSets().ChangeSets[0]
 	step := &ompb.KeyToRestore{Key: "a/0", RemovedIndex: attack.FirstIndex}
 	r.change(ompb.New(&ompb.RestoreKeys{Ref: ref("one"), Keys: []*ompb.KeyToRestore{step}}))
 	r.catchUp()

@@ -18,19 +18,19 @@ const (
 // routines are the large changes that the users of a bucket have made before.
 type routines []*ompb.Routine
 
-// excuse reports whether the user of an accident has made an earlier change of more than half its size.
-func (rs routines) excuse(a *ompb.Accident) bool {
+// excuse reports whether the user of a change set has made an earlier change of more than half its size.
+func (rs routines) excuse(a *ompb.ChangeSet) bool {
 	return slices.ContainsFunc(rs, func(r *ompb.Routine) bool {
 		age := time.Duration(a.FirstNs - r.FromNs)
 		if a.Overwritten == 0 && r.FirstIndex < a.FirstIndex && a.FirstIndex <= r.LastIndex {
-			return false // the record may count the start of this very burst, before it became an accident of its own
+			return false // the record may count the start of this very burst, before it became a change set of its own
 		}
 		return r.User == a.User && r.UndoneNs == 0 && r.Objects > a.Objects()/2 && age > 0 && age < routineLasts
 	})
 }
 
-// with adds an accident that excuses others after the delay, unless a recent record says about the same.
-func (rs routines) with(a *ompb.Accident, delay time.Duration) routines {
+// with adds a change set that excuses others after the delay, unless a recent record says about the same.
+func (rs routines) with(a *ompb.ChangeSet, delay time.Duration) routines {
 	next := &ompb.Routine{User: a.User, Objects: a.Objects(), FirstIndex: a.FirstIndex, LastIndex: a.LastIndex,
 		FromNs: a.FirstNs + int64(delay)}
 	known := slices.ContainsFunc(rs, func(r *ompb.Routine) bool {

@@ -13,15 +13,15 @@ const seriesPause = time.Minute
 // series counts the removals of each user until that user pauses, however slow the removals are. Only objects that
 // existed at the start of a series count, so that temporary objects do not add up.
 type series struct {
-	latest map[string]*ompb.Accident // by user
-	large  []*ompb.Accident          // that may be a mass change or a routine, the oldest first
+	latest map[string]*ompb.ChangeSet // by user
+	large  []*ompb.ChangeSet          // that may be a mass change or a routine, the oldest first
 }
 
 // add counts a removal that was made at a raft index. The bucket got the object at the index added.
 func (s *series) add(r *ompb.Removal, added, index uint64) {
 	a := s.latest[r.User]
 	if a == nil || r.TimeNs-a.LastNs > int64(seriesPause) {
-		a = &ompb.Accident{User: ompb.UserName(r.User), FirstIndex: index, FirstNs: r.TimeNs}
+		a = &ompb.ChangeSet{User: ompb.UserName(r.User), FirstIndex: index, FirstNs: r.TimeNs}
 		s.latest[r.User] = a
 	} else if added >= a.FirstIndex {
 		return
@@ -35,15 +35,15 @@ func (s *series) add(r *ompb.Removal, added, index uint64) {
 
 // forget drops the series that ended before a time. The latest one of each user can still go on.
 func (s *series) forget(before int64) {
-	s.large = slices.DeleteFunc(s.large, func(a *ompb.Accident) bool {
+	s.large = slices.DeleteFunc(s.large, func(a *ompb.ChangeSet) bool {
 		return a.LastNs < before && a != s.latest[a.User]
 	})
 }
 
-// besides returns the large series of which none of the accidents makes up more than half.
-func (s *series) besides(accidents []*ompb.Accident) []*ompb.Accident {
-	return slices.DeleteFunc(slices.Clone(s.large), func(whole *ompb.Accident) bool {
-		return slices.ContainsFunc(accidents, func(a *ompb.Accident) bool {
+// besides returns the large series of which none of the change sets makes up more than half.
+func (s *series) besides(changeSets []*ompb.ChangeSet) []*ompb.ChangeSet {
+	return slices.DeleteFunc(slices.Clone(s.large), func(whole *ompb.ChangeSet) bool {
+		return slices.ContainsFunc(changeSets, func(a *ompb.ChangeSet) bool {
 			overlaps := a.FirstIndex <= whole.LastIndex && whole.FirstIndex <= a.LastIndex
 			return a.User == whole.User && overlaps && a.Objects() > whole.Objects()/2
 		})

@@ -14,7 +14,7 @@ import (
 const settled = 7 * 24 * time.Hour
 
 // slowChanges counts the settled objects of a bucket that each user has deleted or overwritten in each hour.
-type slowChanges map[userHour]*ompb.Accident
+type slowChanges map[userHour]*ompb.ChangeSet
 
 type userHour struct {
 	user string
@@ -27,11 +27,11 @@ func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
 		return
 	}
 	id := userHour{ompb.UserName(r.User), r.TimeNs / int64(time.Hour)}
-	s[id] = cmp.Or(s[id], &ompb.Accident{FirstNs: r.TimeNs})
+	s[id] = cmp.Or(s[id], &ompb.ChangeSet{FirstNs: r.TimeNs})
 	countRemoval(s[id], r)
 }
 
-func countRemoval(a *ompb.Accident, r *ompb.Removal) {
+func countRemoval(a *ompb.ChangeSet, r *ompb.Removal) {
 	a.LastNs, a.Bytes = r.TimeNs, a.Bytes+r.Size
 	if r.Overwritten {
 		a.Overwritten++
@@ -41,14 +41,14 @@ func countRemoval(a *ompb.Accident, r *ompb.Removal) {
 }
 
 // sums forgets the hours that ended before a time, and adds up the others for each user.
-func (s slowChanges) sums(since int64) []*ompb.Accident {
-	maps.DeleteFunc(s, func(_ userHour, a *ompb.Accident) bool { return a.LastNs < since })
-	users := map[string]*ompb.Accident{}
+func (s slowChanges) sums(since int64) []*ompb.ChangeSet {
+	maps.DeleteFunc(s, func(_ userHour, a *ompb.ChangeSet) bool { return a.LastNs < since })
+	users := map[string]*ompb.ChangeSet{}
 	for id, a := range s {
-		sum := cmp.Or(users[id.user], &ompb.Accident{User: id.user, FirstNs: a.FirstNs})
+		sum := cmp.Or(users[id.user], &ompb.ChangeSet{User: id.user, FirstNs: a.FirstNs})
 		sum.FirstNs = min(sum.FirstNs, a.FirstNs)
 		sum.Deleted, sum.Overwritten = sum.Deleted+a.Deleted, sum.Overwritten+a.Overwritten
 		users[id.user], sum.LastNs, sum.Bytes = sum, max(sum.LastNs, a.LastNs), sum.Bytes+a.Bytes
 	}
-	return slices.SortedFunc(maps.Values(users), func(a, b *ompb.Accident) int { return cmp.Compare(a.User, b.User) })
+	return slices.SortedFunc(maps.Values(users), func(a, b *ompb.ChangeSet) int { return cmp.Compare(a.User, b.User) })
 }

@@ -6,7 +6,7 @@ import "github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 type cause struct {
 	quota      bool // the change must fit into the quotas
 	replicates bool // the change is sent to the replication targets
-	listed     bool // its removals appear in the list of accidents
+	listed     bool // its removals appear in the list of change sets
 	expires    bool // its deletions are reported as expirations
 	undo       bool // the change restores earlier data, and must not lose any current data
 	inherits   bool // the change only stores a version that clients of a fork already see

@@ -120,7 +120,7 @@ var reads = newHandlers(
 	handle((*call).listUnsent),
 
 	// Undo and snapshots
-	handle((*call).listAccidents),
+	handle((*call).listChangeSets),
 	handle((*call).findUndoPlace),
 	inBucket((*call).planUndo),
 	inBucket((*call).diffKeys),

@@ -15,7 +15,7 @@ import (
 const maxSharers = 16
 
 // CurrentCopy returns another key of the bucket whose current version has exactly the stored bytes of a past version,
-// or "". Work files do not count, because FindAccidents would overlook their deletion.
+// or "". Work files do not count, because FindChangeSets would overlook their deletion.
 func CurrentCopy(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) string {
 	for _, name := range sharers(tx, bucket, past, versionReferenceKind) {
 		key := string(name[:len(name)-orderSize])

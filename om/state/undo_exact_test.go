@@ -349,8 +349,8 @@ func TestThinningCutsOffAppends(t *testing.T) {
 	m.wantKeys("bkt", nil, "k 21")
 }
 
-// People undo the accidents in the list from the top.
-func TestUndoOfOneAccidentAfterTheOther(t *testing.T) {
+// People undo the change sets in the list from the top.
+func TestUndoOfOneChangeSetAfterTheOther(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "k", 1)
 	good := m.thisState()

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: backuppb/backup.proto
 
-// The files of a backup of the whole store. s3g/backup/DESIGN.md says how they are named and encrypted.
+// The files of a backup of the whole store. backup/DESIGN.md says how they are named and encrypted.
 
 package backuppb
 

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: ompb/backup.proto
 
-// What om does for the backup of the whole store, and for its restore. See s3g/backup/DESIGN.md.
+// What om does for the backup of the whole store, and for its restore. See backup/DESIGN.md.
 
 package ompb
 

@@ -1523,7 +1523,7 @@ func (x *Request) GetFindUndoPlace() *FindUndoPlace {
 	return nil
 }
 
-func (x *Request) GetListAccidents() *ListAccidents {
+func (x *Request) GetListAccidents() *ListChangeSets {
 	if x != nil {
 		if x, ok := x.Op.(*Request_ListAccidents); ok {
 			return x.ListAccidents
@@ -2134,7 +2134,7 @@ type Request_FindUndoPlace struct {
 }
 
 type Request_ListAccidents struct {
-	ListAccidents *ListAccidents `protobuf:"bytes,470,opt,name=list_accidents,json=listAccidents,proto3,oneof"`
+	ListAccidents *ListChangeSets `protobuf:"bytes,470,opt,name=list_accidents,json=listAccidents,proto3,oneof"`
 }
 
 type Request_RestoreKeys struct {
@@ -2583,7 +2583,7 @@ type Response struct {
 	//	*Response_Adoption
 	//	*Response_UndoPlan
 	//	*Response_UndoPlace
-	//	*Response_Accidents
+	//	*Response_ChangeSets
 	//	*Response_Restores
 	//	*Response_Dropped
 	//	*Response_Snapshot
@@ -3039,10 +3039,10 @@ func (x *Response) GetUndoPlace() *UndoPlace {
 	return nil
 }
 
-func (x *Response) GetAccidents() *AccidentList {
+func (x *Response) GetChangeSets() *ChangeSetList {
 	if x != nil {
-		if x, ok := x.Result.(*Response_Accidents); ok {
-			return x.Accidents
+		if x, ok := x.Result.(*Response_ChangeSets); ok {
+			return x.ChangeSets
 		}
 	}
 	return nil
@@ -3318,8 +3318,8 @@ type Response_UndoPlace struct {
 	UndoPlace *UndoPlace `protobuf:"bytes,1710,opt,name=undo_place,json=undoPlace,proto3,oneof"`
 }
 
-type Response_Accidents struct {
-	Accidents *AccidentList `protobuf:"bytes,470,opt,name=accidents,proto3,oneof"`
+type Response_ChangeSets struct {
+	ChangeSets *ChangeSetList `protobuf:"bytes,470,opt,name=change_sets,json=changeSets,proto3,oneof"`
 }
 
 type Response_Restores struct {
@@ -3450,7 +3450,7 @@ func (*Response_UndoPlan) isResponse_Result() {}
 
 func (*Response_UndoPlace) isResponse_Result() {}
 
-func (*Response_Accidents) isResponse_Result() {}
+func (*Response_ChangeSets) isResponse_Result() {}
 
 func (*Response_Restores) isResponse_Result() {}
 
@@ -17669,14 +17669,14 @@ func (x *HistoryInfo) GetEmptiedIndex() uint64 {
 	return 0
 }
 
-// ListAccidents continues a list of accidents with the next page of the removals of a bucket. The client
-// repeats it while AccidentList.more is set.
-type ListAccidents struct {
+// ListChangeSets continues a list of change sets with the next page of the removals of a bucket. The client
+// repeats it while ChangeSetList.more is set.
+type ListChangeSets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	ExpectedOwner string                 `protobuf:"bytes,2,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
 	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`                         // only keys with this prefix count
-	SoFar         *AccidentList          `protobuf:"bytes,4,opt,name=so_far,json=soFar,proto3" json:"so_far,omitempty"`              // the previous response; unset at first
+	SoFar         *ChangeSetList         `protobuf:"bytes,4,opt,name=so_far,json=soFar,proto3" json:"so_far,omitempty"`              // the previous response; unset at first
 	DeletedId     uint64                 `protobuf:"varint,5,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // in place of ref: the id of a deleted bucket
 	SingleKey     bool                   `protobuf:"varint,6,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"` // as in PlanUndo
 	By            string                 `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`                                 // only the changes of this user count; "": all
@@ -17685,20 +17685,20 @@ type ListAccidents struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ListAccidents) Reset() {
-	*x = ListAccidents{}
+func (x *ListChangeSets) Reset() {
+	*x = ListChangeSets{}
 	mi := &file_ompb_om_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ListAccidents) String() string {
+func (x *ListChangeSets) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ListAccidents) ProtoMessage() {}
+func (*ListChangeSets) ProtoMessage() {}
 
-func (x *ListAccidents) ProtoReflect() protoreflect.Message {
+func (x *ListChangeSets) ProtoReflect() protoreflect.Message {
 	mi := &file_ompb_om_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -17710,71 +17710,71 @@ func (x *ListAccidents) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ListAccidents.ProtoReflect.Descriptor instead.
-func (*ListAccidents) Descriptor() ([]byte, []int) {
+// Deprecated: Use ListChangeSets.ProtoReflect.Descriptor instead.
+func (*ListChangeSets) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{178}
 }
 
-func (x *ListAccidents) GetRef() *BucketRef {
+func (x *ListChangeSets) GetRef() *BucketRef {
 	if x != nil {
 		return x.Ref
 	}
 	return nil
 }
 
-func (x *ListAccidents) GetExpectedOwner() string {
+func (x *ListChangeSets) GetExpectedOwner() string {
 	if x != nil {
 		return x.ExpectedOwner
 	}
 	return ""
 }
 
-func (x *ListAccidents) GetPrefix() string {
+func (x *ListChangeSets) GetPrefix() string {
 	if x != nil {
 		return x.Prefix
 	}
 	return ""
 }
 
-func (x *ListAccidents) GetSoFar() *AccidentList {
+func (x *ListChangeSets) GetSoFar() *ChangeSetList {
 	if x != nil {
 		return x.SoFar
 	}
 	return nil
 }
 
-func (x *ListAccidents) GetDeletedId() uint64 {
+func (x *ListChangeSets) GetDeletedId() uint64 {
 	if x != nil {
 		return x.DeletedId
 	}
 	return 0
 }
 
-func (x *ListAccidents) GetSingleKey() bool {
+func (x *ListChangeSets) GetSingleKey() bool {
 	if x != nil {
 		return x.SingleKey
 	}
 	return false
 }
 
-func (x *ListAccidents) GetBy() string {
+func (x *ListChangeSets) GetBy() string {
 	if x != nil {
 		return x.By
 	}
 	return ""
 }
 
-func (x *ListAccidents) GetUntil() *At {
+func (x *ListChangeSets) GetUntil() *At {
 	if x != nil {
 		return x.Until
 	}
 	return nil
 }
 
-// AccidentList is in the order of first_index. A complete list has the latest and the largest accidents.
-type AccidentList struct {
+// ChangeSetList is in the order of first_index. A complete list has the latest and the largest change sets.
+type ChangeSetList struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Accidents     []*Accident            `protobuf:"bytes,1,rep,name=accidents,proto3" json:"accidents,omitempty"`
+	ChangeSets    []*ChangeSet           `protobuf:"bytes,1,rep,name=change_sets,json=changeSets,proto3" json:"change_sets,omitempty"`
 	Next          []byte                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // the removals before this row have been counted
 	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	Open          []*Series              `protobuf:"bytes,5,rep,name=open,proto3" json:"open,omitempty"` // that may go on, in the order of their last changes
@@ -17782,20 +17782,20 @@ type AccidentList struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *AccidentList) Reset() {
-	*x = AccidentList{}
+func (x *ChangeSetList) Reset() {
+	*x = ChangeSetList{}
 	mi := &file_ompb_om_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *AccidentList) String() string {
+func (x *ChangeSetList) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*AccidentList) ProtoMessage() {}
+func (*ChangeSetList) ProtoMessage() {}
 
-func (x *AccidentList) ProtoReflect() protoreflect.Message {
+func (x *ChangeSetList) ProtoReflect() protoreflect.Message {
 	mi := &file_ompb_om_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -17807,45 +17807,45 @@ func (x *AccidentList) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use AccidentList.ProtoReflect.Descriptor instead.
-func (*AccidentList) Descriptor() ([]byte, []int) {
+// Deprecated: Use ChangeSetList.ProtoReflect.Descriptor instead.
+func (*ChangeSetList) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{179}
 }
 
-func (x *AccidentList) GetAccidents() []*Accident {
+func (x *ChangeSetList) GetChangeSets() []*ChangeSet {
 	if x != nil {
-		return x.Accidents
+		return x.ChangeSets
 	}
 	return nil
 }
 
-func (x *AccidentList) GetNext() []byte {
+func (x *ChangeSetList) GetNext() []byte {
 	if x != nil {
 		return x.Next
 	}
 	return nil
 }
 
-func (x *AccidentList) GetMore() bool {
+func (x *ChangeSetList) GetMore() bool {
 	if x != nil {
 		return x.More
 	}
 	return false
 }
 
-func (x *AccidentList) GetOpen() []*Series {
+func (x *ChangeSetList) GetOpen() []*Series {
 	if x != nil {
 		return x.Open
 	}
 	return nil
 }
 
-// Series has the changes of one user since that user's last pause, while a list of accidents is being built.
+// Series has the changes of one user since that user's last pause, while a list of change sets is being built.
 type Series struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
-	Whole   *Accident              `protobuf:"bytes,1,opt,name=whole,proto3" json:"whole,omitempty"`
-	Burst   *Accident              `protobuf:"bytes,2,opt,name=burst,proto3" json:"burst,omitempty"`     // unset: no burst is going on
-	Waiting []*Accident            `protobuf:"bytes,3,rep,name=waiting,proto3" json:"waiting,omitempty"` // single changes that may still become part of a burst
+	Whole   *ChangeSet             `protobuf:"bytes,1,opt,name=whole,proto3" json:"whole,omitempty"`
+	Burst   *ChangeSet             `protobuf:"bytes,2,opt,name=burst,proto3" json:"burst,omitempty"`     // unset: no burst is going on
+	Waiting []*ChangeSet           `protobuf:"bytes,3,rep,name=waiting,proto3" json:"waiting,omitempty"` // single changes that may still become part of a burst
 	// The times of the latest changes of each kind, the oldest first.
 	DeletionsNs   []int64 `protobuf:"varint,4,rep,packed,name=deletions_ns,json=deletionsNs,proto3" json:"deletions_ns,omitempty"`
 	OverwritesNs  []int64 `protobuf:"varint,5,rep,packed,name=overwrites_ns,json=overwritesNs,proto3" json:"overwrites_ns,omitempty"`
@@ -17883,21 +17883,21 @@ func (*Series) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{180}
 }
 
-func (x *Series) GetWhole() *Accident {
+func (x *Series) GetWhole() *ChangeSet {
 	if x != nil {
 		return x.Whole
 	}
 	return nil
 }
 
-func (x *Series) GetBurst() *Accident {
+func (x *Series) GetBurst() *ChangeSet {
 	if x != nil {
 		return x.Burst
 	}
 	return nil
 }
 
-func (x *Series) GetWaiting() []*Accident {
+func (x *Series) GetWaiting() []*ChangeSet {
 	if x != nil {
 		return x.Waiting
 	}
@@ -17918,8 +17918,8 @@ func (x *Series) GetOverwritesNs() []int64 {
 	return nil
 }
 
-// Accident is a series of deletions and overwrites by one user without a pause, or a burst within such a series.
-type Accident struct {
+// ChangeSet is a series of deletions and overwrites by one user without a pause, or a burst within such a series.
+type ChangeSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	FirstIndex    uint64                 `protobuf:"varint,2,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"` // raft indexes of the first and the last change
@@ -17936,20 +17936,20 @@ type Accident struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Accident) Reset() {
-	*x = Accident{}
+func (x *ChangeSet) Reset() {
+	*x = ChangeSet{}
 	mi := &file_ompb_om_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Accident) String() string {
+func (x *ChangeSet) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Accident) ProtoMessage() {}
+func (*ChangeSet) ProtoMessage() {}
 
-func (x *Accident) ProtoReflect() protoreflect.Message {
+func (x *ChangeSet) ProtoReflect() protoreflect.Message {
 	mi := &file_ompb_om_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -17961,82 +17961,82 @@ func (x *Accident) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Accident.ProtoReflect.Descriptor instead.
-func (*Accident) Descriptor() ([]byte, []int) {
+// Deprecated: Use ChangeSet.ProtoReflect.Descriptor instead.
+func (*ChangeSet) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{181}
 }
 
-func (x *Accident) GetUser() string {
+func (x *ChangeSet) GetUser() string {
 	if x != nil {
 		return x.User
 	}
 	return ""
 }
 
-func (x *Accident) GetFirstIndex() uint64 {
+func (x *ChangeSet) GetFirstIndex() uint64 {
 	if x != nil {
 		return x.FirstIndex
 	}
 	return 0
 }
 
-func (x *Accident) GetLastIndex() uint64 {
+func (x *ChangeSet) GetLastIndex() uint64 {
 	if x != nil {
 		return x.LastIndex
 	}
 	return 0
 }
 
-func (x *Accident) GetFirstNs() int64 {
+func (x *ChangeSet) GetFirstNs() int64 {
 	if x != nil {
 		return x.FirstNs
 	}
 	return 0
 }
 
-func (x *Accident) GetLastNs() int64 {
+func (x *ChangeSet) GetLastNs() int64 {
 	if x != nil {
 		return x.LastNs
 	}
 	return 0
 }
 
-func (x *Accident) GetDeleted() uint64 {
+func (x *ChangeSet) GetDeleted() uint64 {
 	if x != nil {
 		return x.Deleted
 	}
 	return 0
 }
 
-func (x *Accident) GetOverwritten() uint64 {
+func (x *ChangeSet) GetOverwritten() uint64 {
 	if x != nil {
 		return x.Overwritten
 	}
 	return 0
 }
 
-func (x *Accident) GetBytes() uint64 {
+func (x *ChangeSet) GetBytes() uint64 {
 	if x != nil {
 		return x.Bytes
 	}
 	return 0
 }
 
-func (x *Accident) GetPrefix() string {
+func (x *ChangeSet) GetPrefix() string {
 	if x != nil {
 		return x.Prefix
 	}
 	return ""
 }
 
-func (x *Accident) GetIsBurst() bool {
+func (x *ChangeSet) GetIsBurst() bool {
 	if x != nil {
 		return x.IsBurst
 	}
 	return false
 }
 
-func (x *Accident) GetIsPart() bool {
+func (x *ChangeSet) GetIsPart() bool {
 	if x != nil {
 		return x.IsPart
 	}
@@ -22377,7 +22377,7 @@ type Routine struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Objects       uint64                 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`
-	FirstIndex    uint64                 `protobuf:"varint,3,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"` // as in Accident
+	FirstIndex    uint64                 `protobuf:"varint,3,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"` // as in ChangeSet
 	LastIndex     uint64                 `protobuf:"varint,4,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	FromNs        int64                  `protobuf:"varint,5,opt,name=from_ns,json=fromNs,proto3" json:"from_ns,omitempty"`       // changes that begin after this time count as repetitions
 	UndoneNs      int64                  `protobuf:"varint,6,opt,name=undone_ns,json=undoneNs,proto3" json:"undone_ns,omitempty"` // when the change was undone, which shows that it was no routine; 0: never
@@ -22521,7 +22521,7 @@ type Removal struct {
 	Retagged     bool                   `protobuf:"varint,420,opt,name=retagged,proto3" json:"retagged,omitempty"`                           // the object stayed, and only its tags changed; a snapshot keeps the old ones
 	ByUndo       bool                   `protobuf:"varint,474,opt,name=by_undo,json=byUndo,proto3" json:"by_undo,omitempty"`
 	SentTo       uint32                 `protobuf:"varint,6,opt,name=sent_to,json=sentTo,proto3" json:"sent_to,omitempty"` // the number of targets of replication that were told of it, or need not be
-	// For the list of accidents:
+	// For the list of change sets:
 	Size          uint64 `protobuf:"varint,470,opt,name=size,proto3" json:"size,omitempty"`
 	Overwritten   bool   `protobuf:"varint,471,opt,name=overwritten,proto3" json:"overwritten,omitempty"`
 	Unlisted      bool   `protobuf:"varint,472,opt,name=unlisted,proto3" json:"unlisted,omitempty"`                       // a delete marker, or what an administrator has undone
@@ -23104,7 +23104,7 @@ var File_ompb_om_proto protoreflect.FileDescriptor
 
 const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
-	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\x1a\x0fompb/work.proto\"\xf2I\n" +
+	"\rompb/om.proto\x12\bozone.om\x1a\x15commonpb/common.proto\x1a\x11ompb/backup.proto\x1a\x13dnpb/datanode.proto\x1a google/protobuf/descriptor.proto\x1a\x1dompb/bucket_replication.proto\x1a\x10ompb/check.proto\x1a\x14ompb/data_keys.proto\x1a\x0fompb/jobs.proto\x1a\x11ompb/safety.proto\x1a\x0fompb/work.proto\"\xf3I\n" +
 	"\aRequest\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -23261,8 +23261,8 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0freplace_secrets\x18\xd8\f \x01(\v2\x18.ozone.om.ReplaceSecretsB\n" +
 	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\x0ereplaceSecrets\x12:\n" +
 	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12J\n" +
-	"\x0ffind_undo_place\x18\xae\r \x01(\v2\x17.ozone.om.FindUndoPlaceB\x06\x82\xb5\x18\x02\b\x01H\x00R\rfindUndoPlace\x12I\n" +
-	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x17.ozone.om.ListAccidentsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12E\n" +
+	"\x0ffind_undo_place\x18\xae\r \x01(\v2\x17.ozone.om.FindUndoPlaceB\x06\x82\xb5\x18\x02\b\x01H\x00R\rfindUndoPlace\x12J\n" +
+	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x18.ozone.om.ListChangeSetsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12E\n" +
 	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\vrestoreKeys\x12F\n" +
 	"\rpurge_history\x18\xde\x01 \x01(\v2\x16.ozone.om.PurgeHistoryB\x06\x82\xb5\x18\x02\b\x02H\x00R\fpurgeHistory\x12Y\n" +
 	"\x14list_deleted_buckets\x18\xdf\x01 \x01(\v2\x1c.ozone.om.ListDeletedBucketsB\x06\x82\xb5\x18\x02\b\x01H\x00R\x12listDeletedBuckets\x12N\n" +
@@ -23301,7 +23301,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bINTERNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06LEADER\x10\x04\x12\t\n" +
-	"\x05LOCAL\x10\x05\"\xf3\x16\n" +
+	"\x05LOCAL\x10\x05\"\xf7\x16\n" +
 	"\bResponse\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.ozone.common.ErrorR\x05error\x12.\n" +
 	"\x06volume\x18\n" +
@@ -23353,8 +23353,9 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\badoption\x18\xe8\x02 \x01(\v2\x12.ozone.om.AdoptionH\x00R\badoption\x122\n" +
 	"\tundo_plan\x18\xdc\x01 \x01(\v2\x12.ozone.om.UndoPlanH\x00R\bundoPlan\x125\n" +
 	"\n" +
-	"undo_place\x18\xae\r \x01(\v2\x13.ozone.om.UndoPlaceH\x00R\tundoPlace\x127\n" +
-	"\taccidents\x18\xd6\x03 \x01(\v2\x16.ozone.om.AccidentListH\x00R\taccidents\x127\n" +
+	"undo_place\x18\xae\r \x01(\v2\x13.ozone.om.UndoPlaceH\x00R\tundoPlace\x12;\n" +
+	"\vchange_sets\x18\xd6\x03 \x01(\v2\x17.ozone.om.ChangeSetListH\x00R\n" +
+	"changeSets\x127\n" +
 	"\brestores\x18\xdd\x01 \x01(\v2\x18.ozone.om.RestoreResultsH\x00R\brestores\x12.\n" +
 	"\adropped\x18\xde\x01 \x01(\v2\x11.ozone.om.DroppedH\x00R\adropped\x125\n" +
 	"\bsnapshot\x18\xdf\x01 \x01(\v2\x16.ozone.om.SnapshotInfoH\x00R\bsnapshot\x127\n" +
@@ -24751,30 +24752,31 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\n" +
 	"deleted_by\x18\n" +
 	" \x01(\tR\tdeletedBy\x12#\n" +
-	"\remptied_index\x18\v \x01(\x04R\femptiedIndex\"\x96\x02\n" +
-	"\rListAccidents\x12%\n" +
+	"\remptied_index\x18\v \x01(\x04R\femptiedIndex\"\x98\x02\n" +
+	"\x0eListChangeSets\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12%\n" +
 	"\x0eexpected_owner\x18\x02 \x01(\tR\rexpectedOwner\x12\x16\n" +
-	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12-\n" +
-	"\x06so_far\x18\x04 \x01(\v2\x16.ozone.om.AccidentListR\x05soFar\x12\x1d\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12.\n" +
+	"\x06so_far\x18\x04 \x01(\v2\x17.ozone.om.ChangeSetListR\x05soFar\x12\x1d\n" +
 	"\n" +
 	"deleted_id\x18\x05 \x01(\x04R\tdeletedId\x12\x1d\n" +
 	"\n" +
 	"single_key\x18\x06 \x01(\bR\tsingleKey\x12\x0e\n" +
 	"\x02by\x18\a \x01(\tR\x02by\x12\"\n" +
-	"\x05until\x18\b \x01(\v2\f.ozone.om.AtR\x05until\"\x94\x01\n" +
-	"\fAccidentList\x120\n" +
-	"\taccidents\x18\x01 \x03(\v2\x12.ozone.om.AccidentR\taccidents\x12\x12\n" +
+	"\x05until\x18\b \x01(\v2\f.ozone.om.AtR\x05until\"\x99\x01\n" +
+	"\rChangeSetList\x124\n" +
+	"\vchange_sets\x18\x01 \x03(\v2\x13.ozone.om.ChangeSetR\n" +
+	"changeSets\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12$\n" +
-	"\x04open\x18\x05 \x03(\v2\x10.ozone.om.SeriesR\x04openJ\x04\b\x04\x10\x05\"\xd2\x01\n" +
-	"\x06Series\x12(\n" +
-	"\x05whole\x18\x01 \x01(\v2\x12.ozone.om.AccidentR\x05whole\x12(\n" +
-	"\x05burst\x18\x02 \x01(\v2\x12.ozone.om.AccidentR\x05burst\x12,\n" +
-	"\awaiting\x18\x03 \x03(\v2\x12.ozone.om.AccidentR\awaiting\x12!\n" +
+	"\x04open\x18\x05 \x03(\v2\x10.ozone.om.SeriesR\x04openJ\x04\b\x04\x10\x05\"\xd5\x01\n" +
+	"\x06Series\x12)\n" +
+	"\x05whole\x18\x01 \x01(\v2\x13.ozone.om.ChangeSetR\x05whole\x12)\n" +
+	"\x05burst\x18\x02 \x01(\v2\x13.ozone.om.ChangeSetR\x05burst\x12-\n" +
+	"\awaiting\x18\x03 \x03(\v2\x13.ozone.om.ChangeSetR\awaiting\x12!\n" +
 	"\fdeletions_ns\x18\x04 \x03(\x03R\vdeletionsNs\x12#\n" +
-	"\roverwrites_ns\x18\x05 \x03(\x03R\foverwritesNs\"\xb6\x02\n" +
-	"\bAccident\x12\x12\n" +
+	"\roverwrites_ns\x18\x05 \x03(\x03R\foverwritesNs\"\xb7\x02\n" +
+	"\tChangeSet\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1f\n" +
 	"\vfirst_index\x18\x02 \x01(\x04R\n" +
 	"firstIndex\x12\x1d\n" +
@@ -25452,10 +25454,10 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ForgetEvents)(nil),              // 180: ozone.om.ForgetEvents
 	(*At)(nil),                        // 181: ozone.om.At
 	(*HistoryInfo)(nil),               // 182: ozone.om.HistoryInfo
-	(*ListAccidents)(nil),             // 183: ozone.om.ListAccidents
-	(*AccidentList)(nil),              // 184: ozone.om.AccidentList
+	(*ListChangeSets)(nil),            // 183: ozone.om.ListChangeSets
+	(*ChangeSetList)(nil),             // 184: ozone.om.ChangeSetList
 	(*Series)(nil),                    // 185: ozone.om.Series
-	(*Accident)(nil),                  // 186: ozone.om.Accident
+	(*ChangeSet)(nil),                 // 186: ozone.om.ChangeSet
 	(*FindUndoPlace)(nil),             // 187: ozone.om.FindUndoPlace
 	(*UndoPlace)(nil),                 // 188: ozone.om.UndoPlace
 	(*PlanUndo)(nil),                  // 189: ozone.om.PlanUndo
@@ -25679,7 +25681,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	282, // 99: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
 	189, // 100: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
 	187, // 101: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
-	183, // 102: ozone.om.Request.list_accidents:type_name -> ozone.om.ListAccidents
+	183, // 102: ozone.om.Request.list_accidents:type_name -> ozone.om.ListChangeSets
 	194, // 103: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
 	196, // 104: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
 	198, // 105: ozone.om.Request.list_deleted_buckets:type_name -> ozone.om.ListDeletedBuckets
@@ -25747,7 +25749,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	141, // 167: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
 	190, // 168: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
 	188, // 169: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
-	184, // 170: ozone.om.Response.accidents:type_name -> ozone.om.AccidentList
+	184, // 170: ozone.om.Response.change_sets:type_name -> ozone.om.ChangeSetList
 	195, // 171: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
 	197, // 172: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
 	206, // 173: ozone.om.Response.snapshot:type_name -> ozone.om.SnapshotInfo
@@ -25975,14 +25977,14 @@ var file_ompb_om_proto_depIdxs = []int32{
 	14,  // 395: ozone.om.ListenEvents.ref:type_name -> ozone.om.BucketRef
 	177, // 396: ozone.om.ForgetEvents.events:type_name -> ozone.om.EventInfo
 	207, // 397: ozone.om.HistoryInfo.schedule:type_name -> ozone.om.SnapshotSchedule
-	14,  // 398: ozone.om.ListAccidents.ref:type_name -> ozone.om.BucketRef
-	184, // 399: ozone.om.ListAccidents.so_far:type_name -> ozone.om.AccidentList
-	181, // 400: ozone.om.ListAccidents.until:type_name -> ozone.om.At
-	186, // 401: ozone.om.AccidentList.accidents:type_name -> ozone.om.Accident
-	185, // 402: ozone.om.AccidentList.open:type_name -> ozone.om.Series
-	186, // 403: ozone.om.Series.whole:type_name -> ozone.om.Accident
-	186, // 404: ozone.om.Series.burst:type_name -> ozone.om.Accident
-	186, // 405: ozone.om.Series.waiting:type_name -> ozone.om.Accident
+	14,  // 398: ozone.om.ListChangeSets.ref:type_name -> ozone.om.BucketRef
+	184, // 399: ozone.om.ListChangeSets.so_far:type_name -> ozone.om.ChangeSetList
+	181, // 400: ozone.om.ListChangeSets.until:type_name -> ozone.om.At
+	186, // 401: ozone.om.ChangeSetList.change_sets:type_name -> ozone.om.ChangeSet
+	185, // 402: ozone.om.ChangeSetList.open:type_name -> ozone.om.Series
+	186, // 403: ozone.om.Series.whole:type_name -> ozone.om.ChangeSet
+	186, // 404: ozone.om.Series.burst:type_name -> ozone.om.ChangeSet
+	186, // 405: ozone.om.Series.waiting:type_name -> ozone.om.ChangeSet
 	14,  // 406: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
 	14,  // 407: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
 	181, // 408: ozone.om.PlanUndo.at:type_name -> ozone.om.At
@@ -26256,7 +26258,7 @@ func file_ompb_om_proto_init() {
 		(*Response_Adoption)(nil),
 		(*Response_UndoPlan)(nil),
 		(*Response_UndoPlace)(nil),
-		(*Response_Accidents)(nil),
+		(*Response_ChangeSets)(nil),
 		(*Response_Restores)(nil),
 		(*Response_Dropped)(nil),
 		(*Response_Snapshot)(nil),

@@ -19,28 +19,28 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// accident is an entry of the response to ListAccidents. The last three fields are the parameters of its undo.
-type accident struct {
+// change set is an entry of the response to ListChangeSets. The last three fields are the parameters of its undo.
+type changeSet struct {
 	Description   string
 	Began         time.Time
 	IsPart        bool
 	At, Until, By string
 }
 
-// ListAccidents handles GET ?ozone-accidents: who has deleted or overwritten what below the prefix, the latest first.
-func (s *Service) ListAccidents(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+// ListChangeSets handles GET ?ozone-accidents: who has deleted or overwritten what below the prefix, the latest first.
+func (s *Service) ListChangeSets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	oldest := client.KeyRef{BucketRef: r.BucketRef(), At: client.Moment{Index: 1}}
 	if err := s.Access.Allow(r, on, "s3:ListBucket", oldest); err != nil {
 		return err
 	}
 	o := client.UndoOptions{Prefix: r.Query.Get("prefix"), ExpectedOwner: r.ExpectedOwner(on)}
-	found, err := s.Store.ListAccidents(r.Context(), r.BucketRef(), o)
+	found, err := s.Store.ListChangeSets(r.Context(), r.BucketRef(), o)
 	if err != nil {
 		return err
 	}
-	list := []accident{}
+	list := []changeSet{}
 	for _, a := range found {
-		list = append(list, accident{a.Description, a.Began, a.IsPart, a.At.String(), a.Until.String(), a.By})
+		list = append(list, changeSet{a.Description, a.Began, a.IsPart, a.At.String(), a.Until.String(), a.By})
 	}
 	return request.WriteJSON(w, list)
 }

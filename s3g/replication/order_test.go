@@ -86,8 +86,8 @@ func wantSameOrder(from, to *site) {
 	}
 }
 
-// beforeAccident writes three versions of some keys, and returns what an undo of the accident must make current.
-func (s *site) beforeAccident() map[string]string {
+// beforeChangeSet writes three versions of some keys, and returns what an undo of the change set must make current.
+func (s *site) beforeChangeSet() map[string]string {
 	want := map[string]string{"created": ""}
 	for _, key := range []string{"overwritten", "deleted", "no newest", "no middle", "no versions", "replaced"} {
 		for _, want[key] = range []string{"first", "second", "third"} {
@@ -97,7 +97,7 @@ func (s *site) beforeAccident() map[string]string {
 	return want
 }
 
-func (s *site) accident(versions bool) {
+func (s *site) changeSet(versions bool) {
 	s.put("created", "accident")
 	s.put("overwritten", "accident")
 	s.remove("deleted", "")
@@ -112,7 +112,7 @@ func (s *site) accident(versions bool) {
 }
 
 // TestUndoArrives: an undo brings back versions with old dates, and the same ones are current at the target, whether
-// the accident had arrived there or not.
+// the change set had arrived there or not.
 func TestUndoArrives(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -130,10 +130,10 @@ func TestUndoArrives(t *testing.T) {
 					check(t, from.s3.EnableVersioning(from.ctx, bucket))
 				}
 				from.replicateTo(l.url)
-				want, undo := from.beforeAccident(), from.snapshot()
+				want, undo := from.beforeChangeSet(), from.snapshot()
 				from.settle(0)
 				l.set(func() { l.down = c.late })
-				from.accident(c.source)
+				from.changeSet(c.source)
 				if !c.late {
 					from.settle(0)
 					to.wantCurrent(map[string]string{"overwritten": "accident", "deleted": ""})
@@ -205,11 +205,11 @@ func TestSitesWithDifferentClocks(t *testing.T) {
 			}
 			fast.settle(0) // clients must not write while existing objects are sent
 			slow.settle(0)
-			want := fast.beforeAccident()
+			want := fast.beforeChangeSet()
 			fast.wantDate("overwritten", skew)
 			wantAtBoth(want)
 			undo := slow.snapshot()
-			slow.accident(versions)
+			slow.changeSet(versions)
 			wantAtBoth(map[string]string{"overwritten": "accident", "deleted": ""})
 			undo()
 			wantAtBoth(want)

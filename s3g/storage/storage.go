@@ -102,7 +102,7 @@ type History interface {
 	Restore(ctx context.Context, ref client.BucketRef, steps []client.UndoStep,
 		expectedOwner string) (client.Restored, error)
 	ChangedSettings(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]string, error)
-	ListAccidents(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]client.Accident, error)
+	ListChangeSets(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]client.ChangeSet, error)
 	ForkBucket(ctx context.Context, source client.BucketRef, o client.ForkOptions) (client.Bucket, error)
 	ListDeletedBuckets(ctx context.Context, ref client.BucketRef, owner string) ([]client.Bucket, error)
 	UndeleteBucket(ctx context.Context, id uint64, name string) (client.Bucket, error)

@@ -59,7 +59,7 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// An import that has copied an accident also copies its undo, although the objects that come back are older.
+// An import that has copied a change set also copies its undo, although the objects that come back are older.
 func TestImportNoticesAnUndo(t *testing.T) {
 	from, to, ctx := ozonetest.Start(t), ozonetest.Start(t), t.Context()
 	source, copied := s3Client(t, from.Endpoint(), "theirs", "any"), s3Client(t, to.Endpoint(), "theirs", "any")

@@ -38,7 +38,7 @@ func (w *compromise) addLine(user string, names ...string) {
 // fillList hides all earlier lines with fewer than three objects.
 func (w *compromise) fillList() {
 	w.Helper()
-	for i := range ompb.LatestAccidents + ompb.LargestAccidents {
+	for i := range ompb.LatestChangeSets + ompb.LargestChangeSets {
 		w.addLine(fmt.Sprint("job", i), "jobs/a", "jobs/b", "jobs/c")
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// incident is a line of the list: an accident in a bucket, or the deletion of a bucket.
+// incident is a line of the list: a change set in a bucket, or the deletion of a bucket.
 type incident struct {
-	client.Accident
+	client.ChangeSet
 	deleted *client.Bucket // nil: the line is about the present bucket
 }
 
@@ -30,11 +30,11 @@ func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.Und
 	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
 	var all []incident
 	add := func(of *client.Bucket, suffix string) {
-		accidents, failed := u.store.ListAccidents(ctx, ref, o)
+		changeSets, failed := u.store.ListChangeSets(ctx, ref, o)
 		err = cmp.Or(err, failed)
-		for _, a := range accidents {
+		for _, a := range changeSets {
 			a.Description += suffix
-			all = append(all, incident{Accident: a, deleted: of})
+			all = append(all, incident{ChangeSet: a, deleted: of})
 		}
 	}
 	if u.bucket.ID != 0 {
@@ -43,7 +43,7 @@ func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.Und
 	for i, b := range deleted {
 		h := b.History
 		text := fmt.Sprintf("%s deleted the bucket (%s)", ompb.UserName(h.DeletedBy), humanize.IBytes(h.Bytes))
-		all = append(all, incident{client.Accident{Description: text, Began: h.Deleted, At: h.Full}, &b})
+		all = append(all, incident{client.ChangeSet{Description: text, Began: h.Deleted, At: h.Full}, &b})
 		if i == 0 || i == len(deleted)-1 { // an attacker can create and delete many more
 			o.DeletedID = b.ID
 			add(&b, ", in the deleted bucket")
@@ -117,7 +117,7 @@ func (u *undo) printList(all []incident) {
 		}
 		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, time.Now()), cli.OneLine(in.Description))
 	}
-	if len(all) >= ompb.LatestAccidents+ompb.LargestAccidents { // an attacker can cause many, to hide one
+	if len(all) >= ompb.LatestChangeSets+ompb.LargestChangeSets { // an attacker can cause many, to hide one
 		fmt.Fprintln(u.s.Out, "These are only the latest and the largest changes; --at with --dry-run lists all.")
 	}
 }
@@ -169,8 +169,8 @@ func (u *undo) mentionEarlierChanges(ctx context.Context) error {
 	}
 	before := u.options
 	before.Until = u.options.At
-	earlier, err := u.store.ListAccidents(ctx, u.bucket.Ref(), before)
-	if i := slices.IndexFunc(earlier, func(a client.Accident) bool { return !a.IsPart }); i >= 0 {
+	earlier, err := u.store.ListChangeSets(ctx, u.bucket.Ref(), before)
+	if i := slices.IndexFunc(earlier, func(a client.ChangeSet) bool { return !a.IsPart }); i >= 0 {
 		longer := u.options
 		longer.At = earlier[i].At
 		fmt.Fprintf(u.s.Out, "Earlier changes are not included: from %s, %s.\nTo include them: %s\n",

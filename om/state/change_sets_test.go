@@ -9,33 +9,33 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-func (m *machine) accidents(prefix string) (all []*ompb.Accident, described []string) {
-	r := &ompb.ListAccidents{Ref: ref("bkt"), Prefix: prefix}
+func (m *machine) changeSets(prefix string) (all []*ompb.ChangeSet, described []string) {
+	r := &ompb.ListChangeSets{Ref: ref("bkt"), Prefix: prefix}
 	for r.SoFar == nil || r.SoFar.More {
-		r.SoFar = m.must(ompb.New(r)).GetAccidents()
+		r.SoFar = m.must(ompb.New(r)).GetChangeSets()
 	}
-	for _, a := range r.SoFar.Accidents {
+	for _, a := range r.SoFar.ChangeSets {
 		described = append(described, a.Describe())
 	}
-	return r.SoFar.Accidents, described
+	return r.SoFar.ChangeSets, described
 }
 
-func (m *machine) wantAccidents(prefix string, want ...string) []*ompb.Accident {
+func (m *machine) wantChangeSets(prefix string, want ...string) []*ompb.ChangeSet {
 	m.t.Helper()
-	all, got := m.accidents(prefix)
+	all, got := m.changeSets(prefix)
 	if !slices.Equal(got, want) {
 		m.t.Fatalf("accidents %q, want %q", got, want)
 	}
 	return all
 }
 
-func undoOf(a *ompb.Accident) *ompb.PlanUndo {
+func undoOf(a *ompb.ChangeSet) *ompb.PlanUndo {
 	return &ompb.PlanUndo{
 		Ref: ref("bkt"), At: atIndex(a.FirstIndex - 1), Until: atIndex(a.LastIndex), By: a.User,
 	}
 }
 
-func TestAccidents(t *testing.T) {
+func TestChangeSets(t *testing.T) {
 	m := undoMachine(t)
 	for i, key := range []string{"db/a", "db/b", "holiday/2025/beach", "holiday/2026/hills", "holiday/later", "notes"} {
 		m.put("bkt", key, uint64(i+1))
@@ -48,9 +48,9 @@ func TestAccidents(t *testing.T) {
 	m.must(by("alice", remove("bkt", "state.tflock")))
 	m.now += int64(2 * time.Minute)
 	m.must(by("alice", remove("bkt", "holiday/later")))
-	all := m.wantAccidents("", "backup overwrote 2 objects (3 B) in db/",
+	all := m.wantChangeSets("", "backup overwrote 2 objects (3 B) in db/",
 		"alice deleted 1 object and overwrote 1 (7 B) in holiday/", "alice deleted holiday/later (5 B)")
-	m.wantAccidents("holiday/2025/", "alice deleted holiday/2025/beach (3 B)")
+	m.wantChangeSets("holiday/2025/", "alice deleted holiday/2025/beach (3 B)")
 
 	m.undo(undoOf(all[1]))
 	m.wantKeys("bkt", nil, "db/a 10", "db/b 11", "holiday/2025/beach 3", "holiday/2026/hills 4", "notes 6")
@@ -66,7 +66,7 @@ func TestBurstIsListedBesideItsSeries(t *testing.T) {
 	a.after(3*time.Second, remove("bkt", a.segments[16:31]...)) // the client has listed the next page
 	a.after(20*time.Second, remove("bkt", a.segments[31]))
 	a.after(2*time.Minute, remove("bkt", a.segments[32:]...))
-	all, _ := a.accidents("")
+	all, _ := a.changeSets("")
 	var got []string
 	for _, line := range all {
 		got = append(got, fmt.Sprint(line.Deleted, line.IsPart))
@@ -80,7 +80,7 @@ func TestFillingANewFileIsNotListed(t *testing.T) {
 	m := undoMachine(t)
 	m.must(commit("bkt", "new", nil))
 	m.put("bkt", "new", 1)
-	m.wantAccidents("")
+	m.wantChangeSets("")
 }
 
 // The history does not record the second write, so the line ends before it. That write must not count as a later one.
@@ -89,22 +89,22 @@ func TestLineThatEndsWithTwoWritesInOneSecond(t *testing.T) {
 	a.put("bkt", "k", 1)
 	a.after(time.Hour, commit("bkt", "k", nil))
 	a.write("k")
-	a.undo(undoOf(a.wantAccidents("", "alice overwrote k (1 B)")[0]))
+	a.undo(undoOf(a.wantChangeSets("", "alice overwrote k (1 B)")[0]))
 	a.wantKeys("bkt", nil, "k 1")
 }
 
-// A key that is rewritten all the time does not push an accident out of the list.
-func TestLargeAccidentStaysInTheList(t *testing.T) {
+// A key that is rewritten all the time does not push a change set out of the list.
+func TestLargeChangeSetStaysInTheList(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "a", 1)
 	m.put("bkt", "b", 2)
 	m.must(by("mallory", remove("bkt", "a", "b")))
-	for n := range uint64(2 * maxAccidents) {
+	for n := range uint64(2 * maxChangeSets) {
 		m.now += int64(2 * time.Minute)
 		m.put("bkt", "counter", n+3)
 	}
-	_, got := m.accidents("")
-	last := fmt.Sprintf("alice overwrote counter (%d B)", 2*maxAccidents+1)
+	_, got := m.changeSets("")
+	last := fmt.Sprintf("alice overwrote counter (%d B)", 2*maxChangeSets+1)
 	if len(got) != 15 || got[0] != "mallory deleted 2 objects (3 B)" || got[14] != last {
 		t.Errorf("%q", got)
 	}
@@ -116,7 +116,7 @@ func tag(key string) *ompb.Request {
 
 // In a bucket with a snapshot, new tags begin a new period of a version. That does not make it a new version, also not
 // in the same second or entry.
-func TestTagsDoNotHideAnAccident(t *testing.T) {
+func TestTagsDoNotHideAChangeSet(t *testing.T) {
 	for _, perEntry := range []int{1, 2} {
 		m := undoMachine(t)
 		keys := []string{"a", "b", "c", "d"}
@@ -135,7 +135,7 @@ func TestTagsDoNotHideAnAccident(t *testing.T) {
 			}
 		}
 		m.group = nil
-		m.undo(undoOf(m.wantAccidents("", "alice deleted 2 objects and overwrote 2 (10 B)")[0]))
+		m.undo(undoOf(m.wantChangeSets("", "alice deleted 2 objects and overwrote 2 (10 B)")[0]))
 		m.wantKeys("bkt", nil, "a 1", "b 2", "c 3", "d 4")
 	}
 }
@@ -149,11 +149,11 @@ func TestTagsDoNotHideCopiesFromAnotherStore(t *testing.T) {
 	m.must(remove("bkt", "first"))
 	m.must(tag("k"))
 	m.must(copied{date: m.now, local: 1}.request())
-	m.wantAccidents("", "alice deleted 1 object and overwrote 1 (30 B)")
+	m.wantChangeSets("", "alice deleted 1 object and overwrote 1 (30 B)")
 }
 
-// The deletion of a version makes the next one current. The deletion of that one belongs to the same accident.
-func TestAccidentWithUncoveredVersions(t *testing.T) {
+// The deletion of a version makes the next one current. The deletion of that one belongs to the same change set.
+func TestChangeSetWithUncoveredVersions(t *testing.T) {
 	m := undoMachine(t)
 	m.must(setVersions("bkt", enabled))
 	versions := []*ompb.KeyInfo{m.put("bkt", "k", 1), m.put("bkt", "k", 2), m.put("bkt", "k", 3)}
@@ -161,7 +161,7 @@ func TestAccidentWithUncoveredVersions(t *testing.T) {
 	for _, v := range slices.Backward(versions) {
 		m.must(removeVersion("bkt", "k", v.VersionId))
 	}
-	m.undo(undoOf(m.wantAccidents("", "alice deleted 3 objects (6 B)")[0]))
+	m.undo(undoOf(m.wantChangeSets("", "alice deleted 3 objects (6 B)")[0]))
 	m.wantKeys("bkt", nil, "k 3")
 	if len(m.versionsOf()) != 3 {
 		t.Error(m.versionsOf())
@@ -203,8 +203,8 @@ func newBusyApplication(t *testing.T, interval time.Duration) *busyApplication {
 	return a
 }
 
-func (m *machine) undoLatestAccident() {
-	all, _ := m.accidents("")
+func (m *machine) undoLatestChangeSet() {
+	all, _ := m.changeSets("")
 	m.undo(undoOf(all[len(all)-1]))
 }
 
@@ -218,7 +218,7 @@ func TestBurstOfDeletionsAmongRoutineWork(t *testing.T) {
 				for keys := range slices.Chunk(append(a.segments, "manifest"), perRequest) {
 					a.after(10*time.Millisecond, remove("bkt", keys...))
 				}
-				a.undoLatestAccident()
+				a.undoLatestChangeSet()
 				a.wantKeys("bkt", nil, want...)
 			})
 		}
@@ -237,7 +237,7 @@ func TestBurstAmongSeveralChangesEachSecond(t *testing.T) {
 			}
 			a.after(10*time.Millisecond, change)
 		}
-		all, _ := a.accidents("")
+		all, _ := a.changeSets("")
 		burst := all[len(all)-1]
 		if early := time.Duration(began - burst.FirstNs); early < 0 || early > time.Second {
 			t.Errorf("the burst is listed %v before its beginning", early)
@@ -266,7 +266,7 @@ func TestWritesDuringABurstOfDeletions(t *testing.T) {
 	}
 	a.after(2*time.Second, commit("bkt", "manifest", nil, block(a.index, a.index)))
 	manifest := a.listAt("bkt", "", nil, 0)[0]
-	a.undoLatestAccident()
+	a.undoLatestChangeSet()
 	if got := a.listAt("bkt", "", nil, 0); len(got) != len(a.segments)+1 || !slices.Contains(got, manifest) {
 		t.Errorf("got %q, want %d segments and %s", got, len(a.segments), manifest)
 	}
@@ -297,7 +297,7 @@ func TestRoutineWorkAfterABurstOfDeletions(t *testing.T) {
 					}
 				}
 				want := append(deleted, a.listAt("bkt", "", nil, 0)...)
-				a.undoLatestAccident()
+				a.undoLatestChangeSet()
 				a.wantKeys("bkt", nil, want...)
 			})
 		}
@@ -328,7 +328,7 @@ func TestMassOverwriteAfterRoutineWork(t *testing.T) {
 			for _, key := range a.segments {
 				a.after(c.attack, commit("bkt", key, nil, block(a.index, a.index)))
 			}
-			a.undoLatestAccident()
+			a.undoLatestChangeSet()
 			a.wantKeys("bkt", nil, want...)
 		})
 	}
@@ -342,7 +342,7 @@ func TestMassOverwriteBeginsWithTheManifest(t *testing.T) {
 	for _, key := range append([]string{"manifest"}, a.segments...) {
 		a.after(20*time.Millisecond, commit("bkt", key, nil, block(a.index, a.index)))
 	}
-	all, _ := a.accidents("")
+	all, _ := a.changeSets("")
 	a.undo(undoOf(all[len(all)-1]))
 	a.wantKeys("bkt", nil, want...)
 }
@@ -362,7 +362,7 @@ func TestWipeOfVersionsIncludesItsDeleteMarkers(t *testing.T) {
 			for _, i := range order {
 				a.after(10*time.Millisecond, removeVersion("bkt", versions[i].Key, versionName(versions[i])))
 			}
-			a.undoLatestAccident()
+			a.undoLatestChangeSet()
 			a.wantKeys("bkt", nil, want...)
 		})
 	}
@@ -385,7 +385,7 @@ func TestBurstCountsAllThatItsUndoReverts(t *testing.T) {
 	}
 	a.now += int64(2 * time.Second)
 	a.write("after")
-	all, described := a.accidents("")
+	all, described := a.changeSets("")
 	burst := all[len(all)-1]
 	if steps := a.plan(undoOf(burst)).Steps; len(steps) != 22 || burst.Overwritten != 2 || burst.Prefix != "" {
 		t.Errorf("the last of %q has %d steps", described, len(steps))
@@ -403,17 +403,17 @@ func TestQuickOverwritesAndDeletionsAreOneLine(t *testing.T) {
 	}
 	a.after(2*time.Second, remove("bkt", a.segments[20:40]...))
 	a.write(a.segments[40])
-	if all, described := a.accidents(""); len(all) != 1 || all[0].Objects() != 41 {
+	if all, described := a.changeSets(""); len(all) != 1 || all[0].Objects() != 41 {
 		t.Errorf("%q", described)
 	}
 }
 
 // Hadoop's default committer moves each file twice within _temporary/.
-func TestCleanupOfAJobIsNoAccident(t *testing.T) {
+func TestCleanupOfAJobIsNoChangeSet(t *testing.T) {
 	m := undoMachine(t)
 	m.must(by("spark", commit("bkt", "t/_temporary/0/task_1/part", nil, block(1, 1))))
 	m.must(by("spark", commit("bkt", "t/_temporary/0/task_2/part", nil, block(2, 2))))
 	m.must(by("spark", remove("bkt", "t/_temporary/0/task_1/part")))
 	m.must(by("thief", remove("bkt", "t/_temporary/0/task_2/part")))
-	m.wantAccidents("", "thief deleted t/_temporary/0/task_2/part (2 B)")
+	m.wantChangeSets("", "thief deleted t/_temporary/0/task_2/part (2 B)")
 }

@@ -12,33 +12,33 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Accidents are computed on demand from the removals of a bucket. They therefore add no cost to a deletion, and
+// ChangeSets are computed on demand from the removals of a bucket. They therefore add no cost to a deletion, and
 // describe only what can still be restored.
 
-func (c *call) listAccidents(r *ompb.ListAccidents) (*ompb.Response, error) {
+func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
 	if err != nil {
 		return nil, err
 	}
-	list := cmp.Or(r.SoFar, &ompb.AccidentList{})
+	list := cmp.Or(r.SoFar, &ompb.ChangeSetList{})
 	until, _, err := c.resolveWhatIsLeft(b, r.Until)
 	if err != nil {
 		return nil, err
 	}
-	FindAccidents(c.tx, b.Id, list, func(rm *ompb.Removal, index uint64, _ []byte) bool {
+	FindChangeSets(c.tx, b.Id, list, func(rm *ompb.Removal, index uint64, _ []byte) bool {
 		inPlace := rm.Key == r.Prefix || (!r.SingleKey && strings.HasPrefix(rm.Key, r.Prefix))
 		return inPlace && index <= until && (r.By == "" || r.By == ompb.UserName(rm.User))
 	}, nil)
 	if !list.More {
-		list = &ompb.AccidentList{Accidents: Accidents(list)}
+		list = &ompb.ChangeSetList{ChangeSets: ChangeSets(list)}
 	}
-	return &ompb.Response{Result: &ompb.Response_Accidents{Accidents: list}}, nil
+	return &ompb.Response{Result: &ompb.Response_ChangeSets{ChangeSets: list}}, nil
 }
 
-// FindAccidents adds the next page of the removals of a bucket to a list. Both functions get a removal with its raft
+// FindChangeSets adds the next page of the removals of a bucket to a list. Both functions get a removal with its raft
 // index and the name of its row in table.Past, and may be nil. selects limits the removals that count. each is called
 // for every object that counts.
-func FindAccidents(tx *table.Txn, bucket uint64, list *ompb.AccidentList,
+func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 	selects func(r *ompb.Removal, index uint64, past []byte) bool,
 	each func(r *ompb.Removal, index uint64, past []byte)) {
 	if len(list.Next) == 0 {
@@ -65,18 +65,18 @@ func FindAccidents(tx *table.Txn, bucket uint64, list *ompb.AccidentList,
 		}
 		list.Next = append(append(list.Next[:0], row...), 0)
 	}
-	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents)
+	forgetSmallChangeSets(list, ompb.LatestChangeSets+ompb.LargestChangeSets)
 }
 
-// Accidents returns the latest and the largest accidents that FindAccidents has found so far, the oldest first. The
+// ChangeSets returns the latest and the largest change sets that FindChangeSets has found so far, the oldest first. The
 // list does not change, so that its series can go on.
-func Accidents(list *ompb.AccidentList) []*ompb.Accident {
+func ChangeSets(list *ompb.ChangeSetList) []*ompb.ChangeSet {
 	list = proto.CloneOf(list)
 	for _, s := range list.Open {
 		endSeries(list, s)
 	}
-	forgetSmallAccidents(list, ompb.LatestAccidents+ompb.LargestAccidents)
-	return list.Accidents
+	forgetSmallChangeSets(list, ompb.LatestChangeSets+ompb.LargestChangeSets)
+	return list.ChangeSets
 }
 
 // erasesMarker reports whether a client has deleted a delete marker by its id.
@@ -95,13 +95,13 @@ func (r removal) fillsNewFile(tx *table.Txn) bool {
 	return r.Overwritten && r.Size == 0 && undoplan.FillsNewFile(r.Removal, table.Past.Head(tx, r.row()))
 }
 
-// forgetSmallAccidents drops the smallest accidents until keep remain. The latest ones are exempt.
-func forgetSmallAccidents(list *ompb.AccidentList, keep int) {
-	for len(list.Accidents) > keep {
-		older := list.Accidents[:len(list.Accidents)-ompb.LatestAccidents]
-		smallest := slices.MinFunc(older, func(a, b *ompb.Accident) int {
+// forgetSmallChangeSets drops the smallest change sets until keep remain. The latest ones are exempt.
+func forgetSmallChangeSets(list *ompb.ChangeSetList, keep int) {
+	for len(list.ChangeSets) > keep {
+		older := list.ChangeSets[:len(list.ChangeSets)-ompb.LatestChangeSets]
+		smallest := slices.MinFunc(older, func(a, b *ompb.ChangeSet) int {
 			return cmp.Compare(a.Objects(), b.Objects())
 		})
-		list.Accidents = slices.DeleteFunc(list.Accidents, func(a *ompb.Accident) bool { return a == smallest })
+		list.ChangeSets = slices.DeleteFunc(list.ChangeSets, func(a *ompb.ChangeSet) bool { return a == smallest })
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The list of accidents has two rules:
+// The list of change sets has two rules:
 //
 //  1. The removals of one user are a series, until the user pauses.
 //  2. Many deletions within a second begin a burst, and so do many overwrites. A burst is listed beside its series, so
@@ -24,12 +24,12 @@ const (
 	burstRate     = 10              // removals within one second
 	burstPause    = 5 * time.Second // a burst ends if it does not reach that rate again within this time
 	maxOpenSeries = 100
-	maxAccidents  = 200 // the limit while a list is being built
+	maxChangeSets = 200 // the limit while a list is being built
 )
 
 // addToSeries adds a removal to the series of its user.
-func addToSeries(list *ompb.AccidentList, r removal) {
-	change := r.asAccident()
+func addToSeries(list *ompb.ChangeSetList, r removal) {
+	change := r.asChangeSet()
 	list.Open = slices.DeleteFunc(list.Open, func(s *ompb.Series) bool {
 		hasEnded := change.FirstNs-s.Whole.LastNs > int64(seriesPause)
 		if hasEnded {
@@ -52,9 +52,9 @@ func addToSeries(list *ompb.AccidentList, r removal) {
 
 // addToBurst holds a change back until deletions or overwrites reach the rate of a burst. The waiting changes of both
 // kinds then join the burst, because the undo of its period reverts them all.
-func addToBurst(list *ompb.AccidentList, s *ompb.Series, change *ompb.Accident) {
+func addToBurst(list *ompb.ChangeSetList, s *ompb.Series, change *ompb.ChangeSet) {
 	dropWaitingBefore := func(ns int64) {
-		s.Waiting = slices.DeleteFunc(s.Waiting, func(a *ompb.Accident) bool { return a.FirstNs < ns })
+		s.Waiting = slices.DeleteFunc(s.Waiting, func(a *ompb.ChangeSet) bool { return a.FirstNs < ns })
 	}
 	secondAgo := change.FirstNs - int64(time.Second)
 	if s.Burst == nil || change.FirstNs-s.Burst.LastNs > int64(burstPause) {
@@ -77,7 +77,7 @@ func addToBurst(list *ompb.AccidentList, s *ompb.Series, change *ompb.Accident) 
 
 // noteTime records the time of a change. It returns when the last burstRate changes of that kind began, or
 // math.MinInt64 if the series has fewer.
-func noteTime(s *ompb.Series, change *ompb.Accident) int64 {
+func noteTime(s *ompb.Series, change *ompb.ChangeSet) int64 {
 	times := &s.DeletionsNs
 	if change.Overwritten > 0 {
 		times = &s.OverwritesNs
@@ -91,40 +91,40 @@ func noteTime(s *ompb.Series, change *ompb.Accident) int64 {
 	return began
 }
 
-func endBurst(list *ompb.AccidentList, s *ompb.Series) {
+func endBurst(list *ompb.ChangeSetList, s *ompb.Series) {
 	if s.Burst != nil {
 		s.Burst.IsBurst, s.Burst.IsPart = true, true
-		addAccident(list, s.Burst)
+		addChangeSet(list, s.Burst)
 		s.Burst = nil
 	}
 }
 
 // endSeries lists a series and its last burst. If their periods differ by less than a second, they are one line.
-func endSeries(list *ompb.AccidentList, s *ompb.Series) {
+func endSeries(list *ompb.ChangeSetList, s *ompb.Series) {
 	s.Whole.IsBurst = s.Burst != nil &&
 		max(s.Burst.FirstNs-s.Whole.FirstNs, s.Whole.LastNs-s.Burst.LastNs) < int64(time.Second)
 	if !s.Whole.IsBurst {
 		endBurst(list, s)
 	}
-	addAccident(list, s.Whole)
+	addChangeSet(list, s.Whole)
 }
 
-// addAccident inserts an accident by its beginning. A series precedes its parts.
-func addAccident(list *ompb.AccidentList, a *ompb.Accident) {
+// addChangeSet inserts a change set by its beginning. A series precedes its parts.
+func addChangeSet(list *ompb.ChangeSetList, a *ompb.ChangeSet) {
 	if a.Objects() == 0 {
 		return
 	}
-	i, _ := slices.BinarySearchFunc(list.Accidents, a, func(a, b *ompb.Accident) int {
+	i, _ := slices.BinarySearchFunc(list.ChangeSets, a, func(a, b *ompb.ChangeSet) int {
 		return cmp.Or(cmp.Compare(a.FirstIndex, b.FirstIndex), cmp.Compare(b.Objects(), a.Objects()))
 	})
-	list.Accidents = slices.Insert(list.Accidents, i, a)
-	forgetSmallAccidents(list, maxAccidents)
+	list.ChangeSets = slices.Insert(list.ChangeSets, i, a)
+	forgetSmallChangeSets(list, maxChangeSets)
 }
 
-// asAccident returns an accident with only this removal. An erased delete marker counts as no object, but extends the
+// asChangeSet returns a change set with only this removal. An erased delete marker counts as no object, but extends the
 // period. Otherwise an undo would bring back versions without the markers that hid them.
-func (r removal) asAccident() *ompb.Accident {
-	a := &ompb.Accident{
+func (r removal) asChangeSet() *ompb.ChangeSet {
+	a := &ompb.ChangeSet{
 		User: ompb.UserName(r.User), Prefix: r.Key, Bytes: r.Size,
 		FirstIndex: r.removed.index, LastIndex: r.removed.index, FirstNs: r.TimeNs, LastNs: r.TimeNs,
 	}
@@ -138,8 +138,8 @@ func (r removal) asAccident() *ompb.Accident {
 	return a
 }
 
-// extended adds later changes to an accident, which may be nil, and returns the accident.
-func extended(a, later *ompb.Accident) *ompb.Accident {
+// extended adds later changes to a change set, which may be nil, and returns the change set.
+func extended(a, later *ompb.ChangeSet) *ompb.ChangeSet {
 	if a == nil {
 		return proto.CloneOf(later)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// A complete AccidentList has at most so many of the latest accidents, and so many of the largest of the others.
-const LatestAccidents, LargestAccidents = 5, 10
+// A complete ChangeSetList has at most so many of the latest change sets, and so many of the largest of the others.
+const LatestChangeSets, LargestChangeSets = 5, 10
 
 // LifecycleActor is the user whom the history names for what om deletes because it has expired.
 const LifecycleActor = "lifecycle rules"
@@ -23,10 +23,10 @@ const StoreActor = "(store)"
 func UserName(recorded string) string { return cmp.Or(recorded, "anonymous") }
 
 // Objects returns the number of objects that were deleted or overwritten.
-func (a *Accident) Objects() uint64 { return a.Deleted + a.Overwritten }
+func (a *ChangeSet) Objects() uint64 { return a.Deleted + a.Overwritten }
 
 // Describe returns a sentence such as "alice deleted 48,112 objects (31 GiB) in holiday/".
-func (a *Accident) Describe() string {
+func (a *ChangeSet) Describe() string {
 	user, size := UserName(a.User), humanize.IBytes(a.Bytes)
 	verb, n, rest := "deleted", a.Deleted, ""
 	if n == 0 {
