@@ -144,7 +144,7 @@ func TestStoredKeysAreNotHidden(t *testing.T) {
 	w.ok("root", "PUT /bucket", "")
 	w.ok("root", "PUT /bucket/.snapshot/hourly.0/a", "stored")
 	w.fails("root", "PUT /bucket?ozone-snapshot=hourly.0", "", 400, "InvalidArgument")
-	if _, err := standalone.ClientOf(w.cluster).CreateSnapshot(t.Context(), client.S3Bucket("bucket"), "hourly.0", client.Moment{}); err == nil {
+	if _, err := standalone.ClientOf(w.cluster).CreateSnapshot(t.Context(), client.S3Bucket("bucket"), "hourly.0", client.PointInTime{}); err == nil {
 		t.Fatal("stored objects hide a snapshot")
 	}
 	w.reads("root", "/bucket/.snapshot/hourly.0/a", "stored")

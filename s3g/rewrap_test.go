@@ -98,7 +98,7 @@ func TestRewrapChangesNothingThatClientsSee(t *testing.T) {
 	for offset := range 70 { // so many parts have rows of their own
 		s.must("PUT", "/plain/log", "x", sseName, "AES256", "x-amz-write-offset-bytes", fmt.Sprint(offset))
 	}
-	_, err := standalone.ClientOf(s.Cluster).CreateSnapshot(t.Context(), client.BucketRef{Bucket: "plain"}, "monday", client.Moment{})
+	_, err := standalone.ClientOf(s.Cluster).CreateSnapshot(t.Context(), client.BucketRef{Bucket: "plain"}, "monday", client.PointInTime{})
 	s.check(err)
 	s.must("PUT", "/fork", "", "x-amz-fork-source", "plain")
 	s.must("DELETE", "/plain/deleted", "")

@@ -11,9 +11,9 @@ func TestUndoKeepsTheRedundancyOfAGrownStore(t *testing.T) {
 	m, ref := newMachineWithOneFolder(t, Options{Host: testHost()}), client.S3Bucket("bucket")
 	do(t, http.MethodPut, m.Endpoint()+"/bucket", nil)
 	m.put()
-	_, err := m.Client().CreateSnapshot(t.Context(), ref, "small", client.Moment{})
+	_, err := m.Client().CreateSnapshot(t.Context(), ref, "small", client.PointInTime{})
 	m.must(err)
-	beforeGrowth := client.UndoOptions{At: client.Moment{Snapshot: "small"}}
+	beforeGrowth := client.UndoOptions{At: client.PointInTime{Snapshot: "small"}}
 	m.restart(func() { m.o.DataDirs = []string{m.o.DataDir, t.TempDir(), t.TempDir()} })
 	undone, err := m.Client().UndoSettings(t.Context(), ref, beforeGrowth, false)
 	m.must(err)

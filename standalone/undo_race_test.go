@@ -14,11 +14,11 @@ func TestErasedVersionReturnsBelowAWriteDuringTheUndo(t *testing.T) {
 	ctx, store, bucket, url := t.Context(), c.Client(), openBucket(t, c), c.Endpoint()+"/bucket"
 	do(t, "PUT", url+"/k", []byte("original"))
 	do(t, "PUT", url+"?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
-	if _, err := store.CreateSnapshot(ctx, bucket, "before", client.Moment{}); err != nil {
+	if _, err := store.CreateSnapshot(ctx, bucket, "before", client.PointInTime{}); err != nil {
 		t.Fatal(err)
 	}
 	do(t, "DELETE", url+"/k?versionId=null", nil)
-	plan, err := store.PlanUndo(ctx, bucket, client.UndoOptions{At: client.Moment{Snapshot: "before"}})
+	plan, err := store.PlanUndo(ctx, bucket, client.UndoOptions{At: client.PointInTime{Snapshot: "before"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -125,7 +125,7 @@ func linkWithClock(ctx context.Context, dir, program, clock string) error {
 }
 
 // NextSecond waits for the start of the next second and returns it: the first time that shows all earlier changes.
-// Moments are whole seconds of the wall clock, so that clock is the condition. It may be slower than a timer.
+// PointsInTime are whole seconds of the wall clock, so that clock is the condition. It may be slower than a timer.
 func NextSecond() string {
 	next := time.Now().Truncate(time.Second).Add(time.Second)
 	for time.Now().Before(next) {

@@ -197,9 +197,9 @@ func resolveCopies(ops []Op, keys map[string][]Op) []Op {
 }
 
 // replacedBefore reports whether the content that s has written or read was certainly replaced before the moment.
-func replacedBefore(ops []Op, s Op, moment int64) bool {
+func replacedBefore(ops []Op, s Op, pointInTime int64) bool {
 	return anyOp(ops, func(w Op) bool {
-		return (w.Kind == Put || w.Kind == Delete) && w.Outcome == Done && w.Call > s.Return && w.Return < moment
+		return (w.Kind == Put || w.Kind == Delete) && w.Outcome == Done && w.Call > s.Return && w.Return < pointInTime
 	})
 }
 

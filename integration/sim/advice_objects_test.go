@@ -48,7 +48,7 @@ func TestAdviceForAMassChange(t *testing.T) {
 			s.ok(s.root, fmt.Sprint("PUT /data/", i), "")
 		}
 		s.pass(8 * 24 * time.Hour)
-		before := moment()
+		before := pointInTime()
 		for i := range objects {
 			s.ok(s.root, fmt.Sprint("DELETE /data/", i), "")
 		}

@@ -47,7 +47,7 @@ func withMaximums(t *testing.T, test func(*smallStore, *vault)) {
 // copyDeleteAndUndo copies the first key to the second one, deletes the first 1,000 keys at once, and undoes that.
 func (s *smallStore) copyDeleteAndUndo() {
 	s.ok(s.root, "PUT "+longestPath(1), "", "x-amz-copy-source", longestPath(0))
-	before, doc := moment(), "<Delete>"
+	before, doc := pointInTime(), "<Delete>"
 	for n := range 1000 {
 		doc += "<Object><Key>" + longestKey(n) + "</Key></Object>"
 	}
@@ -56,7 +56,7 @@ func (s *smallStore) copyDeleteAndUndo() {
 	if status, _ := s.do(s.root, "HEAD "+longestPath(1), ""); status != 404 || strings.Count(result, "<Deleted>") != 1000 {
 		s.t.Fatalf("HEAD answers %d after the deletion %.2000s", status, result)
 	}
-	for o, more := (client.UndoOptions{At: client.ParseMoment(before)}), true; more; more = len(o.After) > 0 {
+	for o, more := (client.UndoOptions{At: client.ParsePointInTime(before)}), true; more; more = len(o.After) > 0 {
 		plan, err := s.admin.PlanUndo(s.ctx(), bucket, o)
 		s.must(err)
 		done, err := s.admin.Restore(s.ctx(), bucket, plan.Steps, "")

@@ -92,7 +92,7 @@ func (s *smallStore) pass(d time.Duration) {
 }
 
 // moment returns a time after all that was done, and before all that follows.
-func moment() string {
+func pointInTime() string {
 	time.Sleep(2 * time.Second)
 	defer time.Sleep(2 * time.Second)
 	return time.Now().UTC().Format(time.RFC3339)
@@ -223,7 +223,7 @@ func (s *smallStore) surviveAttack(action string, objects int) {
 	s.ok(thief, "PUT /data/temporary", "x")
 	s.ok(thief, "DELETE /data/temporary", "")
 	s.pass(12 * time.Hour)
-	before, began := moment(), time.Now()
+	before, began := pointInTime(), time.Now()
 	s.attack(thief, objects)
 	s.pass(23*time.Hour + 50*time.Minute - time.Since(began))
 	for i := range smallDisk / objectSize {
@@ -287,7 +287,7 @@ func TestFirstImportIsOverwritten(t *testing.T) {
 		for i := range objects {
 			s.ok(s.root, fmt.Sprint("PUT /data/", i), content(i+1))
 		}
-		before := moment()
+		before := pointInTime()
 		for i := range objects {
 			s.ok(s.root, fmt.Sprint("PUT /data/", i), content(0))
 		}
@@ -314,7 +314,7 @@ func (s *smallStore) runCache(entries, writes int) {
 	s.ok(s.root, "PUT /cache", "")
 	s.ok(s.root, "PUT /photos", "")
 	s.ok(s.root, "PUT /photos/p", content(1))
-	before := moment()
+	before := pointInTime()
 	s.ok(s.root, "DELETE /photos/p", "")
 	entry, cache := []byte(content(0)), client.S3Bucket("cache")
 	for i := range writes {

@@ -185,7 +185,7 @@ func (s *storyteller) snapshotAndFork() {
 		return
 	}
 	ctx := client.WithCaller(context.Background(), "anonymous")
-	if _, err := s.store.CreateSnapshot(ctx, client.S3Bucket(snapshotBucket), name, client.Moment{}); err != nil {
+	if _, err := s.store.CreateSnapshot(ctx, client.S3Bucket(snapshotBucket), name, client.PointInTime{}); err != nil {
 		return
 	}
 	// Before a restore the gateways are killed. So if this write succeeds, the backup has the snapshot.

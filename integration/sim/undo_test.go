@@ -43,20 +43,20 @@ func (u *undoClient) run(ctx context.Context) {
 			continue
 		}
 		time.Sleep(2 * time.Second) // moments are whole seconds
-		moment := time.Now().UTC().Format(time.RFC3339)
+		pointInTime := time.Now().UTC().Format(time.RFC3339)
 		time.Sleep(2 * time.Second)
 		if !u.ok("DELETE", deleted, "") || !u.ok("PUT", overwritten, "by accident") {
 			continue
 		}
 		time.Sleep(time.Duration(u.rng.Int64N(int64(10 * time.Second))))
-		status, body := u.do("POST", "/"+undoBucket+"?ozone-undo="+moment+"&prefix="+prefix, "")
+		status, body := u.do("POST", "/"+undoBucket+"?ozone-undo="+pointInTime+"&prefix="+prefix, "")
 		switch {
 		case status == http.StatusOK && !strings.Contains(body, `"Error"`):
 			u.restored = append(u.restored, deleted, overwritten)
 			u.check(deleted)
 			u.check(overwritten)
 		case status/100 == 4:
-			u.t.Errorf("the undo of %s to %s was refused: %s", prefix, moment, body)
+			u.t.Errorf("the undo of %s to %s was refused: %s", prefix, pointInTime, body)
 		}
 	}
 }

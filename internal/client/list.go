@@ -13,8 +13,8 @@ type ListOptions struct {
 	After             string // exclusive; if it is a common prefix, all its keys are skipped
 	Limit             int
 	ExpectedOwner     string
-	Metadata          bool   // with Object.Meta and Object.ACL
-	At                Moment // the keys as they were then
+	Metadata          bool        // with Object.Meta and Object.ACL
+	At                PointInTime // the keys as they were then
 	// EmptyAfter is how long the search for the first entry may take before an empty, truncated page is returned.
 	// 0 means no limit.
 	EmptyAfter time.Duration
@@ -45,7 +45,7 @@ func (c *Client) ListObjects(ctx context.Context, ref BucketRef, o ListOptions) 
 func (c *Client) listObjects(ctx context.Context, ref BucketRef, o ListOptions) (Listing, error) {
 	op := &ompb.ListKeys{
 		Ref: bucketRefTo(ref), Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.After,
-		Limit: limit32(o.Limit), ExpectedOwner: o.ExpectedOwner, Metadata: o.Metadata, At: momentTo(o.At),
+		Limit: limit32(o.Limit), ExpectedOwner: o.ExpectedOwner, Metadata: o.Metadata, At: pointInTimeTo(o.At),
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {

@@ -283,7 +283,7 @@ func (c *Client) CopyObject(ctx context.Context, src, dst KeyRef, o CopyOptions)
 		Encryption:          encryptionTo(o.Encryption),
 		Checksums:           mapSlice(o.Checksums, checksumTo),
 	}
-	if op.SourceAt = momentTo(src.At); op.SourceAt != nil {
+	if op.SourceAt = pointInTimeTo(src.At); op.SourceAt != nil {
 		op.SourceVersionId = "" // the moment names the version
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))

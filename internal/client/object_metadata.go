@@ -15,7 +15,7 @@ type KeyRef struct {
 	VersionID  string
 	Generation uint64
 	// At selects the version that was current then, for GetObject and for the source of CopyObject.
-	At Moment
+	At PointInTime
 }
 
 // Meta is the metadata of an object that its writer sets. Names of user metadata are in lower

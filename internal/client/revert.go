@@ -17,7 +17,7 @@ import (
 func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
 	dryRun bool) (*ompb.SettingsUndo, error) {
 	resp, err := c.submit(ctx, ompb.New(&ompb.UndoSettings{
-		Ref: bucketRefTo(ref), At: momentTo(o.At), Until: momentTo(o.Until), By: o.By, Exact: o.Exact, DryRun: dryRun,
+		Ref: bucketRefTo(ref), At: pointInTimeTo(o.At), Until: pointInTimeTo(o.Until), By: o.By, Exact: o.Exact, DryRun: dryRun,
 		DeletedId: o.DeletedID,
 	}))
 	return resp.GetSettingsUndo(), err
@@ -28,7 +28,7 @@ func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
 // that is being refilled, it returns every setting that has changed in the bucket's history.
 func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptions) ([]string, error) {
 	if o.At.Emptied {
-		o.At = Moment{}
+		o.At = PointInTime{}
 	}
 	found, err := c.UndoSettings(ctx, ref, o, true)
 	names := found.GetDiffering()

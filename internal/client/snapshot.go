@@ -36,8 +36,8 @@ func snapshotFrom(s *ompb.SnapshotInfo) Snapshot {
 
 // CreateSnapshot names a state of a bucket. With the name "", om chooses one. It returns
 // ozerr.SnapshotAlreadyExists if the name is taken.
-func (c *Client) CreateSnapshot(ctx context.Context, ref BucketRef, name string, at Moment) (Snapshot, error) {
-	op := &ompb.CreateSnapshot{Ref: bucketRefTo(ref), Name: name, At: momentTo(at)}
+func (c *Client) CreateSnapshot(ctx context.Context, ref BucketRef, name string, at PointInTime) (Snapshot, error) {
+	op := &ompb.CreateSnapshot{Ref: bucketRefTo(ref), Name: name, At: pointInTimeTo(at)}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return snapshotFrom(resp.GetSnapshot()), err
 }
@@ -96,13 +96,13 @@ type Difference struct {
 
 // Diff calls f for the keys with a prefix that differ between two states of a bucket, in order. It stops at
 // the first error from f.
-func (c *Client) Diff(ctx context.Context, ref BucketRef, from, to Moment, prefix string,
+func (c *Client) Diff(ctx context.Context, ref BucketRef, from, to PointInTime, prefix string,
 	f func(Difference) error) error {
 	for after, more := "", true; more; more = after != "" {
 		op := &ompb.DiffKeys{
 			Ref:    bucketRefTo(ref),
-			From:   momentTo(from),
-			To:     momentTo(to),
+			From:   pointInTimeTo(from),
+			To:     pointInTimeTo(to),
 			Prefix: prefix,
 			After:  after,
 		}
@@ -133,7 +133,7 @@ func differenceFrom(change *ompb.KeyChange) (d Difference) {
 // ForkOptions describe a fork.
 type ForkOptions struct {
 	CreateBucketOptions
-	At          Moment        // of the source
+	At          PointInTime   // of the source
 	SourceOwner string        // as expectedOwner
 	Lifetime    time.Duration // after it, om deletes the fork with all its objects; 0: never
 	NoTags      bool          // the objects lose their tags
@@ -145,7 +145,7 @@ type ForkOptions struct {
 // but no other settings, and its objects have no ACLs and no locks.
 func (c *Client) ForkBucket(ctx context.Context, source BucketRef, o ForkOptions) (Bucket, error) {
 	op := &ompb.ForkBucket{
-		Source: bucketRefTo(source), SourceExpectedOwner: o.SourceOwner, At: momentTo(o.At),
+		Source: bucketRefTo(source), SourceExpectedOwner: o.SourceOwner, At: pointInTimeTo(o.At),
 		Bucket: newBucketTo(o.CreateBucketOptions), LifetimeNs: int64(o.Lifetime),
 	}
 	if o.NoTags || len(o.Owners) > 0 {

@@ -27,7 +27,7 @@ type History struct {
 	// The other fields are set for deleted buckets, and by UndeleteBucket.
 	Deleted   time.Time
 	DeletedBy string
-	Full      Moment // before the deletions that emptied the bucket
+	Full      PointInTime // before the deletions that emptied the bucket
 }
 
 func historyFrom(h *ompb.HistoryInfo) *History {
@@ -39,7 +39,7 @@ func historyFrom(h *ompb.HistoryInfo) *History {
 		Objects: h.GetObjects(), Bytes: h.GetBytes(), Snapshots: int(h.GetSnapshots()), ForkedFrom: h.GetForkedFrom(),
 		Schedule: SnapshotSchedule{Hourly: h.GetSchedule().GetHourly(), Daily: h.GetSchedule().GetDaily()},
 		Deleted:  fromNS(h.GetDeletedNs()), DeletedBy: h.GetDeletedBy(),
-		Full:    Moment{Index: h.GetEmptiedIndex(), Emptied: h.GetEmptiedIndex() != 0},
+		Full:    PointInTime{Index: h.GetEmptiedIndex(), Emptied: h.GetEmptiedIndex() != 0},
 		Expires: fromNS(h.GetExpiresNs()),
 	}
 }
@@ -48,7 +48,7 @@ func historyFrom(h *ompb.HistoryInfo) *History {
 type ChangeSet struct {
 	Description string // such as "alice deleted 48,112 objects (31 GiB) in holiday/"
 	Began       time.Time
-	At, Until   Moment // the period, as in UndoOptions
+	At, Until   PointInTime // the period, as in UndoOptions
 	By          string
 	IsPart      bool // of a longer series, which counts these changes too
 }
@@ -59,7 +59,7 @@ type ChangeSet struct {
 func (c *Client) ListChangeSets(ctx context.Context, ref BucketRef, o UndoOptions) ([]ChangeSet, error) {
 	op := &ompb.ListChangeSets{
 		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, DeletedId: o.DeletedID,
-		Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By, Until: momentTo(o.Until),
+		Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By, Until: pointInTimeTo(o.Until),
 	}
 	for op.SoFar == nil || op.SoFar.More {
 		resp, err := c.submit(ctx, ompb.New(op))
@@ -72,15 +72,15 @@ func (c *Client) ListChangeSets(ctx context.Context, ref BucketRef, o UndoOption
 	return mapSlice(op.SoFar.ChangeSets, func(a *ompb.ChangeSet) ChangeSet {
 		return ChangeSet{
 			Description: a.Describe(), Began: fromNS(a.FirstNs), IsPart: a.IsPart,
-			At: Moment{Index: a.FirstIndex - 1}, Until: Moment{Index: a.LastIndex}, By: a.User,
+			At: PointInTime{Index: a.FirstIndex - 1}, Until: PointInTime{Index: a.LastIndex}, By: a.User,
 		}
 	}), nil
 }
 
 // Place describes a folder or an object for an undo.
 type Place struct {
-	Exists         bool   // in the bucket or in its history
-	BeforeLastLoss Moment // before the object was last deleted or overwritten; zero: the history has no such change
+	Exists         bool        // in the bucket or in its history
+	BeforeLastLoss PointInTime // before the object was last deleted or overwritten; zero: the history has no such change
 }
 
 // FindPlace looks for the keys that an undo selects. Of the options, it uses Prefix, SingleKey, By and DeletedID.
@@ -89,7 +89,7 @@ func (c *Client) FindPlace(ctx context.Context, ref BucketRef, o UndoOptions) (P
 		Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By,
 	}))
 	place := resp.GetUndoPlace()
-	return Place{Exists: place.GetExists(), BeforeLastLoss: Moment{Index: place.GetBeforeLastLoss()}}, err
+	return Place{Exists: place.GetExists(), BeforeLastLoss: PointInTime{Index: place.GetBeforeLastLoss()}}, err
 }
 
 // HasChangesBy reports whether a bucket or its history has an object that a named user has written or removed.
@@ -107,8 +107,8 @@ func (c *Client) HasChangesBy(ctx context.Context, ref BucketRef, deletedID uint
 
 // UndoOptions select what an undo brings back: the objects that were deleted or overwritten after At.
 type UndoOptions struct {
-	At            Moment
-	Until         Moment // keys that have changed since then stay as they are; zero: the present
+	At            PointInTime
+	Until         PointInTime // keys that have changed since then stay as they are; zero: the present
 	Prefix        string
 	SingleKey     bool   // Prefix is the key of one object
 	By            string // only the changes that this user has made last to each key; "": all
@@ -140,7 +140,7 @@ type UndoPlan struct {
 	// can keep newer objects.
 	Folders []undowarning.Folder
 	// Began is when the first page was planned. As UndoOptions.Until, it limits an undo to what its preview has shown.
-	Began Moment
+	Began PointInTime
 }
 
 // UndoStep brings back one version, or deletes one.
@@ -178,7 +178,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		return UndoPlan{}, err
 	}
 	op := &ompb.PlanUndo{
-		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, At: momentTo(o.At), Until: momentTo(o.Until),
+		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, At: pointInTimeTo(o.At), Until: pointInTimeTo(o.Until),
 		Prefix: o.Prefix, By: o.By, After: token.Page, Limit: limit32(o.Limit), AcceptIncomplete: o.AcceptIncomplete,
 		LockFiles: o.LockFiles, Exact: o.Exact, DeletedId: o.DeletedID, LastVersions: o.At.Emptied,
 		DeletedBy: o.DeletedBy, SingleKey: o.SingleKey,
@@ -188,7 +188,7 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (Un
 		return UndoPlan{}, err
 	}
 	page := resp.GetUndoPlan()
-	plan := UndoPlan{Began: Moment{Index: page.GetBeganIndex()}}
+	plan := UndoPlan{Began: PointInTime{Index: page.GetBeganIndex()}}
 	for _, s := range page.GetSteps() {
 		step := undoStepFrom(s, o.ByAdministrator)
 		plan.Steps = append(plan.Steps, step)
@@ -229,7 +229,7 @@ type Restored struct {
 	Errs []error
 	// The steps were carried out between Before and After, by the user By. An exact undo with these values
 	// as At, Until and By reverses the steps.
-	Before, After Moment
+	Before, After PointInTime
 	By            string
 }
 

@@ -135,14 +135,14 @@ func (b bucket) ref() *ompb.BucketRef { return &ompb.BucketRef{Volume: b.Volume,
 
 // agenda is what a round has to do.
 type agenda struct {
-	room          Room
-	buckets       []bucket
-	applied       uint64
-	dayAgo        uint64 // raft index a day ago; 0: unknown
-	old           uint64 // versions written up to this raft index may be older than a day; 0: unknown
-	paused        bool   // om's disk has no room for forks and scheduled snapshots
-	restored      bool   // the store is paused after a restore, so nothing expires by its age
-	momentsBefore int64  // the moments before this time expire; 0: none do
+	room               Room
+	buckets            []bucket
+	applied            uint64
+	dayAgo             uint64 // raft index a day ago; 0: unknown
+	old                uint64 // versions written up to this raft index may be older than a day; 0: unknown
+	paused             bool   // om's disk has no room for forks and scheduled snapshots
+	restored           bool   // the store is paused after a restore, so nothing expires by its age
+	pointsInTimeBefore int64  // the moments before this time expire; 0: none do
 }
 
 // Round does a few pages of each kind of work for each bucket, so that no bucket waits for another, and
@@ -191,8 +191,8 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 			note(false, s.schedule(ctx, b))
 		}
 	}
-	if a.momentsBefore != 0 && !a.restored {
-		note(true, s.expireMoments(ctx, a.momentsBefore))
+	if a.pointsInTimeBefore != 0 && !a.restored {
+		note(true, s.expireMoments(ctx, a.pointsInTimeBefore))
 	}
 	return more, errors.Join(errs...)
 }
@@ -229,7 +229,7 @@ func (s *Service) readAgenda(tx *table.Txn) agenda {
 		}
 		a.buckets, longest = append(a.buckets, b), max(longest, window)
 	}
-	a.momentsBefore = ends.moments(longest)
+	a.pointsInTimeBefore = ends.pointsInTime(longest)
 	return a
 }
 

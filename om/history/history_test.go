@@ -169,7 +169,7 @@ func TestExpiryDistrustsTheClock(t *testing.T) {
 	}
 	r.reading = truetime.Certain(now.Add(100 * time.Hour))
 	r.wantPast("after four days", 0, 0)
-	if left, _ := raftnode.Read(r.node, func(tx *table.Txn) bool { return state.HasMomentBefore(tx, math.MaxInt64) }); left {
+	if left, _ := raftnode.Read(r.node, func(tx *table.Txn) bool { return state.HasPointInTimeBefore(tx, math.MaxInt64) }); left {
 		t.Error("moments are left")
 	}
 	at := ompb.New(&ompb.ListKeys{Ref: ref("two"), At: &ompb.At{Point: &ompb.At_TimeNs{TimeNs: 1}}})

@@ -10,9 +10,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// momentsKept is how long the rows of table.Moments, which map times to raft indexes, outlive the
+// pointsInTimeKept is how long the rows of table.PointsInTime, which map times to raft indexes, outlive the
 // longest undo window. They expire in steps of half this duration.
-const momentsKept = time.Hour
+const pointsInTimeKept = time.Hour
 
 // windowEnds determines which past versions have left the undo window. It uses the earliest possible
 // current time, and lets nothing expire by age while the clock is unreliable.
@@ -36,10 +36,10 @@ func (e windowEnds) index(window time.Duration) uint64 {
 	return e.known[window]
 }
 
-// moments returns the time before which the rows of table.Moments can be dropped, or 0 if none are due yet.
-func (e windowEnds) moments(longest time.Duration) int64 {
-	if before := e.now.Add(-longest - momentsKept); e.good && state.HasMomentBefore(e.tx, before.UnixNano()) {
-		return before.Add(momentsKept / 2).UnixNano()
+// moments returns the time before which the rows of table.PointsInTime can be dropped, or 0 if none are due yet.
+func (e windowEnds) pointsInTime(longest time.Duration) int64 {
+	if before := e.now.Add(-longest - pointsInTimeKept); e.good && state.HasPointInTimeBefore(e.tx, before.UnixNano()) {
+		return before.Add(pointsInTimeKept / 2).UnixNano()
 	}
 	return 0
 }
@@ -62,7 +62,7 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 const settingsPage = 10_000
 
 // expireMoments drops a page of the setting changes that are older than before. Once it reaches their
-// last page, it also drops a page of the old rows of table.Moments.
+// last page, it also drops a page of the old rows of table.PointsInTime.
 func (s *Service) expireMoments(ctx context.Context, before int64) error {
 	op := &ompb.ExpireMoments{BeforeNs: before}
 	err := s.node.View(func(tx *table.Txn) error {

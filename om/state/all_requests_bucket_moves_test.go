@@ -84,15 +84,15 @@ func (t *trial) replicateBucket() {
 	}
 }
 
-// watchMoment waits for the next second. From now on, that time must show the present state of each bucket.
-func (t *trial) watchMoment() {
+// watchPointInTime waits for the next second. From now on, that time must show the present state of each bucket.
+func (t *trial) watchPointInTime() {
 	if t.unsteadyClock { // times may name the wrong states then
 		return
 	}
 	t.m.now = nextSecond(t.m.now)
-	t.moments = append(t.moments[max(len(t.moments)-1, 0):], t.m.now)
+	t.pointsInTime = append(t.pointsInTime[max(len(t.pointsInTime)-1, 0):], t.m.now)
 	for _, b := range t.seen.existing() {
-		t.want.buckets[b.info.Id].states[momentName(t.m.now)] = &stateView{at: atTime(t.m.now), objects: b.currentObjects()}
+		t.want.buckets[b.info.Id].states[pointInTimeName(t.m.now)] = &stateView{at: atTime(t.m.now), objects: b.currentObjects()}
 	}
 }
 

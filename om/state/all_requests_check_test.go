@@ -191,10 +191,10 @@ func (t *trial) checkStates(want *expectedBucket, before, got *bucketView) {
 			delete(got.states, name)
 		}
 	}
-	mayExpire := want.erodes || want.name == "" || t.want.momentsExpire || (want.addressed && before.info.History.WindowNs == 0)
+	mayExpire := want.erodes || want.name == "" || t.want.pointsInTimeExpire || (want.addressed && before.info.History.WindowNs == 0)
 	for name, w := range want.states {
 		s := got.states[name]
-		if s == nil && (w.snapshot != nil || (!mayExpire && !w.mayExpire && slices.Contains(t.moments, w.at.GetTimeNs()))) {
+		if s == nil && (w.snapshot != nil || (!mayExpire && !w.mayExpire && slices.Contains(t.pointsInTime, w.at.GetTimeNs()))) {
 			t.Fatalf("the state %s of bucket %d is lost", name, got.info.Id)
 		}
 		if s == nil {

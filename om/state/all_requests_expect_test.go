@@ -14,9 +14,9 @@ import (
 
 // expectation is the store before a step, with the changes that om has acknowledged since.
 type expectation struct {
-	buckets       map[uint64]*expectedBucket
-	earlier       int // the number of requests before the step
-	momentsExpire bool
+	buckets            map[uint64]*expectedBucket
+	earlier            int // the number of requests before the step
+	pointsInTimeExpire bool
 }
 
 type expectedBucket struct {
@@ -162,7 +162,7 @@ func (t *trial) expectOfHistory(req *ompb.Request, resp *ompb.Response) {
 		}
 		b.addressed, b.erodes, b.purge = true, true, op.PurgeHistory
 	case *ompb.Request_ExpireMoments:
-		t.want.momentsExpire = true
+		t.want.pointsInTimeExpire = true
 	case *ompb.Request_DeleteSnapshot:
 		if r := op.DeleteSnapshot; !r.ProtectHistory {
 			t.takeSnapshot(req, t.address(r.Ref), r.Name)

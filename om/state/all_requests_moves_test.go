@@ -42,7 +42,7 @@ func allMoves() []move {
 		{(*trial).configureBucket, 2, false},
 		{(*trial).replicateBucket, 2, false},
 
-		{(*trial).watchMoment, 2, false},
+		{(*trial).watchPointInTime, 2, false},
 		{(*trial).undo, 5, false},
 		{(*trial).forgeUndo, 3, false},
 		{(*trial).expireHistory, 2, true},

@@ -22,7 +22,7 @@ type storeView struct {
 type bucketView struct {
 	info     *ompb.BucketInfo
 	versions map[string][]*seenVersion // by key, the newest first
-	states   map[string]*stateView     // by the name of a snapshot, or by momentName
+	states   map[string]*stateView     // by the name of a snapshot, or by pointInTimeName
 	past     []seenPast
 }
 
@@ -63,7 +63,7 @@ type seenRemoval struct {
 	ordinal uint32
 }
 
-func momentName(ns int64) string { return fmt.Sprint("@", ns) }
+func pointInTimeName(ns int64) string { return fmt.Sprint("@", ns) }
 
 func (b *bucketView) isDeleted() bool { return b.info.History.GetDeletedNs() != 0 }
 
@@ -205,8 +205,8 @@ func (t *trial) observeStates(bucket string) map[string]*stateView {
 	for _, s := range t.mustRead(&ompb.ListSnapshots{Ref: ref(bucket)}).GetSnapshots().Snapshots {
 		states[s.Name] = &stateView{at: atSnapshot(s.Name), snapshot: s}
 	}
-	for _, ns := range t.moments {
-		states[momentName(ns)] = &stateView{at: atTime(ns)}
+	for _, ns := range t.pointsInTime {
+		states[pointInTimeName(ns)] = &stateView{at: atTime(ns)}
 	}
 	for name, s := range states {
 		list := t.read(&ompb.ListKeys{Ref: ref(bucket), At: s.at})

@@ -71,11 +71,11 @@ type trial struct {
 	unsteadyClock bool
 	habit         habit
 
-	seen    *storeView   // after the previous step
-	want    *expectation // for the end of this step
-	planned []func()     // steps that come before any is drawn
-	uploads []*knownUpload
-	moments []int64 // times whose states are watched
+	seen         *storeView   // after the previous step
+	want         *expectation // for the end of this step
+	planned      []func()     // steps that come before any is drawn
+	uploads      []*knownUpload
+	pointsInTime []int64 // times whose states are watched
 
 	// What callers have seen anywhere, at any time.
 	ids    []string

@@ -48,7 +48,7 @@ func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
 		return first
 	}
 	if req.Operation().GetKind() == ompb.Operation_CHANGE && tx.Enter(index) {
-		c.noteMoment()
+		c.notePointInTime()
 	}
 	var resp *ompb.Response
 	if err := checkShort(req.User, req.Actor, req.AccessKey); err != nil {

@@ -9,7 +9,7 @@ import (
 
 // Whoever removes a version or a delete marker makes an older version current. That is no work of its writer.
 func TestUndoOfAUserWithUncoveredVersions(t *testing.T) {
-	const put, del, erase, eraseSecond, moment = "put", "delete", "erase the newest", "erase the second", "moment"
+	const put, del, erase, eraseSecond, pointInTime = "put", "delete", "erase the newest", "erase the second", "moment"
 	type change struct{ user, what string }
 	for name, c := range map[string]struct {
 		changes []change // after "app" has written "k 1"; the size of a version is its number
@@ -17,20 +17,20 @@ func TestUndoOfAUserWithUncoveredVersions(t *testing.T) {
 		want    []string
 	}{
 		"the suspect removes an old marker": {
-			[]change{{"app", del}, {"", moment}, {"mallory", erase}, {"mallory", put}}, "mallory", nil,
+			[]change{{"app", del}, {"", pointInTime}, {"mallory", erase}, {"mallory", put}}, "mallory", nil,
 		},
 		"the suspect removes his own marker": {
-			[]change{{"app", put}, {"", moment}, {"mallory", erase}, {"mallory", del}, {"mallory", erase}, {"mallory", put}},
+			[]change{{"app", put}, {"", pointInTime}, {"mallory", erase}, {"mallory", del}, {"mallory", erase}, {"mallory", put}},
 			"mallory", []string{"k 2"},
 		},
 		"the suspect removes a new marker of another user": {
-			[]change{{"", moment}, {"bob", del}, {"mallory", erase}, {"mallory", put}}, "mallory", nil,
+			[]change{{"", pointInTime}, {"bob", del}, {"mallory", erase}, {"mallory", put}}, "mallory", nil,
 		},
 		"the suspect does nothing": {
-			[]change{{"", moment}, {"bob", put}, {"bob", del}, {"bob", eraseSecond}, {"bob", erase}}, "app", []string{"k 1"},
+			[]change{{"", pointInTime}, {"bob", put}, {"bob", del}, {"bob", eraseSecond}, {"bob", erase}}, "app", []string{"k 1"},
 		},
 		"another user removes an old marker": {
-			[]change{{"app", del}, {"", moment}, {"bob", erase}}, "app", []string{"k 1"},
+			[]change{{"app", del}, {"", pointInTime}, {"bob", erase}}, "app", []string{"k 1"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestUndoOfAUserWithUncoveredVersions(t *testing.T) {
 			for _, ch := range append([]change{{"app", put}}, c.changes...) {
 				versions := m.must(listVersions(&ompb.ListVersions{Ref: ref("bkt")})).GetVersions().Versions
 				switch at := m.thisState(); ch.what {
-				case moment:
+				case pointInTime:
 					r.At = at
 				case put:
 					n++

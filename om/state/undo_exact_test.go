@@ -114,7 +114,7 @@ func TestUndoDoesNotHideAnObject(t *testing.T) {
 }
 
 // A view of a moment has to be complete, but an undo brings back what is left of it.
-func TestUndoToAMomentThatHasExpired(t *testing.T) {
+func TestUndoToAPointInTimeThatHasExpired(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "gone", 1)
 	m.put("bkt", "twice", 2)
@@ -222,7 +222,7 @@ func TestAdministratorsUndoExceedsTheQuota(t *testing.T) {
 }
 
 // Ransomware overwrites the objects, deletes the bucket and creates it again for its note.
-func TestUndoIntoANewBucketAtAMoment(t *testing.T) {
+func TestUndoIntoANewBucketAtAPointInTime(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "photo", 1)
 	at := m.thisState()

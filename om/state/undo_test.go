@@ -241,7 +241,7 @@ func TestUndeleteAfterAnOverwrite(t *testing.T) {
 
 // An attacker can begin the series that empties a bucket with his first change. The moment before the attack is then
 // that of an undelete, but an undo to it must not return his uploads.
-func TestUndoToTheMomentBeforeABucketWasEmptied(t *testing.T) {
+func TestUndoToThePointInTimeBeforeABucketWasEmptied(t *testing.T) {
 	m := undoMachine(t)
 	m.put("bkt", "a", 1)
 	m.put("bkt", "b", 2)

@@ -133,7 +133,7 @@ func TestUndoOfAUserAfterAnEviction(t *testing.T) {
 }
 
 // The second undo is to a moment at which the first one had not put the version back yet.
-func TestUndoToAMomentWithoutAReturnedVersion(t *testing.T) {
+func TestUndoToAPointInTimeWithoutAReturnedVersion(t *testing.T) {
 	m := versionedMachine(t)
 	old := m.putAs("app", 1)
 	m.putAs("app", 2)

@@ -45,7 +45,7 @@ var FreedLayouts = rowsOf[ompb.FreedLayout]('F')
 // The tables of the history, besides Past below.
 var (
 	Removals       = rowsOf[ompb.Removal]('H')
-	Moments        = Raw{'m'}
+	PointsInTime   = Raw{'m'}
 	Snapshots      = rowsOf[ompb.SnapshotInfo]('c')
 	SettingChanges = rowsOf[ompb.SettingChange]('G')
 	Inherited      = Raw{'f'}

@@ -26,9 +26,9 @@ func asksForFork(h http.Header) bool {
 func (s *Service) fork(w http.ResponseWriter, r *request.Request, on *request.Resource,
 	bucket client.CreateBucketOptions) error {
 	named := r.Header.Get(forkSourceHeader)
-	name, moment, hasMoment := strings.Cut(named, "@")
-	o := client.ForkOptions{CreateBucketOptions: bucket, At: client.ParseMoment(moment)}
-	if !ValidName(name) || (hasMoment && o.At.IsZero()) || o.At.Time.After(r.Start) {
+	name, pointInTime, hasPointInTime := strings.Cut(named, "@")
+	o := client.ForkOptions{CreateBucketOptions: bucket, At: client.ParsePointInTime(pointInTime)}
+	if !ValidName(name) || (hasPointInTime && o.At.IsZero()) || o.At.Time.After(r.Start) {
 		return s3err.Argument("x-amz-fork-source", request.Text(named),
 			"Name a bucket, BUCKET@SNAPSHOT, or BUCKET@TIME with a past time such as 2026-12-22T10:05:00Z.")
 	}

@@ -83,7 +83,7 @@ func (s *Service) UndeleteBucket(w http.ResponseWriter, r *request.Request, on *
 // allowDeleted decides whether the caller may undo changes in b, and list it as it was when it was deleted.
 func (s *Service) allowDeleted(r *request.Request, on *request.Resource, b client.Bucket) error {
 	bare := client.Bucket{Name: b.Name, Owner: b.Owner, Created: b.Created} // its policy is not in force
-	last := client.KeyRef{BucketRef: client.S3Bucket(b.Name), At: client.Moment{Time: b.History.Deleted}}
+	last := client.KeyRef{BucketRef: client.S3Bucket(b.Name), At: client.PointInTime{Time: b.History.Deleted}}
 	if err := s.Access.Decide(r, on, access.Need{Action: authz.Undo, Bucket: bare}); err != nil {
 		return err
 	}

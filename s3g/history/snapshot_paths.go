@@ -55,9 +55,9 @@ func (s *Service) locateListing(r *request.Request) error {
 	}
 	var list lister = snapshotpath.Index
 	if index { // it needs the permissions for the past of the whole bucket
-		r.Folder = snapshotpath.Folder{Prefix: prefix, At: client.Moment{Time: r.Start}}
+		r.Folder = snapshotpath.Folder{Prefix: prefix, At: client.PointInTime{Time: r.Start}}
 		if r.Query.Get("delimiter") == "" { // it shows the keys of snapshots of any age
-			r.Folder.At = client.Moment{Index: 1}
+			r.Folder.At = client.PointInTime{Index: 1}
 		}
 	} else {
 		if r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), prefix); r.Folder.At.IsZero() {

@@ -41,7 +41,7 @@ func listed(s client.Snapshot) listedSnapshot {
 // GetBucketHistory handles GET ?ozone-history: the undo window, the times that can be read, and the snapshots.
 // With ozone-history=sizes, it says what each snapshot alone keeps.
 func (s *Service) GetBucketHistory(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	past := client.KeyRef{BucketRef: r.BucketRef(), At: client.Moment{Time: r.Start}}
+	past := client.KeyRef{BucketRef: r.BucketRef(), At: client.PointInTime{Time: r.Start}}
 	if err := s.Access.Allow(r, on, "s3:ListBucket", past); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (s *Service) CreateSnapshot(w http.ResponseWriter, r *request.Request, _ *r
 	if s.Access.Secure && snapshotpath.Scheduled(name) {
 		return s3err.InvalidRequest.With("This name is reserved for a scheduled snapshot.")
 	}
-	made, err := s.Store.CreateSnapshot(r.Context(), r.BucketRef(), name, client.Moment{})
+	made, err := s.Store.CreateSnapshot(r.Context(), r.BucketRef(), name, client.PointInTime{})
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ type changeSet struct {
 
 // ListChangeSets handles GET ?ozone-accidents: who has deleted or overwritten what below the prefix, the latest first.
 func (s *Service) ListChangeSets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	oldest := client.KeyRef{BucketRef: r.BucketRef(), At: client.Moment{Index: 1}}
+	oldest := client.KeyRef{BucketRef: r.BucketRef(), At: client.PointInTime{Index: 1}}
 	if err := s.Access.Allow(r, on, "s3:ListBucket", oldest); err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.UndoOptions, sel selection, err error) {
 	q := r.Query
 	o = client.UndoOptions{
-		At: client.ParseMoment(q.Get("ozone-undo")), Until: client.ParseMoment(q.Get("until")), Prefix: q.Get("prefix"),
+		At: client.ParsePointInTime(q.Get("ozone-undo")), Until: client.ParsePointInTime(q.Get("until")), Prefix: q.Get("prefix"),
 		By: q.Get("by"), Exact: q.Has("exact"), LockFiles: q.Has("all"), AcceptIncomplete: true,
 		DeletedBy: q.Get("deleted-by"),
 	}
@@ -162,7 +162,7 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 
 // allowStep decides whether the caller may read the version that a step brings back, and could write it with its
 // tags, ACL, lock and encryption. The audit log records the first denial.
-func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.Moment, step *client.UndoStep) error {
+func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.PointInTime, step *client.UndoStep) error {
 	if !s.Access.Secure {
 		return nil
 	}

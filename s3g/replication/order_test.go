@@ -57,10 +57,10 @@ func (s *site) wantCurrent(want map[string]string) {
 // snapshot returns a function that undoes all that has happened to the bucket since the call.
 func (s *site) snapshot() (undo func()) {
 	c, ref := standalone.ClientOf(s.store), client.S3Bucket(bucket)
-	must(c.CreateSnapshot(s.ctx, ref, "before", client.Moment{}))(s.t)
+	must(c.CreateSnapshot(s.ctx, ref, "before", client.PointInTime{}))(s.t)
 	return func() {
 		s.t.Helper()
-		plan := must(c.PlanUndo(s.ctx, ref, client.UndoOptions{At: client.Moment{Snapshot: "before"}, Exact: true, LockFiles: true}))(s.t)
+		plan := must(c.PlanUndo(s.ctx, ref, client.UndoOptions{At: client.PointInTime{Snapshot: "before"}, Exact: true, LockFiles: true}))(s.t)
 		for _, err := range must(c.Restore(s.ctx, ref, plan.Steps, ""))(s.t).Errs {
 			check(s.t, err)
 		}

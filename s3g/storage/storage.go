@@ -106,7 +106,7 @@ type History interface {
 	ForkBucket(ctx context.Context, source client.BucketRef, o client.ForkOptions) (client.Bucket, error)
 	ListDeletedBuckets(ctx context.Context, ref client.BucketRef, owner string) ([]client.Bucket, error)
 	UndeleteBucket(ctx context.Context, id uint64, name string) (client.Bucket, error)
-	CreateSnapshot(ctx context.Context, ref client.BucketRef, name string, at client.Moment) (client.Snapshot, error)
+	CreateSnapshot(ctx context.Context, ref client.BucketRef, name string, at client.PointInTime) (client.Snapshot, error)
 	DeleteSnapshot(ctx context.Context, ref client.BucketRef, name string) error
 	ExpireSnapshot(ctx context.Context, ref client.BucketRef, name string) (client.Snapshot, error)
 	MeasureSnapshots(ctx context.Context, ref client.BucketRef) ([]client.Snapshot, error)

@@ -30,7 +30,7 @@ type Store interface {
 // Folder is a folder that shows the past. The zero value stands for the bucket as it is.
 type Folder struct {
 	Prefix string // such as ".snapshot/monday/"
-	At     client.Moment
+	At     client.PointInTime
 }
 
 // Of returns the folder of the past that a key or a prefix is in, or the zero value. Reads in it fail if
@@ -56,7 +56,7 @@ const clockSkew = 5 * time.Second
 func parse(key string) Folder {
 	if rest, below := strings.CutPrefix(key, Root); below {
 		if name, _, inside := strings.Cut(rest, "/"); inside && name != "" {
-			return Folder{Prefix: Root + name + "/", At: client.ParseMoment(name)}
+			return Folder{Prefix: Root + name + "/", At: client.ParsePointInTime(name)}
 		}
 	}
 	return Folder{}

@@ -32,7 +32,7 @@ func onBucket(do func(context.Context, *files, place, []string) error) func(cont
 
 func createSnapshot(ctx context.Context, f *files, p place, names []string) error {
 	name := strings.Join(names, "")
-	made, err := f.store.CreateSnapshot(ctx, p.BucketRef(), name, client.Moment{})
+	made, err := f.store.CreateSnapshot(ctx, p.BucketRef(), name, client.PointInTime{})
 	return f.session.Done(err, "Created snapshot %s\n", p.child(snapshotpath.Root+made.Name))
 }
 

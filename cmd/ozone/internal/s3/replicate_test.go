@@ -94,7 +94,7 @@ func TestWaitFailsForWhatAnUndoneRuleHasMissed(t *testing.T) {
 	s.check(nil, err)
 	s.check(nil, s.SetReplicationRules(ctx, target.Source, nil, nil, ""))
 	s.put("one", "meanwhile", "content")
-	s.check(s.UndoSettings(ctx, target.Source, client.UndoOptions{At: client.Moment{Index: before.Generation}}, false))
+	s.check(s.UndoSettings(ctx, target.Source, client.UndoOptions{At: client.PointInTime{Index: before.Generation}}, false))
 	s.wantResync(target)
 	s.check(s.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket("two"), Key: "meanwhile"}, ""))
 }

@@ -23,7 +23,7 @@ stored bytes, and changes to one do not affect the other. The fork can be used a
 the default encryption and the replication of the bucket, but no policy, ACLs, locks or other
 settings.
 
-` + momentHelp + `
+` + pointInTimeHelp + `
 
   ozone sh bucket fork vol1/photos vol1/photos-test
   ozone sh bucket fork vol1/photos vol1/photos-before --at 10:05`,
@@ -52,7 +52,7 @@ settings.
 	})
 	cmd.Flags().Var(cli.Parsed(&o.Lifetime, "duration", "", conf.ParseDuration), "expires",
 		"delete the fork with all its keys after this `time`, such as 2h or 7d")
-	momentFlag(cmd.Flags(), "at", &o.At, "copy the bucket as it was at this `time` (default: now)")
+	pointInTimeFlag(cmd.Flags(), "at", &o.At, "copy the bucket as it was at this `time` (default: now)")
 	cmd.Flags().StringVarP(&owner, "user", "u", "", "`owner` of the fork (default: that of the bucket)")
 	return cmd
 }

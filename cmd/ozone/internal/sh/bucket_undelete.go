@@ -48,7 +48,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 		}),
 	}
 	f := cmd.Flags()
-	momentFlag(f, "at", &u.options.At, "bring back the keys that were deleted after this `time`")
+	pointInTimeFlag(f, "at", &u.options.At, "bring back the keys that were deleted after this `time`")
 	f.StringVar(&name, "as", "", "give the bucket another `name`")
 	f.BoolVar(&merge, "merge", false, "bring the keys back into the new bucket with that name, where they are missing")
 	f.Uint64Var(&id, "id", 0, "the `id` of the bucket, if several had the name (default: the last one)")
@@ -79,7 +79,7 @@ func (u *undo) warnOfOlderVersions(deleted client.Bucket) {
 
 // firstDeletedAfter returns the bucket that was the first to be deleted after a time, or else the last deleted one.
 // deleted has the latest deletion first.
-func firstDeletedAfter(deleted []client.Bucket, at client.Moment) client.Bucket {
+func firstDeletedAfter(deleted []client.Bucket, at client.PointInTime) client.Bucket {
 	chosen := deleted[0]
 	for _, b := range deleted {
 		if !at.Time.IsZero() && !b.History.Deleted.Before(at.Time) {

@@ -24,7 +24,7 @@ New objects stay unless you add --exact, and the bucket's settings stay unless y
 Tags and ACLs of objects are never reverted. An undo prints the command that reverses it. If an
 undo is interrupted, run it again.
 
-` + momentHelp
+` + pointInTimeHelp
 
 // NewUndoCommand returns "ozone undo", which shows what has happened in a bucket and asks what to undo.
 func NewUndoCommand(s *cli.Session) *cobra.Command {
@@ -78,8 +78,8 @@ type undo struct {
 // define gives cmd the flags and the action of an undo.
 func (u *undo) define(cmd *cobra.Command) *cobra.Command {
 	f := cmd.Flags()
-	momentFlag(f, "at", &u.options.At, "a point in `time` before the changes to undo")
-	momentFlag(f, "until", &u.options.Until, "the end of the period: changes after this `time` stay")
+	pointInTimeFlag(f, "at", &u.options.At, "a point in `time` before the changes to undo")
+	pointInTimeFlag(f, "until", &u.options.Until, "the end of the period: changes after this `time` stay")
 	f.StringVarP(&u.options.Prefix, "prefix", "p", "", "only keys that begin with this `prefix`")
 	f.StringVar(&u.options.By, "by", "", "only what this `user` has changed")
 	f.BoolVar(&u.options.Exact, "exact", false, "also delete keys created in the period, and cut off appends")
@@ -148,8 +148,8 @@ func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error 
 }
 
 // resolveSnapshot checks the snapshot that a flag names. If there is none, a duration such as 5m means "5m ago".
-func (u *undo) resolveSnapshot(ctx context.Context, flag string, moment *client.Moment) error {
-	name := moment.Snapshot
+func (u *undo) resolveSnapshot(ctx context.Context, flag string, pointInTime *client.PointInTime) error {
+	name := pointInTime.Snapshot
 	if name == "" {
 		return nil
 	}
@@ -163,7 +163,7 @@ func (u *undo) resolveSnapshot(ctx context.Context, flag string, moment *client.
 			`%s needs a time such as 10:05 or "15m ago", or a snapshot: bucket %s has no snapshot %q`,
 			flag, u.bucket.Name, name)
 	}
-	*moment = client.Moment{Time: time.Now().Add(-span).Truncate(time.Second)}
+	*pointInTime = client.PointInTime{Time: time.Now().Add(-span).Truncate(time.Second)}
 	return nil
 }
 

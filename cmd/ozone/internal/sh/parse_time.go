@@ -12,27 +12,27 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
-// momentHelp says how moments are written.
-const momentHelp = `A point in time can also be the name of a snapshot. Times without a zone are local:
+// pointInTimeHelp says how moments are written.
+const pointInTimeHelp = `A point in time can also be the name of a snapshot. Times without a zone are local:
 
   10:05  10:05:30  "yesterday 18:00"  "15m ago"  "2 hours ago"  "2026-12-22 10:05"  2026-12-22T10:05:00Z`
 
-// parseMoment reads a time as people type it, or the name of a snapshot. Times of day and dates are in the zone of now.
+// parsePointInTime reads a time as people type it, or the name of a snapshot. Times of day and dates are in the zone of now.
 // A time of day is today's: one that has not come yet is more often meant for another zone than for yesterday. Text
 // with a colon or a space is never a name.
-func parseMoment(text string, now time.Time) (client.Moment, error) {
+func parsePointInTime(text string, now time.Time) (client.PointInTime, error) {
 	if text != "" && !strings.ContainsAny(text, ": ") {
-		return client.ParseMoment(text), nil
+		return client.ParsePointInTime(text), nil
 	}
 	t, ok := ParseTime(strings.TrimSpace(text), now)
 	switch {
 	case !ok || t.IsZero():
-		return client.Moment{}, errors.New(`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
+		return client.PointInTime{}, errors.New(`use a time such as 10:05, "15m ago" or 2026-12-22T10:05:00Z, or a snapshot`)
 	case t.After(now):
-		return client.Moment{}, errors.New("this is in the future: here it is " + localTime(now) +
+		return client.PointInTime{}, errors.New("this is in the future: here it is " + localTime(now) +
 			`; times such as "5m ago" and "yesterday 18:00" work too`)
 	}
-	return client.Moment{Time: t}, nil
+	return client.PointInTime{Time: t}, nil
 }
 
 // ParseTime reads a time as people type it, such as "10:05", "yesterday 18:00" or "2 hours ago".
@@ -63,10 +63,10 @@ func ParseTime(text string, now time.Time) (time.Time, bool) {
 
 const localLayout = "2006-01-02 15:04:05 -07:00"
 
-// localTime formats a time for people, in a form that parseMoment reads.
+// localTime formats a time for people, in a form that parsePointInTime reads.
 func localTime(t time.Time) string { return t.Format(localLayout) }
 
-// dayAndTime formats a recent time in the zone of now, in a form that parseMoment reads: "today 10:05:12".
+// dayAndTime formats a recent time in the zone of now, in a form that parsePointInTime reads: "today 10:05:12".
 func dayAndTime(t, now time.Time) string {
 	switch t = t.In(now.Location()); t.Format(time.DateOnly) {
 	case now.Format(time.DateOnly):
@@ -77,8 +77,8 @@ func dayAndTime(t, now time.Time) string {
 	return t.Format(time.DateTime)
 }
 
-// describeMoment returns a moment for a sentence.
-func describeMoment(m client.Moment) string {
+// describePointInTime returns a moment for a sentence.
+func describePointInTime(m client.PointInTime) string {
 	switch {
 	case m.Snapshot != "":
 		return "snapshot " + m.Snapshot
@@ -88,8 +88,8 @@ func describeMoment(m client.Moment) string {
 	return m.String()
 }
 
-// momentFlag defines a flag for a moment.
-func momentFlag(f *pflag.FlagSet, name string, m *client.Moment, usage string) {
-	parse := func(text string) (client.Moment, error) { return parseMoment(text, time.Now()) }
+// pointInTimeFlag defines a flag for a moment.
+func pointInTimeFlag(f *pflag.FlagSet, name string, m *client.PointInTime, usage string) {
+	parse := func(text string) (client.PointInTime, error) { return parsePointInTime(text, time.Now()) }
 	f.Var(cli.Parsed(m, "moment", "", parse), name, usage)
 }

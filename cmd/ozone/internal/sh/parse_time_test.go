@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestParseMoment(t *testing.T) {
+func TestParsePointInTime(t *testing.T) {
 	now := time.Date(2026, 12, 1, 10, 30, 0, 0, time.FixedZone("CET", 3600))
 	for text, want := range map[string]string{
 		"10:05":                      "2026-12-01T09:05:00Z",
@@ -26,7 +26,7 @@ func TestParseMoment(t *testing.T) {
 		"before-upgrade":             "before-upgrade",
 		"":                           "", "25:00": "", "-5m ago": "", "a while ago": "", "2026-12-01 10:31": "",
 	} {
-		got, err := parseMoment(text, now)
+		got, err := parsePointInTime(text, now)
 		if (err != nil) != (want == "") || (err == nil && got.String() != want) {
 			t.Errorf("%q is %v, %v; want %q", text, got, err, want)
 		}

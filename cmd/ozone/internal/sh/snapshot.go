@@ -29,14 +29,14 @@ one point in time, and copies nothing. Its keys are in the folder .snapshot/NAME
 }
 
 func newSnapshotCreateCommand(s *cli.Session) *cobra.Command {
-	var at client.Moment
+	var at client.PointInTime
 	cmd := &cobra.Command{
 		Use:   "create <bucket-uri> [name]",
 		Short: "Create a snapshot",
 		Long: `Create a snapshot, which lasts until it is deleted. Without a name, it gets one from the time, which
 is printed.
 
-` + momentHelp + `
+` + pointInTimeHelp + `
 
   ozone sh snapshot create vol1/bucket1 before-upgrade
   ozone sh snapshot create vol1/bucket1 before-the-bug --at 10:05`,
@@ -49,7 +49,7 @@ is printed.
 			return err
 		}),
 	}
-	momentFlag(cmd.Flags(), "at", &at, "keep the bucket as it was at this `time` (default: now)")
+	pointInTimeFlag(cmd.Flags(), "at", &at, "keep the bucket as it was at this `time` (default: now)")
 	return cmd
 }
 
@@ -142,15 +142,15 @@ func newSnapshotDiffCommand(s *cli.Session) *cobra.Command {
 		Long: `List the keys that were created (+), deleted (-) or overwritten (M) between two points in time,
 or between one and now. A renamed key is a deleted and a created one.
 
-` + momentHelp + `
+` + pointInTimeHelp + `
 
   ozone sh snapshot diff vol1/bucket1 monday tuesday
   ozone sh snapshot diff vol1/bucket1 "1h ago" --prefix holiday/`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, args []string) error {
-			var moments [2]client.Moment
+			var pointsInTime [2]client.PointInTime
 			var err error
 			for i, text := range args {
-				if moments[i], err = parseMoment(text, time.Now()); err != nil {
+				if pointsInTime[i], err = parsePointInTime(text, time.Now()); err != nil {
 					return cli.Usagef("invalid point in time %q: %v", text, err)
 				}
 			}
@@ -160,7 +160,7 @@ or between one and now. A renamed key is a deleted and a created one.
 					return err
 				}
 			}
-			if err := c.Diff(ctx, a.BucketRef(), moments[0], moments[1], prefix, func(d client.Difference) error {
+			if err := c.Diff(ctx, a.BucketRef(), pointsInTime[0], pointsInTime[1], prefix, func(d client.Difference) error {
 				sign, kind := kindOf(d)
 				return list.Add(map[string]string{"diffType": kind, "sourcePath": "./" + d.Key}, sign+"\t./"+d.Key+"\n")
 			}); err != nil {
@@ -188,11 +188,11 @@ type diffJSON struct {
 	JobStatus string `json:"jobStatus"`
 }
 
-func diffJSONOf(a cli.URI, moments []string) diffJSON {
+func diffJSONOf(a cli.URI, pointsInTime []string) diffJSON {
 	d := diffJSON{JobStatus: "DONE"}
-	d.Report.Volume, d.Report.Bucket, d.Report.From = a.Volume, a.Bucket, moments[0]
-	if len(moments) > 1 {
-		d.Report.To = moments[1]
+	d.Report.Volume, d.Report.Bucket, d.Report.From = a.Volume, a.Bucket, pointsInTime[0]
+	if len(pointsInTime) > 1 {
+		d.Report.To = pointsInTime[1]
 	}
 	return d
 }

@@ -25,12 +25,12 @@ type outcome struct {
 	removedCopies    uint64            // from another store
 	bytes            uint64            // that came back
 	raced, failed    uint64
-	firstRaced       string        // the first key that a client has written during the undo
-	failure          error         // of the first step that failed
-	err              error         // that has ended the undo
-	began            client.Moment // when the plan was made
-	before, after    client.Moment // the first and the last change
-	by               string        // whom the history names for them
+	firstRaced       string             // the first key that a client has written during the undo
+	failure          error              // of the first step that failed
+	err              error              // that has ended the undo
+	began            client.PointInTime // when the plan was made
+	before, after    client.PointInTime // the first and the last change
+	by               string             // whom the history names for them
 
 	warnings     undowarning.List
 	folders      []undowarning.Folder
@@ -148,7 +148,7 @@ func (u *undo) report(ctx context.Context, o *outcome) error {
 	if found {
 		u.summarize(o)
 	} else if len(o.warnings) == 0 && !o.namedSettings {
-		fmt.Fprintf(u.s.Out, "Nothing to undo%s after %s.\n", u.ofUser(), describeMoment(u.options.At))
+		fmt.Fprintf(u.s.Out, "Nothing to undo%s after %s.\n", u.ofUser(), describePointInTime(u.options.At))
 	}
 	if h := u.bucket.History; h != nil && !h.Expires.IsZero() { // an attacker may have swapped the bucket
 		fmt.Fprintf(u.s.Out, "The bucket is a fork that expires at %s, unless it has a snapshot.\n",
@@ -209,7 +209,7 @@ func (u *undo) summarize(o *outcome) {
 		restored, removed = "Would restore", "Would delete"
 	}
 	if !u.options.At.Time.IsZero() { // the store may be in another zone than the user thinks
-		fmt.Fprintf(out, "Changes after %s:\n", describeMoment(u.options.At))
+		fmt.Fprintf(out, "Changes after %s:\n", describePointInTime(u.options.At))
 	}
 	fmt.Fprintf(out, "%s %s (%s): %s deleted, %s overwritten.\n", restored, keyCount(o.restored()),
 		humanize.IBytes(o.bytes), humanize.Comma(int64(o.undone["deleted"])),

@@ -161,7 +161,7 @@ func TestBucketWithSnapshotsIsNotEmptied(t *testing.T) {
 	for bucket, flag := range map[string]string{"plain": "", "versioned": "--with-versioning"} {
 		c.must("mb " + flag + " my/" + bucket)
 		c.put("my/"+bucket+"/key", "content")
-		_, err := standalone.ClientOf(store).CreateSnapshot(t.Context(), ozone.S3Bucket(bucket), "kept", ozone.Moment{})
+		_, err := standalone.ClientOf(store).CreateSnapshot(t.Context(), ozone.S3Bucket(bucket), "kept", ozone.PointInTime{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Moment is a point in time in a bucket's history. At most one of Time, Snapshot and Index is set; the zero value is
+// PointInTime is a point in time in a bucket's history. At most one of Time, Snapshot and Index is set; the zero value is
 // the present. Operations return ozerr.HistoryExpired or ozerr.SnapshotNotFound if the bucket does not have that state.
-type Moment struct {
+type PointInTime struct {
 	Time     time.Time // stands for the start of its second
 	Snapshot string
 	Index    uint64 // a position in om's log, which om has returned
-	// Emptied is set in History.Full. An undo to such a Moment restores the last version of each missing key.
+	// Emptied is set in History.Full. An undo to such a PointInTime restores the last version of each missing key.
 	Emptied bool
 }
 
@@ -25,10 +25,10 @@ type Moment struct {
 const emptiedSuffix = "-emptied"
 
 // IsZero reports whether m is the present.
-func (m Moment) IsZero() bool { return m.Time.IsZero() && m.Snapshot == "" && m.Index == 0 }
+func (m PointInTime) IsZero() bool { return m.Time.IsZero() && m.Snapshot == "" && m.Index == 0 }
 
 // String returns the time in the format of RFC 3339, the name of the snapshot, or "@" and the index.
-func (m Moment) String() string {
+func (m PointInTime) String() string {
 	switch {
 	case !m.Time.IsZero():
 		return m.Time.UTC().Format(time.RFC3339Nano)
@@ -40,21 +40,21 @@ func (m Moment) String() string {
 	return m.Snapshot
 }
 
-// ParseMoment is the inverse of String. Text that is neither a time nor an index names a snapshot.
-func ParseMoment(text string) Moment {
+// ParsePointInTime is the inverse of String. Text that is neither a time nor an index names a snapshot.
+func ParsePointInTime(text string) PointInTime {
 	if t, err := time.Parse(time.RFC3339, text); err == nil && !t.IsZero() {
-		return Moment{Time: t}
+		return PointInTime{Time: t}
 	}
 	if digits, ok := strings.CutPrefix(text, "@"); ok {
 		digits, emptied := strings.CutSuffix(digits, emptiedSuffix)
 		if index, err := strconv.ParseUint(digits, 10, 64); err == nil && index != 0 {
-			return Moment{Index: index, Emptied: emptied}
+			return PointInTime{Index: index, Emptied: emptied}
 		}
 	}
-	return Moment{Snapshot: text}
+	return PointInTime{Snapshot: text}
 }
 
-func momentTo(m Moment) *ompb.At {
+func pointInTimeTo(m PointInTime) *ompb.At {
 	switch {
 	case !m.Time.IsZero():
 		return &ompb.At{Point: &ompb.At_TimeNs{TimeNs: toNS(m.Time)}}
@@ -69,7 +69,7 @@ func momentTo(m Moment) *ompb.At {
 // getPast is GetObject for the point in time ref.At. If ref has a version id, the version found must have that id.
 func (c *Client) getPast(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
 	op := &ompb.GetKey{
-		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, At: momentTo(ref.At), Paged: true,
+		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, At: pointInTimeTo(ref.At), Paged: true,
 	}
 	o, err := c.lookUp(ctx, op)
 	if err != nil {

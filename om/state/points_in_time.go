@@ -12,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// The table of moments maps each second in which something changed to the raft index of its first change. Moments
+// The table of moments maps each second in which something changed to the raft index of its first change. PointsInTime
 // translate times to states. Everything else uses raft indexes, whose order does not depend on any clock.
 
 // present is a sentinel raft index that always refers to the newest state.
@@ -24,16 +24,16 @@ func seconds(ns int64) int64 { return ns / int64(time.Second) }
 // nextSecond returns the beginning of the second after a time.
 func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) }
 
-// noteMoment adds a moment if this raft entry is the first in its second. All requests of the entry had arrived when
+// notePointInTime adds a moment if this raft entry is the first in its second. All requests of the entry had arrived when
 // the first request got its timestamp, so they all belong to that second.
-func (c *call) noteMoment() {
+func (c *call) notePointInTime() {
 	all, second := c.clusterHistory(), seconds(c.latest())
 	if second == all.LastSecond {
 		return
 	}
 	all.LastSecond, all.LastIndex = second, c.index
 	table.ClusterHistory.Put(c.tx, nil, all)
-	table.Moments.Put(c.tx, table.U64(uint64(second)), table.U64(c.index))
+	table.PointsInTime.Put(c.tx, table.U64(uint64(second)), table.U64(c.index))
 }
 
 // newestIndex returns the raft index of the newest state. During a change, that is the state after the
@@ -48,7 +48,7 @@ func (c *call) indexAt(ns int64) uint64 {
 	if ns < c.clusterHistory().GetOldestNs() {
 		return 0
 	}
-	for _, index := range table.Moments.Scan(c.tx, nil, table.U64(uint64(seconds(ns)))) {
+	for _, index := range table.PointsInTime.Scan(c.tx, nil, table.U64(uint64(seconds(ns)))) {
 		if len(index) == 8 {
 			return binary.BigEndian.Uint64(index) - 1
 		}
@@ -119,27 +119,29 @@ func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64,
 	return index, hasExpired(h, index) || isThinned(h, index), nil
 }
 
-// maxMoments is the number of moments that one request drops.
-const maxMoments = 10_000
+// maxPointsInTime is the number of moments that one request drops.
+const maxPointsInTime = 10_000
 
 func (c *call) expireMoments(r *ompb.ExpireMoments) (*ompb.Response, error) {
 	for _, row := range r.SettingChanges {
 		table.SettingChanges.Delete(c.tx, row)
 	}
 	all := c.clusterHistory()
-	for _, row := range momentsBefore(c.tx, r.BeforeNs, maxMoments) {
-		table.Moments.Delete(c.tx, row)
+	for _, row := range pointsInTimeBefore(c.tx, r.BeforeNs, maxPointsInTime) {
+		table.PointsInTime.Delete(c.tx, row)
 		all.OldestNs = max(all.OldestNs, int64(binary.BigEndian.Uint64(row)+1)*int64(time.Second))
 		table.ClusterHistory.Put(c.tx, nil, all)
 	}
 	return nil, nil
 }
 
-// HasMomentBefore reports whether ExpireMoments with this time has something to do.
-func HasMomentBefore(tx *table.Txn, ns int64) bool { return len(momentsBefore(tx, ns, 1)) > 0 }
+// HasPointInTimeBefore reports whether ExpireMoments with this time has something to do.
+func HasPointInTimeBefore(tx *table.Txn, ns int64) bool {
+	return len(pointsInTimeBefore(tx, ns, 1)) > 0
+}
 
-// momentsBefore returns the names of the oldest moments that ended before a time.
-func momentsBefore(tx *table.Txn, ns int64, most int) [][]byte {
+// pointsInTimeBefore returns the names of the oldest moments that ended before a time.
+func pointsInTimeBefore(tx *table.Txn, ns int64, most int) [][]byte {
 	from := table.U64(uint64(max(seconds(table.ClusterHistory.Get(tx, nil).GetOldestNs())-1, 0)))
-	return rowsBefore(table.Moments.Scan(tx, nil, from), table.U64(uint64(max(seconds(ns), 0))), most)
+	return rowsBefore(table.PointsInTime.Scan(tx, nil, from), table.U64(uint64(max(seconds(ns), 0))), most)
 }
