@@ -102,7 +102,7 @@ func TestClientsFirst(t *testing.T) {
 }
 
 // A reader with its own pauses learns of clients. It neither waits for them nor counts as one.
-func TestPacedReads(t *testing.T) {
+func TestThrottledReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		opt := store.DefaultOptions()
 		opt.MinFree, opt.ClientsFirst = 0, true
@@ -113,7 +113,7 @@ func TestPacedReads(t *testing.T) {
 		for _, want := range []bool{true, true, false} {
 			time.Sleep(900 * time.Millisecond)
 			began := time.Now()
-			resp, _, err := read(ctx, s, &dnpb.ReadRequest{Block: block(1, 1), Length: 100, Paced: true})
+			resp, _, err := read(ctx, s, &dnpb.ReadRequest{Block: block(1, 1), Length: 100, Throttled: true})
 			must(t, err)
 			if resp.DiskHasClients != want || time.Since(began) > 0 {
 				t.Errorf("the response is %v after %v", resp, time.Since(began))

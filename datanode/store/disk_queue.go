@@ -17,7 +17,7 @@ const readWindow = 3 * runBytes
 // Prefetches have a line of their own, or the reads of a prefetched run would wait for the prefetches of all others.
 func (d *disk) awaitRead(ctx context.Context, req *dnpb.ReadRequest, n int) (*fairqueue.Grant, error) {
 	class := fairqueue.Class{Small: n < format.Unit, Slow: n == runBytes}
-	if req.GetBackground() || req.GetPaced() {
+	if req.GetBackground() || req.GetThrottled() {
 		class.User = fairqueue.Background
 	}
 	grant, err := d.reads.Acquire(ctx, class, int64(n))

@@ -49,7 +49,7 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 			return Response{}, err
 		}
 		switch {
-		case req.GetPaced():
+		case req.GetThrottled():
 		case !req.GetBackground():
 			c.noteClient()
 		case !mayWait: // only before the first try, so that the pause is not taken for a disk that hangs
@@ -97,7 +97,7 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte,
 		return Response{}, err
 	}
 	response := newResponse(req, m, from, to, buf)
-	response.DiskHasClients = req.GetPaced() && c.disk.hasClients()
+	response.DiskHasClients = req.GetThrottled() && c.disk.hasClients()
 	return response, nil
 }
 

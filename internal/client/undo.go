@@ -85,10 +85,10 @@ type Place struct {
 
 // FindPlace looks for the keys that an undo selects. Of the options, it uses Prefix, SingleKey, By and DeletedID.
 func (c *Client) FindPlace(ctx context.Context, ref BucketRef, o UndoOptions) (Place, error) {
-	resp, err := c.submit(ctx, ompb.New(&ompb.FindUndoPlace{
+	resp, err := c.submit(ctx, ompb.New(&ompb.FindUndoScope{
 		Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By,
 	}))
-	place := resp.GetUndoPlace()
+	place := resp.GetUndoScope()
 	return Place{Exists: place.GetExists(), BeforeLastLoss: PointInTime{Index: place.GetBeforeLastLoss()}}, err
 }
 
@@ -96,11 +96,11 @@ func (c *Client) FindPlace(ctx context.Context, ref BucketRef, o UndoOptions) (P
 // deletedID is the id of the bucket if it is deleted. A negative answer reads all versions.
 func (c *Client) HasChangesBy(ctx context.Context, ref BucketRef, deletedID uint64, user string) (bool, error) {
 	for from := []byte(nil); ; {
-		resp, err := c.submit(ctx, ompb.New(&ompb.FindUndoPlace{
+		resp, err := c.submit(ctx, ompb.New(&ompb.FindUndoScope{
 			Ref: bucketRefTo(ref), DeletedId: deletedID, By: user, FindUser: true, From: from,
 		}))
-		if from = resp.GetUndoPlace().GetNext(); err != nil || len(from) == 0 {
-			return resp.GetUndoPlace().GetExists(), err
+		if from = resp.GetUndoScope().GetNext(); err != nil || len(from) == 0 {
+			return resp.GetUndoScope().GetExists(), err
 		}
 	}
 }

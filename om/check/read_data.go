@@ -69,7 +69,7 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 		size := min(cellSize, length-offset)
 		for i, r := range readings {
 			d.readChunk(ctx, r, &dnpb.ReadRequest{
-				Block: b.message(), Shard: r.shard, Offset: offset, Length: size, Paced: true,
+				Block: b.message(), Shard: r.shard, Offset: offset, Length: size, Throttled: true,
 			}, d.buffers[i])
 		}
 		whole.add(offset)

@@ -25,7 +25,7 @@ type shards struct {
 
 func (s shards) Read(_ context.Context, n *commonpb.Node, req *dnpb.ReadRequest, _ []byte) (*dnpb.ReadResponse, []byte, error) {
 	i, err := strconv.Atoi(n.Id)
-	if req.Background || !req.Paced {
+	if req.Background || !req.Throttled {
 		return nil, nil, errors.New("the datanode's pauses would add to those of the check")
 	}
 	resp, payload := &dnpb.ReadResponse{}, s.pieces[i][req.Offset:][:req.Length]

@@ -121,7 +121,7 @@ var reads = newHandlers(
 
 	// Undo and snapshots
 	handle((*call).listChangeSets),
-	handle((*call).findUndoPlace),
+	handle((*call).findUndoScope),
 	inBucket((*call).planUndo),
 	inBucket((*call).diffKeys),
 	inBucket((*call).listSnapshots),

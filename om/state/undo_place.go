@@ -8,18 +8,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-func (c *call) findUndoPlace(r *ompb.FindUndoPlace) (*ompb.Response, error) {
+func (c *call) findUndoScope(r *ompb.FindUndoScope) (*ompb.Response, error) {
 	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "")
 	if err != nil {
 		return nil, err
 	}
 	if r.FindUser {
-		return &ompb.Response{Result: &ompb.Response_UndoPlace{UndoPlace: c.findChangeBy(b.Id, r.By, r.From)}}, nil
+		return &ompb.Response{Result: &ompb.Response_UndoScope{UndoScope: c.findChangeBy(b.Id, r.By, r.From)}}, nil
 	}
 	versions := c.walkVersions(b, r.Prefix)
 	defer versions.close()
 	versions.seekKey(r.Prefix)
-	place := &ompb.UndoPlace{}
+	place := &ompb.UndoScope{}
 	if r.SingleKey {
 		key := c.keyWithItsPast(b, r.Prefix)
 		place.Exists = versions.key() == r.Prefix || len(key.Removed) > 0
@@ -27,7 +27,7 @@ func (c *call) findUndoPlace(r *ompb.FindUndoPlace) (*ompb.Response, error) {
 	} else {
 		place.Exists = versions.key() != "" || holdsAny(table.Past.Iter(c.tx, table.NamePrefix(b.Id, r.Prefix)))
 	}
-	return &ompb.Response{Result: &ompb.Response_UndoPlace{UndoPlace: place}}, nil
+	return &ompb.Response{Result: &ompb.Response_UndoScope{UndoScope: place}}, nil
 }
 
 func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
@@ -48,7 +48,7 @@ func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
 
 // findChangeBy searches a page of a bucket's removals and versions for a change by a user. A page stays within one
 // table. from is the number of that table, and the row with which the page begins.
-func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoPlace {
+func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoScope {
 	prefix, tables := table.U64(bucket), []table.KeyTable{table.Past, table.Keys, table.Versions}
 	if len(from) == 0 {
 		from = append([]byte{0}, prefix...)
@@ -64,15 +64,15 @@ func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoP
 	examined := 0
 	for ok := it.Seek(from[1:]); ok; ok = it.Next() {
 		if examined++; examined > maxExamined {
-			return &ompb.UndoPlace{Next: slices.Concat(from[:1], it.Key())}
+			return &ompb.UndoScope{Next: slices.Concat(from[:1], it.Key())}
 		} else if matches(it.Key()) {
-			return &ompb.UndoPlace{Exists: true}
+			return &ompb.UndoScope{Exists: true}
 		}
 	}
 	if int(from[0]) < len(tables) {
-		return &ompb.UndoPlace{Next: append([]byte{from[0] + 1}, prefix...)}
+		return &ompb.UndoScope{Next: append([]byte{from[0] + 1}, prefix...)}
 	}
-	return &ompb.UndoPlace{}
+	return &ompb.UndoScope{}
 }
 
 // hasWritten reports whether a user has added v, made it current or appended to it. v may be nil.

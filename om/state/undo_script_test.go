@@ -111,8 +111,8 @@ func (s *undoScenario) undoRequest(options []string) *ompb.PlanUndo {
 		case "exact":
 			r.Exact = true
 		case "last":
-			find := &ompb.FindUndoPlace{Ref: r.Ref, Prefix: value, SingleKey: true}
-			r.Prefix, r.SingleKey, r.At = value, true, atIndex(s.must(ompb.New(find)).GetUndoPlace().BeforeLastLoss)
+			find := &ompb.FindUndoScope{Ref: r.Ref, Prefix: value, SingleKey: true}
+			r.Prefix, r.SingleKey, r.At = value, true, atIndex(s.must(ompb.New(find)).GetUndoScope().BeforeLastLoss)
 		case "to-now":
 			r.Until = nil
 		case "all":

@@ -348,7 +348,7 @@ type ReadRequest struct {
 	// The read is for a rebuild or a conversion, so it gives way to clients.
 	Background bool `protobuf:"varint,8,opt,name=background,proto3" json:"background,omitempty"`
 	// The caller gives way to clients by itself. The read does not wait for them, and does not count as theirs.
-	Paced         bool `protobuf:"varint,9,opt,name=paced,proto3" json:"paced,omitempty"`
+	Throttled     bool `protobuf:"varint,9,opt,name=throttled,proto3" json:"throttled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -446,9 +446,9 @@ func (x *ReadRequest) GetBackground() bool {
 	return false
 }
 
-func (x *ReadRequest) GetPaced() bool {
+func (x *ReadRequest) GetThrottled() bool {
 	if x != nil {
-		return x.Paced
+		return x.Throttled
 	}
 	return false
 }
@@ -460,7 +460,7 @@ type ReadResponse struct {
 	Unit          uint32                 `protobuf:"varint,3,opt,name=unit,proto3" json:"unit,omitempty"` // bytes per checksum unit (the last may be shorter)
 	// CRC32C of each unit that the payload covers, or of the whole block with want_checksums.
 	Checksums      []uint32 `protobuf:"fixed32,4,rep,packed,name=checksums,proto3" json:"checksums,omitempty"`
-	DiskHasClients bool     `protobuf:"varint,5,opt,name=disk_has_clients,json=diskHasClients,proto3" json:"disk_has_clients,omitempty"` // with paced
+	DiskHasClients bool     `protobuf:"varint,5,opt,name=disk_has_clients,json=diskHasClients,proto3" json:"disk_has_clients,omitempty"` // with throttled
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2356,7 +2356,7 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05shard\x18\n" +
 	" \x01(\rR\x05shard\x12\x14\n" +
 	"\x05probe\x18\v \x01(\bR\x05probe\"\x0f\n" +
-	"\rWriteResponse\"\xb1\x02\n" +
+	"\rWriteResponse\"\xb9\x02\n" +
 	"\vReadRequest\x12+\n" +
 	"\x05block\x18\x01 \x01(\v2\x15.ozone.common.BlockIDR\x05block\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
@@ -2369,8 +2369,8 @@ const file_dnpb_datanode_proto_rawDesc = "" +
 	"\x05shard\x18\a \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
 	"background\x18\b \x01(\bR\n" +
-	"background\x12\x14\n" +
-	"\x05paced\x18\t \x01(\bR\x05pacedJ\x06\b\xab\x01\x10\xac\x01\"\xbc\x01\n" +
+	"background\x12\x1c\n" +
+	"\tthrottled\x18\t \x01(\bR\tthrottledJ\x06\b\xab\x01\x10\xac\x01\"\xbc\x01\n" +
 	"\fReadResponse\x12%\n" +
 	"\x0epayload_offset\x18\x01 \x01(\x04R\rpayloadOffset\x12!\n" +
 	"\fblock_length\x18\x02 \x01(\x04R\vblockLength\x12\x12\n" +

@@ -1514,7 +1514,7 @@ func (x *Request) GetPlanUndo() *PlanUndo {
 	return nil
 }
 
-func (x *Request) GetFindUndoPlace() *FindUndoPlace {
+func (x *Request) GetFindUndoPlace() *FindUndoScope {
 	if x != nil {
 		if x, ok := x.Op.(*Request_FindUndoPlace); ok {
 			return x.FindUndoPlace
@@ -2130,7 +2130,7 @@ type Request_PlanUndo struct {
 }
 
 type Request_FindUndoPlace struct {
-	FindUndoPlace *FindUndoPlace `protobuf:"bytes,1710,opt,name=find_undo_place,json=findUndoPlace,proto3,oneof"`
+	FindUndoPlace *FindUndoScope `protobuf:"bytes,1710,opt,name=find_undo_place,json=findUndoPlace,proto3,oneof"`
 }
 
 type Request_ListAccidents struct {
@@ -2582,7 +2582,7 @@ type Response struct {
 	//	*Response_Unsent
 	//	*Response_Adoption
 	//	*Response_UndoPlan
-	//	*Response_UndoPlace
+	//	*Response_UndoScope
 	//	*Response_ChangeSets
 	//	*Response_Restores
 	//	*Response_Dropped
@@ -3030,10 +3030,10 @@ func (x *Response) GetUndoPlan() *UndoPlan {
 	return nil
 }
 
-func (x *Response) GetUndoPlace() *UndoPlace {
+func (x *Response) GetUndoScope() *UndoScope {
 	if x != nil {
-		if x, ok := x.Result.(*Response_UndoPlace); ok {
-			return x.UndoPlace
+		if x, ok := x.Result.(*Response_UndoScope); ok {
+			return x.UndoScope
 		}
 	}
 	return nil
@@ -3314,8 +3314,8 @@ type Response_UndoPlan struct {
 	UndoPlan *UndoPlan `protobuf:"bytes,220,opt,name=undo_plan,json=undoPlan,proto3,oneof"`
 }
 
-type Response_UndoPlace struct {
-	UndoPlace *UndoPlace `protobuf:"bytes,1710,opt,name=undo_place,json=undoPlace,proto3,oneof"`
+type Response_UndoScope struct {
+	UndoScope *UndoScope `protobuf:"bytes,1710,opt,name=undo_scope,json=undoScope,proto3,oneof"`
 }
 
 type Response_ChangeSets struct {
@@ -3448,7 +3448,7 @@ func (*Response_Adoption) isResponse_Result() {}
 
 func (*Response_UndoPlan) isResponse_Result() {}
 
-func (*Response_UndoPlace) isResponse_Result() {}
+func (*Response_UndoScope) isResponse_Result() {}
 
 func (*Response_ChangeSets) isResponse_Result() {}
 
@@ -18043,34 +18043,34 @@ func (x *ChangeSet) GetIsPart() bool {
 	return false
 }
 
-// FindUndoPlace looks for a folder or an object in a bucket and in its history. The fields are as in PlanUndo.
-type FindUndoPlace struct {
+// FindUndoScope looks for a folder or an object in a bucket and in its history. The fields are as in PlanUndo.
+type FindUndoScope struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           *BucketRef             `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	DeletedId     uint64                 `protobuf:"varint,2,opt,name=deleted_id,json=deletedId,proto3" json:"deleted_id,omitempty"` // in place of ref: the id of a deleted bucket
 	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	SingleKey     bool                   `protobuf:"varint,4,opt,name=single_key,json=singleKey,proto3" json:"single_key,omitempty"`
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                              // only for UndoPlace.before_last_loss and find_user
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`                              // only for UndoScope.before_last_loss and find_user
 	FindUser      bool                   `protobuf:"varint,6,opt,name=find_user,json=findUser,proto3" json:"find_user,omitempty"` // in place of keys, look for any change by that user in the bucket and its history
-	From          []byte                 `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`                          // UndoPlace.next of the previous page
+	From          []byte                 `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`                          // UndoScope.next of the previous page
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *FindUndoPlace) Reset() {
-	*x = FindUndoPlace{}
+func (x *FindUndoScope) Reset() {
+	*x = FindUndoScope{}
 	mi := &file_ompb_om_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *FindUndoPlace) String() string {
+func (x *FindUndoScope) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*FindUndoPlace) ProtoMessage() {}
+func (*FindUndoScope) ProtoMessage() {}
 
-func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
+func (x *FindUndoScope) ProtoReflect() protoreflect.Message {
 	mi := &file_ompb_om_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -18082,61 +18082,61 @@ func (x *FindUndoPlace) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use FindUndoPlace.ProtoReflect.Descriptor instead.
-func (*FindUndoPlace) Descriptor() ([]byte, []int) {
+// Deprecated: Use FindUndoScope.ProtoReflect.Descriptor instead.
+func (*FindUndoScope) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{182}
 }
 
-func (x *FindUndoPlace) GetRef() *BucketRef {
+func (x *FindUndoScope) GetRef() *BucketRef {
 	if x != nil {
 		return x.Ref
 	}
 	return nil
 }
 
-func (x *FindUndoPlace) GetDeletedId() uint64 {
+func (x *FindUndoScope) GetDeletedId() uint64 {
 	if x != nil {
 		return x.DeletedId
 	}
 	return 0
 }
 
-func (x *FindUndoPlace) GetPrefix() string {
+func (x *FindUndoScope) GetPrefix() string {
 	if x != nil {
 		return x.Prefix
 	}
 	return ""
 }
 
-func (x *FindUndoPlace) GetSingleKey() bool {
+func (x *FindUndoScope) GetSingleKey() bool {
 	if x != nil {
 		return x.SingleKey
 	}
 	return false
 }
 
-func (x *FindUndoPlace) GetBy() string {
+func (x *FindUndoScope) GetBy() string {
 	if x != nil {
 		return x.By
 	}
 	return ""
 }
 
-func (x *FindUndoPlace) GetFindUser() bool {
+func (x *FindUndoScope) GetFindUser() bool {
 	if x != nil {
 		return x.FindUser
 	}
 	return false
 }
 
-func (x *FindUndoPlace) GetFrom() []byte {
+func (x *FindUndoScope) GetFrom() []byte {
 	if x != nil {
 		return x.From
 	}
 	return nil
 }
 
-type UndoPlace struct {
+type UndoScope struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Exists         bool                   `protobuf:"varint,1,opt,name=exists,proto3" json:"exists,omitempty"`
 	BeforeLastLoss uint64                 `protobuf:"varint,2,opt,name=before_last_loss,json=beforeLastLoss,proto3" json:"before_last_loss,omitempty"` // the raft index before the single key was last deleted or overwritten; 0: it was not
@@ -18145,20 +18145,20 @@ type UndoPlace struct {
 	sizeCache      protoimpl.SizeCache
 }
 
-func (x *UndoPlace) Reset() {
-	*x = UndoPlace{}
+func (x *UndoScope) Reset() {
+	*x = UndoScope{}
 	mi := &file_ompb_om_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *UndoPlace) String() string {
+func (x *UndoScope) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*UndoPlace) ProtoMessage() {}
+func (*UndoScope) ProtoMessage() {}
 
-func (x *UndoPlace) ProtoReflect() protoreflect.Message {
+func (x *UndoScope) ProtoReflect() protoreflect.Message {
 	mi := &file_ompb_om_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -18170,26 +18170,26 @@ func (x *UndoPlace) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use UndoPlace.ProtoReflect.Descriptor instead.
-func (*UndoPlace) Descriptor() ([]byte, []int) {
+// Deprecated: Use UndoScope.ProtoReflect.Descriptor instead.
+func (*UndoScope) Descriptor() ([]byte, []int) {
 	return file_ompb_om_proto_rawDescGZIP(), []int{183}
 }
 
-func (x *UndoPlace) GetExists() bool {
+func (x *UndoScope) GetExists() bool {
 	if x != nil {
 		return x.Exists
 	}
 	return false
 }
 
-func (x *UndoPlace) GetBeforeLastLoss() uint64 {
+func (x *UndoScope) GetBeforeLastLoss() uint64 {
 	if x != nil {
 		return x.BeforeLastLoss
 	}
 	return 0
 }
 
-func (x *UndoPlace) GetNext() []byte {
+func (x *UndoScope) GetNext() []byte {
 	if x != nil {
 		return x.Next
 	}
@@ -23261,7 +23261,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x0freplace_secrets\x18\xd8\f \x01(\v2\x18.ozone.om.ReplaceSecretsB\n" +
 	"\x82\xb5\x18\x02\b\x03\x88\xb5\x18\x02H\x00R\x0ereplaceSecrets\x12:\n" +
 	"\tplan_undo\x18\xdc\x01 \x01(\v2\x12.ozone.om.PlanUndoB\x06\x82\xb5\x18\x02\b\x01H\x00R\bplanUndo\x12J\n" +
-	"\x0ffind_undo_place\x18\xae\r \x01(\v2\x17.ozone.om.FindUndoPlaceB\x06\x82\xb5\x18\x02\b\x01H\x00R\rfindUndoPlace\x12J\n" +
+	"\x0ffind_undo_place\x18\xae\r \x01(\v2\x17.ozone.om.FindUndoScopeB\x06\x82\xb5\x18\x02\b\x01H\x00R\rfindUndoPlace\x12J\n" +
 	"\x0elist_accidents\x18\xd6\x03 \x01(\v2\x18.ozone.om.ListChangeSetsB\x06\x82\xb5\x18\x02\b\x01H\x00R\rlistAccidents\x12E\n" +
 	"\frestore_keys\x18\xdd\x01 \x01(\v2\x15.ozone.om.RestoreKeysB\b\x82\xb5\x18\x04\b\x02\x10\x01H\x00R\vrestoreKeys\x12F\n" +
 	"\rpurge_history\x18\xde\x01 \x01(\v2\x16.ozone.om.PurgeHistoryB\x06\x82\xb5\x18\x02\b\x02H\x00R\fpurgeHistory\x12Y\n" +
@@ -23353,7 +23353,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\badoption\x18\xe8\x02 \x01(\v2\x12.ozone.om.AdoptionH\x00R\badoption\x122\n" +
 	"\tundo_plan\x18\xdc\x01 \x01(\v2\x12.ozone.om.UndoPlanH\x00R\bundoPlan\x125\n" +
 	"\n" +
-	"undo_place\x18\xae\r \x01(\v2\x13.ozone.om.UndoPlaceH\x00R\tundoPlace\x12;\n" +
+	"undo_scope\x18\xae\r \x01(\v2\x13.ozone.om.UndoScopeH\x00R\tundoScope\x12;\n" +
 	"\vchange_sets\x18\xd6\x03 \x01(\v2\x17.ozone.om.ChangeSetListH\x00R\n" +
 	"changeSets\x127\n" +
 	"\brestores\x18\xdd\x01 \x01(\v2\x18.ozone.om.RestoreResultsH\x00R\brestores\x12.\n" +
@@ -24791,7 +24791,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\bis_burst\x18\x0e \x01(\bR\aisBurst\x12\x17\n" +
 	"\ais_part\x18\x0f \x01(\bR\x06isPartJ\x04\b\n" +
 	"\x10\x0e\"\xcd\x01\n" +
-	"\rFindUndoPlace\x12%\n" +
+	"\rFindUndoScope\x12%\n" +
 	"\x03ref\x18\x01 \x01(\v2\x13.ozone.om.BucketRefR\x03ref\x12\x1d\n" +
 	"\n" +
 	"deleted_id\x18\x02 \x01(\x04R\tdeletedId\x12\x16\n" +
@@ -24801,7 +24801,7 @@ const file_ompb_om_proto_rawDesc = "" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x1b\n" +
 	"\tfind_user\x18\x06 \x01(\bR\bfindUser\x12\x12\n" +
 	"\x04from\x18\a \x01(\fR\x04from\"a\n" +
-	"\tUndoPlace\x12\x16\n" +
+	"\tUndoScope\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12(\n" +
 	"\x10before_last_loss\x18\x02 \x01(\x04R\x0ebeforeLastLoss\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\fR\x04next\"\xff\x03\n" +
@@ -25458,8 +25458,8 @@ var file_ompb_om_proto_goTypes = []any{
 	(*ChangeSetList)(nil),             // 184: ozone.om.ChangeSetList
 	(*Series)(nil),                    // 185: ozone.om.Series
 	(*ChangeSet)(nil),                 // 186: ozone.om.ChangeSet
-	(*FindUndoPlace)(nil),             // 187: ozone.om.FindUndoPlace
-	(*UndoPlace)(nil),                 // 188: ozone.om.UndoPlace
+	(*FindUndoScope)(nil),             // 187: ozone.om.FindUndoScope
+	(*UndoScope)(nil),                 // 188: ozone.om.UndoScope
 	(*PlanUndo)(nil),                  // 189: ozone.om.PlanUndo
 	(*UndoPlan)(nil),                  // 190: ozone.om.UndoPlan
 	(*UndoWarning)(nil),               // 191: ozone.om.UndoWarning
@@ -25680,7 +25680,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	281, // 98: ozone.om.Request.reseal_secrets:type_name -> ozone.om.ResealSecrets
 	282, // 99: ozone.om.Request.replace_secrets:type_name -> ozone.om.ReplaceSecrets
 	189, // 100: ozone.om.Request.plan_undo:type_name -> ozone.om.PlanUndo
-	187, // 101: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoPlace
+	187, // 101: ozone.om.Request.find_undo_place:type_name -> ozone.om.FindUndoScope
 	183, // 102: ozone.om.Request.list_accidents:type_name -> ozone.om.ListChangeSets
 	194, // 103: ozone.om.Request.restore_keys:type_name -> ozone.om.RestoreKeys
 	196, // 104: ozone.om.Request.purge_history:type_name -> ozone.om.PurgeHistory
@@ -25748,7 +25748,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	291, // 166: ozone.om.Response.unsent:type_name -> ozone.om.UnsentList
 	141, // 167: ozone.om.Response.adoption:type_name -> ozone.om.Adoption
 	190, // 168: ozone.om.Response.undo_plan:type_name -> ozone.om.UndoPlan
-	188, // 169: ozone.om.Response.undo_place:type_name -> ozone.om.UndoPlace
+	188, // 169: ozone.om.Response.undo_scope:type_name -> ozone.om.UndoScope
 	184, // 170: ozone.om.Response.change_sets:type_name -> ozone.om.ChangeSetList
 	195, // 171: ozone.om.Response.restores:type_name -> ozone.om.RestoreResults
 	197, // 172: ozone.om.Response.dropped:type_name -> ozone.om.Dropped
@@ -25985,7 +25985,7 @@ var file_ompb_om_proto_depIdxs = []int32{
 	186, // 403: ozone.om.Series.whole:type_name -> ozone.om.ChangeSet
 	186, // 404: ozone.om.Series.burst:type_name -> ozone.om.ChangeSet
 	186, // 405: ozone.om.Series.waiting:type_name -> ozone.om.ChangeSet
-	14,  // 406: ozone.om.FindUndoPlace.ref:type_name -> ozone.om.BucketRef
+	14,  // 406: ozone.om.FindUndoScope.ref:type_name -> ozone.om.BucketRef
 	14,  // 407: ozone.om.PlanUndo.ref:type_name -> ozone.om.BucketRef
 	181, // 408: ozone.om.PlanUndo.at:type_name -> ozone.om.At
 	181, // 409: ozone.om.PlanUndo.until:type_name -> ozone.om.At
@@ -26257,7 +26257,7 @@ func file_ompb_om_proto_init() {
 		(*Response_Unsent)(nil),
 		(*Response_Adoption)(nil),
 		(*Response_UndoPlan)(nil),
-		(*Response_UndoPlace)(nil),
+		(*Response_UndoScope)(nil),
 		(*Response_ChangeSets)(nil),
 		(*Response_Restores)(nil),
 		(*Response_Dropped)(nil),
