@@ -23,7 +23,8 @@ type backgroundCheck struct {
 // ctx is done at most.
 func (s *Service) advanceCheck(ctx context.Context, w *Writer) {
 	if s.checking == nil && ctx.Err() == nil && w.CheckDue() {
-		c, done := w.beginCheck(), make(chan struct{})
+		c := w.beginCheck()
+		done := make(chan struct{})
 		c.renewal = w.dueLocks(c.packs, w.checkPeriod()*3/2) // for all bases until the next check has ended
 		s.checking = &backgroundCheck{c, done, ticks.Go(ctx, func(ctx context.Context) {
 			defer close(done)
@@ -60,7 +61,10 @@ func (s *Service) noteCheck(w *Writer, ended *check) error {
 		s.log.Error().Strs("files", c.MendedKeys).Msg("key files of the backup were damaged, and are written again")
 	}
 	if len(c.Damage) == 0 {
-		s.note(func() { s.verified, s.oldest = w.verified, cmp.Or(c.Oldest, s.oldest) })
+		s.note(func() {
+			s.verified = w.verified
+			s.oldest = cmp.Or(c.Oldest, s.oldest)
+		})
 		return nil
 	}
 	s.noteDamage()

@@ -119,9 +119,12 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
 					value, n := binary.Uvarint(rest)
 					v[j], rest = value, rest[n:]
 				}
-				at.local, at.blockLength, at.number = at.local+v[0], v[1], v[2]
+				at.local = at.local + v[0]
+				at.blockLength = v[1]
+				at.number = v[2]
 				if len(crcs) > 0 {
-					at.crc, crcs = &crcs[0], crcs[1:]
+					at.crc = &crcs[0]
+					crcs = crcs[1:]
 				}
 				if at.local >= first && at.local <= last && !yield(at) {
 					return

@@ -72,7 +72,8 @@ func (w *Writer) Check(ctx context.Context) (Checked, error) {
 }
 
 func (w *Writer) beginCheck() *check {
-	w.checked, w.checkPause = time.Now(), min(max(2*w.checkPause, 30*time.Second), day)
+	w.checked = time.Now()
+	w.checkPause = min(max(2*w.checkPause, 30*time.Second), day)
 	w.checking = true
 	return &check{store: w.store, at: w.at, keep: w.keep, last: w.last, knownSince: w.knownSince,
 		packs: slices.Clone(w.catalog.packs), incomplete: w.damaged}
@@ -121,7 +122,8 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	if points, err = c.prune(ctx, points, files); err != nil {
 		return err
 	}
-	c.passed, c.Pruned = true, len(files)
+	c.passed = true
+	c.Pruned = len(files)
 	if i := slices.IndexFunc(points, func(p Point) bool { return p.IsBase() && c.decrypts(ctx, p) }); i >= 0 {
 		c.Oldest = points[i].Time
 	}
@@ -142,7 +144,8 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 		}
 	}
 	if errors.Is(err, backend.ErrDamaged) {
-		c.Damage, err = append(c.Damage, err), nil
+		c.Damage = append(c.Damage, err)
+		err = nil
 	}
 	if newest == nil {
 		return nil, err

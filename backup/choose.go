@@ -129,7 +129,8 @@ func lastUpTo(lineage []Point, limit time.Time) (last []Point) {
 
 // wroteAlone reports whether no other lineage has a point between the first and the last one of a lineage.
 func wroteAlone(lineage, all []Point) bool {
-	first, last := lineage[0], lineage[len(lineage)-1]
+	first := lineage[0]
+	last := lineage[len(lineage)-1]
 	return !slices.ContainsFunc(all, func(p Point) bool {
 		return !sameLineage(p, first) && p.Time.After(first.Time) && !p.Time.After(last.Time)
 	})

@@ -75,7 +75,8 @@ func (d *datanode) wait() {
 // read answers a dnpb.ReadRequest. It returns ozerr.BlockNotFound only for missing or damaged data,
 // because that error makes om treat the block as lost.
 func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
-	id, from := req.GetBlock(), req.Offset/unit*unit
+	id := req.GetBlock()
+	from := req.Offset / unit * unit
 	at, found := d.catalog.Load().find(id.GetContainer(), id.GetLocal(), from/pieceSize)
 	if !found || req.Shard != 0 {
 		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks block %d/%d", id.GetContainer(),
@@ -125,7 +126,9 @@ func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n 
 		}
 		part := s.data[offset%backend.Segment:]
 		part = part[:min(n, uint64(len(part)))]
-		to, offset, n = append(to, part...), offset+uint64(len(part)), n-uint64(len(part))
+		to = append(to, part...)
+		offset = offset + uint64(len(part))
+		n = n - uint64(len(part))
 	}
 	return to, nil
 }
@@ -144,7 +147,8 @@ func (d *datanode) isScanned(at located, offset uint64) bool {
 
 // readAhead begins to fetch the segments of the container that follow an offset in the pack of a piece.
 func (d *datanode) readAhead(at located, offset uint64) {
-	left, last := d.ahead, segmentID{}
+	left := d.ahead
+	last := segmentID{}
 	for i, r := range at.runs[at.run:] {
 		if i > 0 {
 			offset = r.Offset

@@ -93,7 +93,8 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	if time.Now().Before(s.keys.next) {
 		return s.keys.missing
 	}
-	began, after := time.Now(), s.keys.checkedUpTo
+	began := time.Now()
+	after := s.keys.checkedUpTo
 	if s.keys.chain != current {
 		after = 0
 	}

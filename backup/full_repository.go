@@ -105,7 +105,8 @@ func (w *Writer) spareUseful(ctx context.Context, files backend.Files) error {
 // forgetPacks stops using files that are about to be deleted. The next point is a base, which lists all its packs.
 func (w *Writer) forgetPacks(files backend.Files) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != nil })
-	w.header, w.unsaved = ombackup.Header{}, 0
+	w.header = ombackup.Header{}
+	w.unsaved = 0
 	w.packs.Store(new(w.catalog.packs))
 	w.at.Forget(files)
 }

@@ -29,7 +29,8 @@ func lineages(points []Point) (all [][]Point) {
 	first := 0
 	for i, p := range points {
 		if i+1 == len(points) || !sameLineage(p, points[i+1]) {
-			all, first = append(all, points[first:i+1]), i+1
+			all = append(all, points[first:i+1])
+			first = i + 1
 		}
 	}
 	return all

@@ -62,7 +62,8 @@ func (w *Writer) dueLocks(packs []*backuppb.Pack, within time.Duration) renewal 
 	r := renewal{until: w.lockUntil()}
 	for _, p := range packs {
 		if w.locks && p.LockedUntilNs < r.until.Add(within-w.keep/2).UnixNano() {
-			r.packs, r.done = append(r.packs, p), append(r.done, false)
+			r.packs = append(r.packs, p)
+			r.done = append(r.done, false)
 		}
 	}
 	return r

@@ -106,7 +106,8 @@ func parsePoint(name string, size int64) (p Point, ok bool) {
 	fields := strings.NewReplacer("/", " ", "-", " ").Replace(strings.TrimPrefix(name, pointsFolder))
 	_, err := fmt.Sscanf(fields, "%d %s %s %d %d %s", &p.chain.recovery, &p.chain.start, &p.chain.parent, &p.number,
 		&p.serial, &at)
-	p.Time, p.size = at.time(), size
+	p.Time = at.time()
+	p.size = size
 	return p, err == nil && p.Name() == name
 }
 
@@ -133,7 +134,8 @@ func pointsAmong(files backend.Files) (points []Point) {
 // number is unique within its chain and the chain has a point with the next number.
 func Genuine(ctx context.Context, at *backend.Place, points []Point) (_ []Point, junk map[Point]error, _ error) {
 	var mu sync.Mutex
-	points, junk = slices.Clone(points), map[Point]error{}
+	points = slices.Clone(points)
+	junk = map[Point]error{}
 	for read, left := map[Point]bool{}, -1; len(points) != left; {
 		numbered := map[Point]int{}
 		for _, p := range points {
@@ -197,7 +199,8 @@ func Newest(ctx context.Context, at *backend.Place, points []Point) (newest *Loa
 }
 
 func loadNewest(ctx context.Context, at *backend.Place, points []Point, d detail) (_ *Loaded, damage []error, _ error) {
-	tried, ends := map[chain]*Loaded{}, chainEnds(points)
+	tried := map[chain]*Loaded{}
+	ends := chainEnds(points)
 	for _, p := range slices.Backward(points) {
 		l, known := tried[p.chain]
 		if !known {
@@ -251,7 +254,8 @@ func load(ctx context.Context, at *backend.Place, all []Point, last Point, d det
 	l := &Loaded{}
 	for i, p := range points {
 		if files[i] != nil && p.number == len(l.Files) {
-			l.Point, l.Files = p, append(l.Files, files[i])
+			l.Point = p
+			l.Files = append(l.Files, files[i])
 			l.began = cmp.Or(l.began, p.Time)
 		}
 	}

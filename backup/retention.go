@@ -27,7 +27,9 @@ const tinyPacks = 16
 //
 // After a failed round, packs with live pieces are kept, because they may hold a block that the store has lost.
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
-	live, tiny, tinyPack := map[*backuppb.Pack]uint64{}, 0, w.packSize/24
+	live := map[*backuppb.Pack]uint64{}
+	tiny := 0
+	tinyPack := w.packSize / 24
 	for at := range w.catalog.listed(pages) {
 		live[at.pack] += at.stored()
 	}
@@ -136,9 +138,12 @@ func expired(points []Point, now time.Time, waited, keep time.Duration) []Point 
 	for i, p := range slices.Backward(points) {
 		switch gap := later.Sub(p.Time); {
 		case gap > keep/3:
-			age, later, longGap = age+longGap, p.Time, keep/3
+			age = age + longGap
+			later = p.Time
+			longGap = keep / 3
 		case gap > 0:
-			age, later = age+gap, p.Time
+			age = age + gap
+			later = p.Time
 		}
 		if age > keep {
 			return points[:i+1]

@@ -64,7 +64,8 @@ func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 			r.newest = p
 		}
 		if file.IntervalNs > 0 {
-			r.scheduled, r.seen = r.scheduled+1, time.Now()
+			r.scheduled = r.scheduled + 1
+			r.seen = time.Now()
 		}
 	}
 	return nil
@@ -80,7 +81,8 @@ func (w *Writer) confirmNewest() error {
 	if r.cloneWarning() == nil || w.stopped {
 		w.header = ombackup.Header{}
 	} else if time.Since(r.overtaken) >= shortestChain {
-		w.header, r.overtaken = ombackup.Header{}, time.Now()
+		w.header = ombackup.Header{}
+		r.overtaken = time.Now()
 	}
 	return errOvertaken
 }

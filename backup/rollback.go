@@ -16,7 +16,8 @@ const examinedBases = 10
 func BeforeRollback(ctx context.Context, at *backend.Place, points []Point, chosen Point) (_ Point, found bool) {
 	bases := 0
 	for i := slices.Index(points, chosen); i > 0 && bases < examinedBases && sameLineage(points[i-1], chosen); i-- {
-		earlier, later := points[i-1], points[i]
+		earlier := points[i-1]
+		later := points[i]
 		if !later.IsBase() || earlier.Time.After(later.Time) {
 			continue
 		}

@@ -57,7 +57,8 @@ type wanted struct {
 func (c *Catalog) lacking(pages iter.Seq[ombackup.BlockPage], retired map[*backuppb.Pack]bool) iter.Seq[wanted] {
 	return func(yield func(wanted) bool) {
 		for page := range pages {
-			blocks, have := page.Blocks(), map[piece]bool{}
+			blocks := page.Blocks()
+			have := map[piece]bool{}
 			for at := range c.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
 				have[at.piece] = have[at.piece] || !retired[at.pack]
 			}
@@ -164,7 +165,8 @@ func planPacks(pieces iter.Seq[wanted], limit uint64) iter.Seq[[]wanted] {
 				if !yield(plan) {
 					return
 				}
-				plan, size = nil, 0
+				plan = nil
+				size = 0
 			}
 			plan, size = append(plan, p), size+p.stored()
 		}
@@ -186,7 +188,8 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 			room = max(size, min(2*size, s.packSize))
 			buffer = backend.Buffer(int(room))
 		}
-		pack, lock := s.fill(ctx, plan, buffer[:size]), s.lockUntil()
+		pack := s.fill(ctx, plan, buffer[:size])
+		lock := s.lockUntil()
 		if err := ctx.Err(); err != nil {
 			return err
 		} else if pack.Size == 0 {
@@ -220,7 +223,8 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	}
 	reading.Wait()
 	s.filling.Unlock()
-	pack, count := &backuppb.Pack{Name: newName(packsFolder, s.point)}, 0
+	pack := &backuppb.Pack{Name: newName(packsFolder, s.point)}
+	count := 0
 	for i, p := range plan {
 		if places[i] != nil {
 			copy(data[pack.Size:], places[i]) // closes the gaps
@@ -230,7 +234,8 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	}
 	for _, r := range pack.Runs {
 		// The catalog would keep the spare capacity, a third more.
-		r.Pieces, r.Crcs = slices.Clone(r.Pieces), slices.Clone(r.Crcs)
+		r.Pieces = slices.Clone(r.Pieces)
+		r.Crcs = slices.Clone(r.Crcs)
 	}
 	return pack
 }
@@ -285,8 +290,11 @@ func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
 		s.mu.Unlock()
 		return nil
 	}
-	name, file := newName(progressFolder, s.point), &backuppb.Point{Packs: s.packs[s.saved:]}
-	s.saved, s.savedAt, s.progress = len(s.packs), time.Now(), append(s.progress, name)
+	name := newName(progressFolder, s.point)
+	file := &backuppb.Point{Packs: s.packs[s.saved:]}
+	s.saved = len(s.packs)
+	s.savedAt = time.Now()
+	s.progress = append(s.progress, name)
 	s.mu.Unlock()
 	return writePoint(ctx, s.at, name, file, time.Time{})
 }

@@ -38,7 +38,8 @@ func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (
 	if err := await(ctx, s.tried); err != nil {
 		return nil, nil, err
 	}
-	restored, newest := s.node.Load(), s.newest.Load()
+	restored := s.node.Load()
+	newest := s.newest.Load()
 	if newest != nil {
 		resp, data, err := newest.read(ctx, req, buf)
 		if restored == nil || err == nil || errors.Is(err, ozerr.InProgress) {

@@ -82,7 +82,8 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{cfg: cfg, store: store, log: log, stop: stop, began: time.Now(), tried: make(chan struct{})}
 	s.finishing, s.finish = context.WithCancel(ctx)
-	s.finished, s.wake = make(chan error, 1), make(chan struct{}, 1)
+	s.finished = make(chan error, 1)
+	s.wake = make(chan struct{}, 1)
 	s.offered, s.noteOffered = context.WithCancel(ctx)
 	s.running.Go(func() { s.serveRestore(ctx) })
 	if cfg.From != "" {
@@ -156,7 +157,8 @@ func (s *Service) isTrial(ctx context.Context) bool {
 // other gateway reports.
 func (s *Service) anotherContinues(ctx context.Context) (continues bool, failure error) {
 	const oldAndTwoNew = 3
-	seen, reported := map[uint64]bool{}, ""
+	seen := map[uint64]bool{}
+	reported := ""
 	for ok := true; ok && !s.leased.Load(); ok = ticks.Sleep(ctx, time.Second/2) {
 		status, _ := s.store.Client.Status(ctx) // after an error it has no jobs, and the loop asks again
 		for _, j := range status.Jobs {
@@ -225,7 +227,8 @@ func (s *Service) step(ctx, regular context.Context) error {
 	if w.stopped {
 		s.checked = nil
 	}
-	began, err := time.Now(), s.checked
+	began := time.Now()
+	err = s.checked
 	if !errors.Is(err, errOtherWriter) && !errors.Is(err, backend.ErrSwapped) {
 		if err = s.round(ctx, w); errors.Is(err, errOvertaken) {
 			err = s.round(ctx, w)
@@ -311,7 +314,11 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 		return nil, err
 	}
 	s.writer.Store(w)
-	s.note(func() { s.complete, s.verified, s.oldest = w.complete, w.verified, time.Time{} })
+	s.note(func() {
+		s.complete = w.complete
+		s.verified = w.verified
+		s.oldest = time.Time{}
+	})
 	return w, nil
 }
 
@@ -359,7 +366,8 @@ func (s *Service) report() client.JobReport {
 	}
 	r.Text = strings.Join(text, "; ")
 	if s.failure != nil {
-		r.Error, r.Failed = s.failure.Error(), 1
+		r.Error = s.failure.Error()
+		r.Failed = 1
 	}
 	return r
 }

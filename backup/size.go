@@ -34,7 +34,9 @@ func (w *Writer) describeSize() string {
 // churnDominates reports whether most of the repository is objects that are gone, and one bucket can account for them.
 // The bucket's history shows the churn of one undo window, and the repository has that of the whole retention period.
 func (w *Writer) churnDominates() bool {
-	churn, kept, windows := w.header.Churn, w.keep, 1.0
+	churn := w.header.Churn
+	kept := w.keep
+	windows := 1.0
 	if w.locks {
 		kept *= 2
 	}

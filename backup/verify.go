@@ -20,7 +20,9 @@ import (
 // doWithout makes the next point a base that needs none of the damaged files.
 func (w *Writer) doWithout(damaged map[string]error) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
-	w.header, w.unsaved, w.damaged = ombackup.Header{}, 0, true
+	w.header = ombackup.Header{}
+	w.unsaved = 0
+	w.damaged = true
 }
 
 // verifyMissing reads the packs with the blocks that a restored store lacks, because the restore has probably found
@@ -122,7 +124,9 @@ func Verify(ctx context.Context, at *backend.Place, points []Point, progress fun
 		}
 		return foreign
 	})
-	intact, read, damaged := map[chain]int{}, map[string]bool{}, map[string]error{}
+	intact := map[chain]int{}
+	read := map[string]bool{}
+	damaged := map[string]error{}
 	for c, p := range chainEnds(points) {
 		l, err := load(ctx, at, points, p, withBlocks)
 		if errors.Is(err, backend.ErrDamaged) {

@@ -109,7 +109,9 @@ func OpenForWriting(ctx context.Context, where backend.Options, create bool) (*b
 func NewWriter(ctx context.Context, store Store, at *backend.Place, cfg Config) (w *Writer, err error) {
 	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cfg.largestPack(), exclude: cfg.Exclude}
 	w.catalog = NewCatalog(nil)
-	w.cleared, w.examined, w.knownSince = map[*backuppb.Pack]bool{}, map[string]bool{}, time.Now()
+	w.cleared = map[*backuppb.Pack]bool{}
+	w.examined = map[string]bool{}
+	w.knownSince = time.Now()
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}
@@ -140,7 +142,8 @@ func NewWriter(ctx context.Context, store Store, at *backend.Place, cfg Config) 
 	missing := func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) }
 	w.catalog = w.catalog.without(missing)
 	if newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
-		w.complete, w.damaged = time.Time{}, true
+		w.complete = time.Time{}
+		w.damaged = true
 	}
 	w.packs.Store(new(w.catalog.packs))
 	return w, backend.UnlessHidden(err)
@@ -324,7 +327,8 @@ func (w *Writer) withChanges(ctx context.Context,
 
 func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, blocks []ombackup.BlockPage,
 	metadata io.Reader) error {
-	point, file := w.next(h), &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
+	point := w.next(h)
+	file := &backuppb.Point{Cluster: h.Cluster, Index: h.Index, After: h.After}
 	file.Supersedes = w.supersededBy(point, r.Restore)
 	size, err := w.writeMetadata(ctx, point, file, metadata)
 	if err != nil {
@@ -350,22 +354,33 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	if !point.IsBase() {
 		lost = append(lost, w.lost...)
 	}
-	file.Lost, file.IntervalNs, file.Stopped = uint64(len(lost)), int64(w.interval), w.stopped
-	catalog, excess := w.catalog, w.excess+size
+	file.Lost = uint64(len(lost))
+	file.IntervalNs = int64(w.interval)
+	file.Stopped = w.stopped
+	catalog := w.catalog
+	excess := w.excess + size
 	file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]
 	if point.IsBase() {
 		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
-		file.Packs, file.Secure, file.SecretKey = catalog.packs, h.Secure, r.SecretKey
+		file.Packs = catalog.packs
+		file.Secure = h.Secure
+		file.SecretKey = r.SecretKey
 		file.EncryptionKeys, file.VerifiedNs = w.store.EncryptionKeys, max(w.verified.Unix(), 0)*int64(time.Second)
 		if err := w.renewLocks(ctx, catalog.packs); err != nil {
 			return err
 		}
-		file.KeepNs, file.KeyVersion, file.ExcludedBuckets = int64(w.keep), w.keyVersion, w.exclude
+		file.KeepNs = int64(w.keep)
+		file.KeyVersion = w.keyVersion
+		file.ExcludedBuckets = w.exclude
 	}
 	if err := w.commit(ctx, point, file); err != nil {
 		return err
 	}
-	w.catalog, w.excess, w.unsaved, w.lost, w.supersedes = catalog, excess, 0, lost, file.Supersedes
+	w.catalog = catalog
+	w.excess = excess
+	w.unsaved = 0
+	w.lost = lost
+	w.supersedes = file.Supersedes
 	w.advanceTo(point, file, h)
 	w.removeProgress(ctx)
 	return nil
@@ -373,13 +388,18 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 
 // advanceTo notes that a point has been written.
 func (w *Writer) advanceTo(point Point, file *backuppb.Point, h ombackup.Header) {
-	w.last, w.header, w.index, w.knownSince = point, h, h.Index, time.Now()
+	w.last = point
+	w.header = h
+	w.index = h.Index
+	w.knownSince = time.Now()
 	if point.IsBase() {
-		w.began, w.chainFiles = point.Time, nil
+		w.began = point.Time
+		w.chainFiles = nil
 	}
 	w.chainFiles = append(w.chainFiles, &backuppb.Pack{Name: point.Name(), Size: uint64(proto.Size(file))})
 	w.chainFiles = append(w.chainFiles, file.GetMetadata()...)
-	w.damaged, w.needs = false, nil
+	w.damaged = false
+	w.needs = nil
 	w.locked.Store(w.locks)
 }
 
@@ -415,11 +435,14 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 		return h, nil, errors.New("no metadata server leads")
 	}
 	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged, ExcludedBuckets: w.exclude}
-	age, changed := time.Since(w.chainBegan()), acknowledged != w.header.Index
+	age := time.Since(w.chainBegan())
+	changed := acknowledged != w.header.Index
 	// Even an idle store needs a base from time to time, because that renews the locks.
 	if age < w.keep/4 && (!changed || (age < day && (w.excess <= 0 || age < shortestChain))) {
-		want.Have, want.Term, want.Cluster, want.Recovery = w.header.Index, w.header.Term, w.header.Cluster,
-			w.header.Recovery
+		want.Have = w.header.Index
+		want.Term = w.header.Term
+		want.Cluster = w.header.Cluster
+		want.Recovery = w.header.Recovery
 	}
 	for _, om := range oms {
 		if h, stream, err = ombackup.Stream(ctx, om, want); err == nil {
@@ -448,7 +471,8 @@ func (w *Writer) next(h ombackup.Header) Point {
 		if start <= parent { // the random part keeps two chains with the same parent apart
 			start = stampOf(parent.time().Add(time.Microsecond + rand.N(time.Second)))
 		}
-		p.chain, p.number = chain{h.Recovery, start, cmp.Or(parent, noParent)}, 0
+		p.chain = chain{h.Recovery, start, cmp.Or(parent, noParent)}
+		p.number = 0
 	}
 	return p
 }
@@ -478,7 +502,8 @@ type metadataWriter struct {
 }
 
 func (m *metadataWriter) Write(b []byte) (int, error) {
-	m.file.MetadataEnd, m.size = append(m.file.MetadataEnd, b...), m.size+int64(len(b))
+	m.file.MetadataEnd = append(m.file.MetadataEnd, b...)
+	m.size = m.size + int64(len(b))
 	if len(m.file.MetadataEnd) < metadataFile {
 		return len(b), nil
 	}
@@ -488,6 +513,7 @@ func (m *metadataWriter) Write(b []byte) (int, error) {
 func (m *metadataWriter) flush() error {
 	data := m.file.MetadataEnd
 	f := &backuppb.Pack{Name: newName(packsFolder, m.point), Size: uint64(len(data))}
-	m.file.Metadata, m.file.MetadataEnd = append(m.file.Metadata, f), nil
+	m.file.Metadata = append(m.file.Metadata, f)
+	m.file.MetadataEnd = nil
 	return m.w.at.Write(m.ctx, f.Name, data, m.w.lockUntil())
 }

@@ -116,7 +116,8 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 	}
 	resp, err := s.set.List(ctx, req)
 	if err == nil {
-		resp.Damage, resp.Mended = damage, mended
+		resp.Damage = damage
+		resp.Mended = mended
 	}
 	return resp, err
 }

@@ -128,8 +128,11 @@ func (c *comparison) run(ctx context.Context) {
 			return
 		}
 		c.mu.Lock()
-		all, created := c.due, c.created
-		c.due, c.created, c.running = false, nil, all
+		all := c.due
+		created := c.created
+		c.due = false
+		c.created = nil
+		c.running = all
 		c.mu.Unlock()
 		if all {
 			c.allContainers(ctx)

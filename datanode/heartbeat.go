@@ -101,10 +101,12 @@ func (l *link) run(ctx context.Context) {
 	backoff := ticks.Backoff{First: firstRetry, Longest: lastRetry}
 	for warned := false; ctx.Err() == nil; {
 		again, err := l.sendHeartbeat(ctx)
-		wait, poked := untilHeartbeat(l.s.cfg.Heartbeat), l.wake
+		wait := untilHeartbeat(l.s.cfg.Heartbeat)
+		poked := l.wake
 		switch {
 		case err != nil:
-			wait, poked = backoff.Next(), nil
+			wait = backoff.Next()
+			poked = nil
 			if l.alive.Swap(false) || (wait == lastRetry && !warned) { // at the start, om may need a moment too
 				warned = true
 				l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
@@ -186,7 +188,8 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 		l.since = 0
 	}
 	l.mu.Lock()
-	l.doneOrders, l.failedOrders = l.doneOrders[len(hb.DoneOrders):], l.failedOrders[len(hb.FailedOrders):]
+	l.doneOrders = l.doneOrders[len(hb.DoneOrders):]
+	l.failedOrders = l.failedOrders[len(hb.FailedOrders):]
 	l.mu.Unlock()
 	if response.GetLeader() && l.s.latest.leader(omState{response.GetRecovery(), response.GetAcknowledged()}) {
 		l.s.rebuild.note(response)
@@ -208,7 +211,8 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	}
 	// Orders are read first, so that the reports show the effect of every finished order.
 	l.mu.Lock()
-	done, fails := slices.Clone(l.doneOrders), slices.Clone(l.failedOrders)
+	done := slices.Clone(l.doneOrders)
+	fails := slices.Clone(l.failedOrders)
 	l.mu.Unlock()
 	reports, now, full := l.s.set.Reports(since)
 	var replicas, shards []*dnpb.ContainerReport
@@ -235,7 +239,8 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 		TimeNs: time.Now().UnixNano(), BootId: l.s.bootID,
 		AwaitsRebuild: l.s.rebuild.pending() != nil, FeatureLevel: ompb.FeatureLevel,
 	}
-	hb.Comparing, hb.ReportedTerm = comparing || len(hb.BadBlocks) == maxBadSent, term
+	hb.Comparing = comparing || len(hb.BadBlocks) == maxBadSent
+	hb.ReportedTerm = term
 	hb.Capacity, hb.Used, hb.Remaining = l.s.space(hb.Disks)
 	hb.MetadataBytes = l.s.set.IndexBytes() + l.s.backupBytes.Load()
 	return hb, now

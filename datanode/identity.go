@@ -101,7 +101,8 @@ func (id *identity) watch() {
 func (id *identity) claimAll(dirs []string, timeout time.Duration) error {
 	var fresh []string
 	for _, dir := range dirs {
-		isNew, err := false, id.checkResponds(dir, timeout)
+		isNew := false
+		err := id.checkResponds(dir, timeout)
 		if err == nil {
 			isNew, err = id.claim(dir)
 		}
@@ -278,7 +279,8 @@ func (id *identity) check(dir, version, node, cluster string) error {
 	if id.cluster != "" && cluster != "" && cluster != id.cluster {
 		return refused(dir, "it belongs to cluster %s, the others to %s", cluster, id.cluster)
 	}
-	id.node, id.cluster = node, cmp.Or(cluster, id.cluster)
+	id.node = node
+	id.cluster = cmp.Or(cluster, id.cluster)
 	return nil
 }
 

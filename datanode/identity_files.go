@@ -47,7 +47,8 @@ func peek(dir, name string) (string, error) {
 // directories may be empty.
 func (id *identity) read(dir, name string) (string, error) {
 	b, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
-	missing, saved := isNotExist(err), id.readCopy(dir, name)
+	missing := isNotExist(err)
+	saved := id.readCopy(dir, name)
 	replaceable := saved != "" || name == dirsFile
 	if err != nil && !missing && !(replaceable && id.hasBadSector(dir, name)) {
 		return "", err

@@ -23,7 +23,8 @@ var errForeignOM = errors.New("metadata server ignored")
 // checkOM returns errForeignOM unless this datanode follows the om that has sent the response. A new datanode follows
 // the first om that answers. Others change only to a later recovery of their cluster, and only if an operator says so.
 func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatResponse) error {
-	cluster, recovery := response.GetClusterId(), response.GetRecovery()
+	cluster := response.GetClusterId()
+	recovery := response.GetRecovery()
 	if cluster == "" {
 		return nil
 	}

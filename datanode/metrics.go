@@ -135,7 +135,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(name, help string, v uint64, labels ...string) { // name and value of each label
 		var names, values []string
 		for l := range slices.Chunk(labels, 2) {
-			names, values = append(names, l[0]), append(values, l[1])
+			names = append(names, l[0])
+			values = append(values, l[1])
 		}
 		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc("ozone_datanode_"+name, help, names, nil),
 			prometheus.GaugeValue, float64(v), values...)
@@ -150,7 +151,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			shards[r.State == dnpb.ContainerState_UNHEALTHY]++
 			shardBytes += r.DiskBytes
 		}
-		blocks, used, logs = blocks+r.Blocks, used+r.UsedBytes, logs+r.FileBytes
+		blocks = blocks + r.Blocks
+		used = used + r.UsedBytes
+		logs = logs + r.FileBytes
 	}
 	for state, n := range states {
 		gauge("containers", "Containers by state.", n, "state", state.String())

@@ -142,7 +142,8 @@ func (s *Server) followRecovery(recovery uint64) error {
 	}
 	s.latest.mu.Lock()
 	defer s.latest.mu.Unlock()
-	s.latest.now, s.latest.led = next, time.Time{}
+	s.latest.now = next
+	s.latest.led = time.Time{}
 	return nil
 }
 

@@ -78,7 +78,8 @@ func (p *probes) handleResponse(number uint64, hb *dnpb.Heartbeat, response *dnp
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !response.WantFullReport && hb.ReportedTerm == response.Term && len(hb.BadBlocks) < maxBadSent {
-		p.reported, p.term = number, response.Term
+		p.reported = number
+		p.term = response.Term
 	}
 	if p.next != nil {
 		close(p.next)

@@ -54,7 +54,8 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 
 // repairLog repairs a healthy log in place, and otherwise builds a new log.
 func (o *orders) repairLog(ctx context.Context, what *dnpb.ReconcileContainer) error {
-	log, start := logOf(what), time.Now()
+	log := logOf(what)
+	start := time.Now()
 	repair, err := o.s.set.Repair(ctx, log, o.throttle)
 	if err != nil {
 		return err

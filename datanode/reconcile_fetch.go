@@ -167,7 +167,8 @@ func (r *reconcile) rehearse(ctx context.Context, src blockSource, blockLength u
 func (r *reconcile) content(ctx context.Context, length uint64, sums []uint32,
 	read func(dst []byte, off uint64) error) (uint64, func(n int) ([]byte, error)) {
 	if r.shard == 0 {
-		buf, off := make([]byte, min(fetchStep, length)), uint64(0)
+		buf := make([]byte, min(fetchStep, length))
+		off := uint64(0)
 		return length, func(n int) ([]byte, error) {
 			err := cmp.Or(r.throttle(ctx, n), read(buf[:n], off))
 			off += uint64(n)
@@ -210,7 +211,9 @@ func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 	if s.w.hasCRC && crc != s.w.CRC {
 		return nil, s.mismatch("sums to %08x, not %08x", crc, s.w.CRC)
 	}
-	s.sums, s.first, s.w.CRC = slices.Clone(resp.GetChecksums()), data, crc
+	s.sums = slices.Clone(resp.GetChecksums())
+	s.first = data
+	s.w.CRC = crc
 	return s.sums, nil
 }
 

@@ -52,7 +52,8 @@ func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer)
 		return healing{}, err
 	}
 	whole := proto.CloneOf(what)
-	whole.Locals, whole.Verify = nil, true
+	whole.Locals = nil
+	whole.Verify = true
 	r := o.newReconcile(whole, repair)
 	err = r.run(ctx)
 	if _, lacks := errors.AsType[*lostError](err); lacks {

@@ -68,7 +68,8 @@ func (b *badBlocks) delivered(list []*dnpb.BadBlock, term uint64) {
 	defer b.mu.Unlock()
 	if term != b.term || b.known == nil {
 		maps.Copy(b.list, b.known)
-		b.known, b.term = map[blockKey]string{}, term
+		b.known = map[blockKey]string{}
+		b.term = term
 	}
 	for _, x := range list {
 		key := blockKey{x.GetBlock().GetContainer(), x.GetBlock().GetLocal()}

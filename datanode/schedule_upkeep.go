@@ -70,7 +70,8 @@ func (s *Server) compact(ctx context.Context, dir string) {
 	for last := time.Now(); ticks.Sleep(ctx, ticks.UntilNext(min(time.Second, s.cfg.CompactInterval))); {
 		compact := s.set.CompactIfShort
 		if time.Since(last) >= s.cfg.CompactInterval {
-			compact, last = s.set.Compact, time.Now()
+			compact = s.set.Compact
+			last = time.Now()
 		}
 		freed, err := compact(ctx, dir, s.cfg.Compact, s.orders.throttle)
 		s.metrics.compacted.Add(float64(max(freed, 0)))

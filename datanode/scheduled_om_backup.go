@@ -47,7 +47,8 @@ type backupAge struct {
 func (a *backupAge) set(current time.Time, every time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.current, a.every = current, every
+	a.current = current
+	a.every = every
 }
 
 // late returns the age of the backup if it should have been renewed long ago, else 0.
@@ -70,7 +71,8 @@ func (s *Server) keepBackups(ctx context.Context) {
 		s.lastBackup.CompareAndSwap(nil, &chain)
 	}
 	s.measureBackups()
-	baseDue, baseCopied := make(chan struct{}), make(chan struct{}, 1)
+	baseDue := make(chan struct{})
+	baseCopied := make(chan struct{}, 1)
 	var bases sync.WaitGroup
 	defer bases.Wait()
 	bases.Go(func() { s.keepBases(ctx, pause, baseDue, baseCopied) })
@@ -256,7 +258,8 @@ func (s *Server) backupSources(ctx context.Context) ([]ombackup.Source, uint64) 
 // fetchBackup fetches a file from the first om that can give it.
 func (s *Server) fetchBackup(ctx context.Context, oms []ombackup.Source, want *ompb.GetBackup,
 	dir string) (string, ombackup.Header, error) {
-	want.Node, want.MaxAgeNs = s.id.node, int64(s.cfg.OMBackup/sharedBackup)
+	want.Node = s.id.node
+	want.MaxAgeNs = int64(s.cfg.OMBackup / sharedBackup)
 	var failed error
 	for _, om := range oms {
 		path, h, err := ombackup.Fetch(ctx, om, want, dir, s.orders.throttle)

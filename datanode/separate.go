@@ -28,7 +28,9 @@ func OpenSeparate(cfg Config, log zerolog.Logger) (*Separate, error) {
 	}
 	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
 	s := &Separate{Reporter: daemon.ReporterFunc(leader.Submit), parts: daemon.Closers{nodes.Close, leader.Close}}
-	cfg.Cluster, cfg.Leader, cfg.Nodes = leader, leader, nodes
+	cfg.Cluster = leader
+	cfg.Leader = leader
+	cfg.Nodes = nodes
 	if s.Server, err = Open(cfg, OMsOf(leader), log); err != nil {
 		return nil, errors.Join(err, s.parts.Close())
 	}

@@ -91,7 +91,8 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 		out.PurgedNs = table.Backup.Get(tx, nil).GetPurgedNs()
 		out.Restore = table.Restore.Get(tx, nil)
 		if recount {
-			b.reports, b.counted = containersInBackup(tx), time.Now()
+			b.reports = containersInBackup(tx)
+			b.counted = time.Now()
 		}
 		return tx.Err()
 	})
@@ -109,7 +110,8 @@ func (s *Server) backupState(ctx context.Context, t *leaderState, req *ompb.GetB
 	}
 	if req.Address != "" && (req.Address == b.address || time.Since(b.heard) > backupSilence) {
 		returns := time.Since(b.heard) > backupSilence
-		b.address, b.heard = req.Address, time.Now()
+		b.address = req.Address
+		b.heard = time.Now()
 		b.offer.Store(req)
 		err = s.backupHeartbeat(ctx, t)
 		if returns {
@@ -138,7 +140,8 @@ func (s *Server) describeBackup(t *leaderState) safety.Server {
 	}
 	if folder := offer.GetFolder(); folder != nil {
 		backup.Title += " in " + folder.Path
-		backup.BootID, backup.Disks = folder.BootId, []safety.Disk{{Path: folder.Path, Device: folder.Device}}
+		backup.BootID = folder.BootId
+		backup.Disks = []safety.Disk{{Path: folder.Path, Device: folder.Device}}
 	}
 	return backup
 }
@@ -156,7 +159,8 @@ func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry 
 // describeMissing adds what is known of missing blocks. address is that of a gateway that serves the backup, or "".
 func (t *leaderState) describeMissing(out *ompb.BackupState, address string) error {
 	checking, fetching, err := t.repair.Checking()
-	out.Checking, out.Lacking = checking && out.Restore != nil, fetching
+	out.Checking = checking && out.Restore != nil
+	out.Lacking = fetching
 	if err != nil || !t.repair.LacksBlocks() {
 		return err
 	}
@@ -177,7 +181,9 @@ func (t *leaderState) retryBackup(address string) error {
 	}
 	b.heard = time.Now()
 	if time.Since(b.retried) >= b.pause {
-		b.retried, b.pause, b.sought = time.Now(), min(2*b.pause+15*time.Second, time.Hour), repair.Sought{}
+		b.retried = time.Now()
+		b.pause = min(2*b.pause+15*time.Second, time.Hour)
+		b.sought = repair.Sought{}
 	}
 	backup := &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: address}
 	return t.repair.FetchMissing(backup, &b.sought)

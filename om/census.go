@@ -168,7 +168,8 @@ func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.
 	if st.Health == fleet.Healthy || justStarted {
 		server.Condition = safety.Unconfirmed
 		if resp, err := s.probe(ctx, n.Address, req); err == nil {
-			server.Condition, server.Names = safety.Good, append(server.Names, resp.Hostname)
+			server.Condition = safety.Good
+			server.Names = append(server.Names, resp.Hostname)
 		}
 		st = s.view.Status(n.Id)
 	}
@@ -260,7 +261,8 @@ func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, log
 		}
 		c.Servers = append(c.Servers, server)
 	}
-	c.Metadata.Need, c.Metadata.Wanted = voters/2+1, len(oms)
+	c.Metadata.Need = voters/2 + 1
+	c.Metadata.Wanted = len(oms)
 }
 
 // keepsUp reports whether an om follows the leader of a term, has a vote, and could take over at once.

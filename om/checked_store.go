@@ -85,7 +85,8 @@ func (c *checkedStore) BackupKeepers() (keepers []*commonpb.Node, err error) {
 }
 
 func (c *checkedStore) ScrubBackup(ctx context.Context, node *commonpb.Node) (*dnpb.ScrubBackupResponse, error) {
-	timeout, resp := requestTimeout, &dnpb.ScrubBackupResponse{}
+	timeout := requestTimeout
+	resp := &dnpb.ScrubBackupResponse{}
 	if c.s.view.Health(node.Id) == fleet.Healthy {
 		timeout = scrubTimeout
 	}
@@ -133,7 +134,8 @@ func (c *checkedStore) closesToGetReplicas(id uint64) bool {
 
 func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
 	req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
-	timeout, resp := requestTimeout, &dnpb.ListBlocksResponse{}
+	timeout := requestTimeout
+	resp := &dnpb.ListBlocksResponse{}
 	if req.Inspect == dnpb.ListBlocksRequest_RECORDS && c.s.view.Health(node.Id) == fleet.Healthy {
 		timeout = inspectionTimeout
 	}

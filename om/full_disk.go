@@ -50,7 +50,8 @@ type space struct {
 func (d *space) look(capacity, free uint64) (changed, low bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.capacity, d.free = capacity, free
+	d.capacity = capacity
+	d.free = free
 	reserve := d.reserve()
 	was := d.low
 	if was {

@@ -56,8 +56,11 @@ func (s *Server) addContainers(tx *table.Txn, list []*ompb.ContainerInfo, replic
 func (s *Server) addNode(n *ompb.NodeInfo) {
 	st := s.view.Status(n.GetNode().GetId())
 	n.Health = string(st.Health)
-	n.Capacity, n.Used, n.Remaining = st.Capacity, st.Used, st.Remaining
-	n.Containers, n.Version = uint64(st.Containers), st.Version
+	n.Capacity = st.Capacity
+	n.Used = st.Used
+	n.Remaining = st.Remaining
+	n.Containers = uint64(st.Containers)
+	n.Version = st.Version
 	for _, d := range st.Disks {
 		n.Disks = append(n.Disks, &ompb.NodeDisk{Path: d.Path, Failed: d.Failed, Reason: d.Reason,
 			Capacity: d.Capacity, Used: d.Used, Remaining: d.Remaining})

@@ -144,8 +144,10 @@ func (s *Server) loadTerm(t *leaderState) error {
 	t.blocks = blocks.New(allocation, s.node, s.view, t.nodes, t.orders, s.ctx.Done())
 	t.tokens = s.tokenKeys.Tokens()
 	cfg := s.cfg.Repair
-	cfg.Replication, cfg.MinFree, cfg.DeleteGrace, cfg.StaleAfter = s.cfg.Blocks.Replication, s.cfg.Blocks.MinFree,
-		s.cfg.Blocks.DeleteGrace, s.cfg.Placement.StaleAfter
+	cfg.Replication = s.cfg.Blocks.Replication
+	cfg.MinFree = s.cfg.Blocks.MinFree
+	cfg.DeleteGrace = s.cfg.Blocks.DeleteGrace
+	cfg.StaleAfter = s.cfg.Placement.StaleAfter
 	cfg.AcrossMachines = s.cfg.Blocks.AcrossMachines
 	t.repair = repair.New(cfg, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
 		t.blocks.ReplicasChanged)

@@ -95,7 +95,8 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 			Error: cmp.Or(j.Report.Error, t.Failure),
 		}
 		if sendsExisting(t) {
-			j.Report.AgeNs, j.Report.Text = nil, j.Report.Text+", with existing objects"
+			j.Report.AgeNs = nil
+			j.Report.Text = j.Report.Text + ", with existing objects"
 		}
 		if t.LeftOut > 0 {
 			j.Report.Text += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded",
@@ -109,7 +110,8 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 		}
 		j.Late = age > int64(replicationLate) || outage > int64(outageTolerated)
 		if t.Unchecked != 0 {
-			j.Late, j.Report.AgeNs = true, nil
+			j.Late = true
+			j.Report.AgeNs = nil
 			j.Report.Error = strings.TrimSuffix(t.Doubt()+"; "+j.Report.Error, "; ")
 		}
 		all = append(all, j)

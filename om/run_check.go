@@ -96,7 +96,8 @@ func (s *Server) checkRecord() (*ompb.CheckRecord, error) {
 // runCheck runs one check, and records its result. step is check.Options.Step.
 func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckStore,
 	step func(done float64) error) (*ompb.CheckReport, error) {
-	began, store := time.Now(), s.newCheckedStore(t)
+	began := time.Now()
+	store := s.newCheckedStore(t)
 	defer store.close()
 	before, err := s.checkRecord()
 	if err != nil {

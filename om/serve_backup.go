@@ -64,7 +64,9 @@ func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.Bac
 	case err != nil || len(changes) == 0:
 		return &ompb.BackupPart{Index: index}, ozerr.Wrap(ozerr.Unavailable, err, "read the log")
 	}
-	h.After, h.Index, h.Term = req.Have, index, term
+	h.After = req.Have
+	h.Index = index
+	h.Term = term
 	return ombackup.ChangesPart(h, changes)
 }
 
@@ -83,13 +85,15 @@ func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 	var neighbours []string
 	machines := map[fleet.FailureDomain]bool{}
 	for _, n := range table.Nodes.Scan(tx, nil, nil) {
-		st, machine := s.view.Status(n.GetNode().GetId()), fleet.DomainOf(n.GetNode())
+		st := s.view.Status(n.GetNode().GetId())
+		machine := fleet.DomainOf(n.GetNode())
 		switch {
 		case n.State() != ompb.InService || st.Health == fleet.Dead || !st.HasDisk(ombackup.MinRoom):
 		case machines[machine]:
 			neighbours = append(neighbours, st.ID)
 		default:
-			ids, machines[machine] = append(ids, st.ID), true
+			ids = append(ids, st.ID)
+			machines[machine] = true
 		}
 		if len(ids) == backupHolders {
 			break
@@ -133,7 +137,8 @@ func largestChurn(tx *table.Txn, excluded state.Excluded) (churn ombackup.Churn)
 		}
 		churn.LiveBytes += state.BucketUsage(tx, b).Bytes
 		if h := table.Histories.Get(tx, table.U64(b.Id)); h.GetBytes() > churn.Bytes {
-			churn.Bucket, churn.Bytes = state.NameInBackup(b), h.Bytes
+			churn.Bucket = state.NameInBackup(b)
+			churn.Bytes = h.Bytes
 			churn.Window = state.Window(table.ClusterHistory.Get(tx, nil), h)
 		}
 	}

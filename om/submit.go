@@ -31,7 +31,8 @@ func (s *Server) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		ctx, cancel = context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 	}
-	start, op := time.Now(), s.metrics.operation(req)
+	start := time.Now()
+	op := s.metrics.operation(req)
 	ctx, span := tracing.Start(ctx, op.span)
 	resp, err := s.dispatch(ctx, req)
 	if err == nil && resp.Error != nil {
@@ -278,7 +279,8 @@ func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Respon
 
 // addTokens lets the caller read the blocks that a response lists.
 func (s *Server) addTokens(ctx context.Context, req *ompb.Request, resp *ompb.Response) error {
-	list, page := resp.GetBlockPage().GetBlocks(), resp.GetContainerBlocks()
+	list := resp.GetBlockPage().GetBlocks()
+	page := resp.GetContainerBlocks()
 	if req.GetGetKey() != nil {
 		list = resp.GetKey().GetKey().GetBlocks()
 	}

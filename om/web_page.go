@@ -101,7 +101,8 @@ func (s *Server) page(ctx context.Context) (*page, error) {
 		for _, c := range table.Containers.Scan(tx, nil, nil) {
 			p.Containers = append(p.Containers, c)
 			if len(p.Containers) > shownContainers {
-				p.Containers, p.MoreContainers = p.Containers[1:], true
+				p.Containers = p.Containers[1:]
+				p.MoreContainers = true
 			}
 		}
 		return nil

@@ -24,7 +24,8 @@ func (g *gateway) admit(r *request.Request) error {
 	if g.minIO.HasSent(r) { // it must not wait for the request that waits for it, and that is charged for both
 		return nil
 	}
-	ctx, w := r.Context(), r.Writer
+	ctx := r.Context()
+	w := r.Writer
 	response := g.responseDemand(r)
 	if r.Incoming != nil {
 		n := bodyMemory(r)

@@ -50,7 +50,8 @@ func (s *Server) sendAnnouncement(ctx context.Context, announcement client.Annou
 // answerTrial tells om which data keys of a trial this gateway can unwrap, or makes a step of a rewrap.
 func (s *Server) answerTrial(ctx context.Context, self client.Announcement, trial client.KeyTrial) {
 	answer := self
-	answer.TrialID, answer.TrialErrors = trial.ID, make([]string, len(trial.Keys))
+	answer.TrialID = trial.ID
+	answer.TrialErrors = make([]string, len(trial.Keys))
 	var trying sync.WaitGroup
 	for i, key := range trial.Keys {
 		trying.Go(func() {

@@ -22,7 +22,8 @@ func (g *gateway) audit(o *request.Outcome) {
 	if !g.cfg.Secure || (o.Verdict == nil && g.unaudited[o.Request.Op]) {
 		return
 	}
-	r, v := o.Request, o.Verdict
+	r := o.Request
+	v := o.Verdict
 	if v == nil { // the request failed before the decision
 		v = &request.Verdict{Resource: r.Bucket}
 		if r.Key != "" {
@@ -45,7 +46,8 @@ func (g *gateway) audit(o *request.Outcome) {
 				"mini.s3g.proxies.trusted: conditions on aws:SourceIp refuse all its clients")
 		})
 	}
-	user, caller := identity.Anonymous, cmp.Or(v.Caller, r.Caller)
+	user := identity.Anonymous
+	caller := cmp.Or(v.Caller, r.Caller)
 	if caller != nil {
 		user = caller.String()
 	}
@@ -107,7 +109,8 @@ func (g *gateway) noteUse(o *request.Outcome) {
 // logRequest writes a line of the access log. With AccessLog, or at debug level, it logs every
 // request, otherwise only server errors, whose repetitions the logger counts.
 func (g *gateway) logRequest(o *request.Outcome) {
-	r, w := o.Request, o.Response
+	r := o.Request
+	w := o.Response
 	e := g.log.Debug()
 	switch {
 	case storeFailed(o):
@@ -149,7 +152,8 @@ func storeFailed(o *request.Outcome) bool {
 // endSpan completes the trace of the request. As is usual for servers, client errors are not marked
 // as failures.
 func endSpan(o *request.Outcome) {
-	r, w := o.Request, o.Response
+	r := o.Request
+	w := o.Response
 	o.Span.Rename(r.Operation())
 	o.Span.Set("http.request.method", r.Method)
 	o.Span.SetInt("http.response.status_code", w.Status)

@@ -22,7 +22,8 @@ func (g *gateway) consolePage(r *http.Request) http.Handler {
 		return nil
 	}
 	host := g.cfg.Proxies.Client(r).Host
-	name, service := request.VirtualBucket(r.Context(), host, g.cfg.Domains), ""
+	name := request.VirtualBucket(r.Context(), host, g.cfg.Domains)
+	service := ""
 	elsewhere := g.cfg.ConsoleAddress != "" && !frontend.AtConsoleAddress(r.Context())
 	switch {
 	case request.WebsiteBucket(host) != "":

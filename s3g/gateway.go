@@ -167,7 +167,8 @@ func (g *gateway) serve(w *frontend.Writer, r *request.Request, on *request.Reso
 	if err != nil {
 		return cmp.Or(g.access.Authenticate(r), err)
 	}
-	r.Op, r.Action = row.op, row.action
+	r.Op = row.op
+	r.Action = row.action
 	return g.perform(w, r, row, on)
 }
 
@@ -238,7 +239,9 @@ func (row *row) authorizedByGateway() bool { return !row.public && row.decides =
 
 // finish is deferred. It turns a panic into a 500 response, and updates metrics and logs.
 func (g *gateway) finish(o *request.Outcome) {
-	r, w, broken := o.Request, o.Response, false
+	r := o.Request
+	w := o.Response
+	broken := false
 	if p := recover(); p != nil {
 		broken = w.Status != 0
 		if p != http.ErrAbortHandler { //nolint:errorlint // the value net/http compares

@@ -48,7 +48,8 @@ func (h *health) state() (s struct {
 }) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s.err, s.starting = h.err, h.starting
+	s.err = h.err
+	s.starting = h.starting
 	return s
 }
 

@@ -76,7 +76,10 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	if err := g.admitIAM(r, form.Get("Action")); err != nil {
 		return err
 	}
-	q.Caller, q.AccessKey, q.Secret, q.Token = r.Caller, r.Auth.AccessKey, r.Secret, r.Token
+	q.Caller = r.Caller
+	q.AccessKey = r.Auth.AccessKey
+	q.Secret = r.Secret
+	q.Token = r.Token
 	r.Record.Failed(g.access.IAM.Serve(r.Context(), w, q))
 	// Serve also identifies the users of identity providers.
 	r.Record.Decided(request.Verdict{Action: q.Action, Resource: q.Resource, Decision: q.Decision, Caller: q.Caller,

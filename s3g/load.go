@@ -51,7 +51,10 @@ func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues clie
 	addDatanodes(s.queues.Reads, queues.Reads)
 	addDatanodes(s.queues.Writes, queues.Writes)
 	s.waits.Processors = runnable-s.runnable >= period // on average, a goroutine was waiting
-	s.at, s.requests, s.queues, s.runnable = now, requests, queues, runnable
+	s.at = now
+	s.requests = requests
+	s.queues = queues
+	s.runnable = runnable
 	return s.waits
 }
 
@@ -60,7 +63,8 @@ func timeRunnable() time.Duration {
 	const sampling = 8 // Go measures every eighth wait
 	sample := []runtimemetrics.Sample{{Name: "/sched/latencies:seconds"}}
 	runtimemetrics.Read(sample)
-	waits, seconds := sample[0].Value.Float64Histogram(), 0.0
+	waits := sample[0].Value.Float64Histogram()
+	seconds := 0.0
 	for i, count := range waits.Counts {
 		seconds += float64(count) * max(waits.Buckets[i], 0)
 	}
@@ -86,7 +90,8 @@ func (r *refusals) update(now time.Time, total int) int {
 		r.earlier = r.total
 	}
 	if total > r.total {
-		r.total, r.last = total, now
+		r.total = total
+		r.last = now
 	}
 	return r.total - r.earlier
 }

@@ -101,7 +101,8 @@ func (m *metrics) add(op string) {
 
 // count updates the metrics.
 func (g *gateway) count(o *request.Outcome) {
-	r, w := o.Request, o.Response
+	r := o.Request
+	w := o.Response
 	m := g.metrics.operations[r.Operation()]
 	class := min(w.Status/100, 5)
 	if w.Abort {

@@ -35,7 +35,8 @@ func (g *gateway) locate(r *request.Request) error {
 		e := &g.endpoints[i]
 		if found, err := e.Finds(r); found {
 			// Websites have no parameters.
-			r.Target.Level, r.Endpoint = e.Level, e
+			r.Target.Level = e.Level
+			r.Endpoint = e
 			if err != nil || e.Level == request.Site {
 				return err
 			}

@@ -93,7 +93,8 @@ func (g *gateway) routes() []row {
 
 // objectRows read and write objects, also in parts.
 func (g *gateway) objectRows() []row {
-	o, im := g.objects, imported.Handlers{Service: g.objects}
+	o := g.objects
+	im := imported.Handlers{Service: g.objects}
 	return at(request.Object, []row{
 		{method: "GET", op: "GetObject", params: getParams, routine: always, handle: o.GetObject},
 		{method: "HEAD", op: "HeadObject", params: getParams, action: "s3:GetObject",
@@ -123,7 +124,10 @@ func (g *gateway) objectRows() []row {
 
 // objectPropertyRows are about the tags, ACLs and locks of objects.
 func (g *gateway) objectPropertyRows() []row {
-	a, o, b, im := g.access, g.objects, g.buckets, imported.Handlers{Service: g.objects}
+	a := g.access
+	o := g.objects
+	b := g.buckets
+	im := imported.Handlers{Service: g.objects}
 	return at(request.Object, []row{
 		{method: "GET", sub: "tagging", op: "GetObjectTagging", params: versionParam, routine: always,
 			handle: a.OfObject(o.GetObjectTagging)},
@@ -164,7 +168,9 @@ func (g *gateway) objectPropertyRows() []row {
 
 // bucketRows are about buckets and their contents.
 func (g *gateway) bucketRows() []row {
-	a, o, b := g.access, g.objects, g.buckets
+	a := g.access
+	o := g.objects
+	b := g.buckets
 	return at(request.Bucket, []row{
 		{method: "GET", op: "ListObjects", params: listParams, action: "s3:ListBucket",
 			routine: always, handle: o.ListObjects},
@@ -188,7 +194,8 @@ func (g *gateway) bucketRows() []row {
 
 // bucketAccessRows are about who may use a bucket.
 func (g *gateway) bucketAccessRows() []row {
-	a, b := g.access, g.buckets
+	a := g.access
+	b := g.buckets
 	return at(request.Bucket, []row{
 		{method: "GET", sub: "acl", op: "GetBucketAcl", routine: always, handle: a.OfBucket(b.GetBucketACL)},
 		{method: "PUT", sub: "acl", op: "PutBucketAcl", handle: b.PutBucketACL},
@@ -212,7 +219,8 @@ func (g *gateway) bucketAccessRows() []row {
 
 // bucketSettingRows are about the other settings of buckets.
 func (g *gateway) bucketSettingRows() []row {
-	a, b := g.access, g.buckets
+	a := g.access
+	b := g.buckets
 	return at(request.Bucket, []row{
 		{method: "GET", sub: "encryption", op: "GetBucketEncryption", routine: always,
 			handle: a.OfBucket(b.GetBucketEncryption)},
@@ -252,7 +260,9 @@ func (g *gateway) bucketSettingRows() []row {
 
 // bucketExtensionRows are the operations on buckets that AWS does not have.
 func (g *gateway) bucketExtensionRows() []row {
-	b, c, h := g.buckets, g.consoleAPI, g.history
+	b := g.buckets
+	c := g.consoleAPI
+	h := g.history
 	return at(request.Bucket, []row{
 		// MinIO's stream of events.
 		{method: "GET", sub: "events", op: "ListenBucketNotification", params: []string{"prefix", "suffix", "ping"},
@@ -301,7 +311,8 @@ func (g *gateway) bucketExtensionRows() []row {
 
 // replicationRows are about the replication of a bucket to other stores.
 func (g *gateway) replicationRows() []row {
-	a, o := g.access, g.replicationAPI
+	a := g.access
+	o := g.replicationAPI
 	return at(request.Bucket, []row{
 		{method: "GET", sub: "replication", op: "GetBucketReplication", routine: always,
 			handle: o.GetBucketReplication(g.buckets.GetDocument(client.DocumentReplication, request.XMLType,
@@ -371,7 +382,9 @@ func (g *gateway) absentSettingRows() []row {
 
 // serviceRows name no bucket.
 func (g *gateway) serviceRows() []row {
-	b, c, h := g.buckets, g.consoleAPI, g.history
+	b := g.buckets
+	c := g.consoleAPI
+	h := g.history
 	return at(request.Service, []row{
 		// What the web console needs beyond S3, with JSON.
 		{method: "GET", sub: "ozone-status", op: "GetClusterStatus", routine: always,

@@ -153,7 +153,8 @@ func (s *Server) adminMux(reg *prometheus.Registry) http.Handler {
 // consoleURL returns the URL of the web console for a browser that reaches this server at host, "" without
 // a console.
 func (s *Server) consoleURL(host string) string {
-	scheme, address := "http", s.HTTPAddr()
+	scheme := "http"
+	address := s.HTTPAddr()
 	if s.HTTPSAddr() != "" {
 		scheme, address = "https", s.HTTPSAddr()
 	}
@@ -181,8 +182,10 @@ const (
 // whether the TLS certificate expires. It records the load for the console, and reports problems to
 // om. It logs how many log lines were omitted and, every hour, that the gateway is in open mode.
 func (s *Server) watch(ctx context.Context) {
-	probe, report, warn, step := time.Tick(probeEvery), time.Tick(reportEvery), time.Tick(warnEvery),
-		time.Tick(loadchart.Step)
+	probe := time.Tick(probeEvery)
+	report := time.Tick(reportEvery)
+	warn := time.Tick(warnEvery)
+	step := time.Tick(loadchart.Step)
 	save := time.Tick(saveEvery)
 	repeat := time.Tick(repeatEvery)
 	s.gateway.health.awaitStart(ctx, s.store)

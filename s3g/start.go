@@ -31,8 +31,10 @@ type Service struct {
 // Start starts the backup, which has the objects of a store that is being restored, and then the S3 server.
 func Start(cfg Config, peers Peers, log zerolog.Logger) (*Service, error) {
 	settings := cfg.Backup
-	settings.Network, settings.Memory = cfg.Network, cfg.Memory
-	settings.AdminKey, settings.OMAddresses = cfg.AdminKey, peers.OMAddresses
+	settings.Network = cfg.Network
+	settings.Memory = cfg.Memory
+	settings.AdminKey = cfg.AdminKey
+	settings.OMAddresses = peers.OMAddresses
 	source := backup.Store{
 		Client: peers.Client, OMs: peers.OMs, EncryptionKeys: cfg.ClusterKeysText, Keyring: cfg.ClusterKeys,
 	}

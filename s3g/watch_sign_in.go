@@ -12,7 +12,9 @@ import (
 // has its own goroutine, because a provider can take long to respond.
 func (s *Server) watchSignIn(ctx context.Context) {
 	service, probe := s.gateway.access.IAM, time.Tick(probeEvery)
-	recorded, agreed, failing := !s.cfg.Secure, false, false
+	recorded := !s.cfg.Secure
+	agreed := false
+	failing := false
 	for s.cfg.Secure || s.cfg.SingleSignOn.ConfigURL != "" {
 		if !recorded && s.ready() == nil {
 			recorded = service.RecordSecrets(ctx) == nil

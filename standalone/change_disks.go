@@ -106,7 +106,8 @@ func errLastNamed(old string, staying []string, replacement string) error {
 	then := "repeat the command"
 	others := slices.DeleteFunc(staying, func(path string) bool { return path == replacement })
 	if len(others) == 0 {
-		others, then = []string{replacement}, "run: ozone admin disk remove "+old
+		others = []string{replacement}
+		then = "run: ozone admin disk remove " + old
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s stays, because the command line of the server names no other disk. "+
 		"Nothing was changed. Restart the server with the folders %[1]s %s, then %s",

@@ -45,7 +45,8 @@ func (c *Cluster) isolateCopy(cfg *s3g.Config) {
 	problem := found.Problem()
 	c.opts.Log.Warn().Strs("files", notes).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)
 	hasBackup := cfg.Backup.To != ""
-	cfg.Backup.To, cfg.WithoutReplication = "", true
+	cfg.Backup.To = ""
+	cfg.WithoutReplication = true
 	c.background(func(ctx context.Context) {
 		for ; ctx.Err() == nil; ticks.Sleep(ctx, noticeInterval) { // errors are left to the next round
 			if targets, _ := c.client.ListTargets(ctx, client.BucketRef{}); hasBackup || len(targets) > 0 {

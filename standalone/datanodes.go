@@ -27,8 +27,12 @@ func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (data
 	}
 	cfg, err := datanode.FromConf(settings)
 	cfg.Dirs = []string{own["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
-	cfg.Network, cfg.Files, cfg.BootID = c.opts.Host.Network, c.opts.Host.Files, c.opts.Host.BootID
-	cfg.Address, cfg.Leader, cfg.Nodes = c.freePort(), c.om, c.nodes
+	cfg.Network = c.opts.Host.Network
+	cfg.Files = c.opts.Host.Files
+	cfg.BootID = c.opts.Host.BootID
+	cfg.Address = c.freePort()
+	cfg.Leader = c.om
+	cfg.Nodes = c.nodes
 	cfg.Memory = c.memory.Budget.Datanode(max(len(c.Folders()), c.opts.Datanodes))
 	return cfg, err
 }
@@ -79,7 +83,8 @@ func (c *Cluster) waitDatanodes(ctx context.Context) error {
 	defer cancel()
 	for {
 		list, err := c.client.ListNodes(ctx)
-		healthy, n := 0, c.Datanodes()
+		healthy := 0
+		n := c.Datanodes()
 		for _, node := range list {
 			if _, runs := c.nodes.byID.Load(node.ID); runs && node.Health == "HEALTHY" {
 				healthy++

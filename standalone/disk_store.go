@@ -209,7 +209,8 @@ func (s *diskStore) openDatanode(r *diskServers, i int, name string) (*datanode.
 	if err != nil {
 		return nil, err
 	}
-	cfg.Files, cfg.ReadOnly = r.disk.Files(), r.readOnly
+	cfg.Files = r.disk.Files()
+	cfg.ReadOnly = r.readOnly
 	cfg.Watches = map[string]*diskprogress.Watch{cfg.Dirs[0]: &r.disk.Watch}
 	s.adapt(&cfg)
 	return s.c.openDatanode(cfg, name+strings.Repeat("+", i-1))

@@ -120,7 +120,8 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	}
 	for _, n := range nodesOf(d, nodes) {
 		if d.Trouble == nil && n.Capacity > 0 {
-			disk.UsedBytes, disk.FreeBytes = disk.UsedBytes+n.Used, n.Remaining
+			disk.UsedBytes = disk.UsedBytes + n.Used
+			disk.FreeBytes = n.Remaining
 		}
 	}
 	return disk

@@ -25,9 +25,12 @@ func (c *Cluster) gatewayConfig(keyFolders ...string) (s3g.Config, error) {
 		cfg.ClusterKeysFile = ""
 	}
 	host := c.opts.Host
-	cfg.Network, cfg.Hostname, cfg.BootID = host.Network, host.Name, host.BootID
+	cfg.Network = host.Network
+	cfg.Hostname = host.Name
+	cfg.BootID = host.BootID
 	cfg.Transport, cfg.Backup.Transport = host.Transport, host.Transport
-	cfg.Memory, cfg.Process = c.memory.Budget.Gateway(), c.memory
+	cfg.Memory = c.memory.Budget.Gateway()
+	cfg.Process = c.memory
 	cfg.Traces, cfg.Metrics = c.opts.Traces, c.metrics()
 	return cfg, c.checkConfiguredSSEKeys(cfg.ClusterKeys)
 }

@@ -38,7 +38,8 @@ func (h Host) withDefaults() Host {
 // OMConfig returns the configuration of the om of a store on this host.
 func (h Host) OMConfig(settings *conf.Config) (om.Config, error) {
 	cfg, err := om.FromConf(settings)
-	cfg.Raft.Network, cfg.BootID = h.withDefaults().Network, h.BootID
+	cfg.Raft.Network = h.withDefaults().Network
+	cfg.BootID = h.BootID
 	cfg.Raft.Memory = memory.FromConf(settings).OM()
 	return cfg, err
 }

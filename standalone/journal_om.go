@@ -78,7 +78,8 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 	var wasReady atomic.Bool
 	report := sync.OnceFunc(func() { wasReady.Store(true); started <- nil })
 	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
-		began, err := time.Now(), error(nil)
+		began := time.Now()
+		err := error(nil)
 		if place, err = p.choosePlace(ctx, place, failures); err == nil {
 			err = p.run(ctx, place, report)
 		}
@@ -178,7 +179,9 @@ func (p *journalOM) connect(links []net.Conn, place tablesPlace, report func()) 
 func (p *journalOM) switchTo(address, pages string, place tablesPlace) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.address, p.pages, p.place = address, pages, place
+	p.address = address
+	p.pages = pages
+	p.place = place
 	p.answered.Store(int64(time.Since(p.began)))
 	for conn := range p.conns {
 		_ = conn.Close()

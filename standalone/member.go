@@ -51,7 +51,8 @@ type member struct {
 
 func newMember(c *Cluster) (_ *member, err error) {
 	m := &member{Machine: *c.opts.Machine, given: c.opts.Conf.Clone()}
-	m.c, m.adapt = c, m.adaptDatanode
+	m.c = c
+	m.adapt = m.adaptDatanode
 	c.opts.DataDirs = m.Self.Folders
 	const fewestDisks = 1
 	if c.opts, err = c.opts.completeForDisks(fewestDisks); err != nil {
@@ -125,7 +126,8 @@ func (m *member) startGateway() error {
 
 func (m *member) diskOptions() disks.Options {
 	o := m.diskStore.diskOptions()
-	o.Role, o.DefaultFolders = m.role, m.DefaultFolders
+	o.Role = m.role
+	o.DefaultFolders = m.DefaultFolders
 	return o
 }
 

@@ -54,7 +54,8 @@ func (m *member) foundInFolder(ctx context.Context, alone *Cluster, folder strin
 // foundOnDisks runs the store on several disks, replaces its journal by a raft log, and writes the role to the labels.
 // The disks stay locked throughout.
 func (m *member) foundOnDisks(ctx context.Context, alone *Cluster, folders []string) (*machines.Role, error) {
-	alone.opts.DataDirs, alone.opts.TablesDir = folders, m.c.opts.TablesDir
+	alone.opts.DataDirs = folders
+	alone.opts.TablesDir = m.c.opts.TablesDir
 	store, err := newSeveralDisks(alone)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,9 @@ import (
 
 // InCluster returns the configuration of an om in a cluster that one command line has formed.
 func InCluster(cfg om.Config) om.Config {
-	cfg.JoinOnly, cfg.Blocks.AcrossMachines, cfg.Repair.AlwaysBalance = true, true, true
+	cfg.JoinOnly = true
+	cfg.Blocks.AcrossMachines = true
+	cfg.Repair.AlwaysBalance = true
 	return cfg
 }
 
@@ -50,12 +52,14 @@ func (p *memberOM) keepRunning(ctx context.Context) {
 	p.m.c.awaitMetadataFolder(ctx)
 	var next *disks.Disk
 	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
-		began, err := time.Now(), errNoDisk
+		began := time.Now()
+		err := errNoDisk
 		if disk := cmp.Or(next, p.lastJoined(ctx), p.forNewDirectory(ctx, "")); disk != nil {
 			next, err = p.run(ctx, disk)
 		}
 		if time.Since(began) > longestPause || next != nil {
-			failures, pause = 0, 0
+			failures = 0
+			pause = 0
 		}
 		if next == nil && ctx.Err() == nil {
 			failures++
@@ -87,7 +91,8 @@ func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (next *disks.Disk,
 }
 
 func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
-	c, keys := p.m.c, disk
+	c := p.m.c
+	keys := disk
 	if disk == p.preferred.disk {
 		if keys = p.m.set.Roomiest(""); keys == nil {
 			return nil, errNoDisk
@@ -114,7 +119,8 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 		if err := disk.Ended(); err != nil {
 			return nil, fmt.Errorf("the disk of the metadata is lost: %w", err)
 		}
-		target, usable := p.target(ctx, disk), p.usable(ctx)
+		target := p.target(ctx, disk)
+		usable := p.usable(ctx)
 		if target == disk && slices.Equal(tidied, usable) {
 			continue
 		}
@@ -171,7 +177,8 @@ func (p *memberOM) lastJoined(ctx context.Context) (last *disks.Disk) {
 	var latest time.Time
 	for _, d := range p.usable(ctx) {
 		if at := p.joinedAt(ctx, d); at.After(latest) {
-			last, latest = d, at
+			last = d
+			latest = at
 		}
 	}
 	return last
@@ -188,7 +195,8 @@ func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 // tidy deletes the journal from before the cluster, and the directories that the om has left. Metadata of another
 // cluster, or from before a recovery, is kept.
 func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.Disk) error {
-	set, own := p.m.set, raftnode.Identity{}
+	set := p.m.set
+	own := raftnode.Identity{}
 	err := set.Do(ctx, current, func() error { own = raftnode.NotedIdentity(omDir(current)); return nil })
 	if err != nil {
 		return err

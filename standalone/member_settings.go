@@ -33,7 +33,8 @@ func (m *member) setDefaults() error {
 }
 
 func (m *member) adaptDatanode(cfg *datanode.Config) {
-	cfg.Address, cfg.Cluster = m.datanodeAddress(cfg.Dirs[0]), m.leader
+	cfg.Address = m.datanodeAddress(cfg.Dirs[0])
+	cfg.Cluster = m.leader
 }
 
 // datanodeAddress returns the address on which the datanode in a directory listens. The ports are consecutive, for the

@@ -58,7 +58,8 @@ func (p *childOM) start(links int) (err error) {
 		if err != nil {
 			return err
 		}
-		p.links, p.cmd.ExtraFiles = append(p.links, conn), append(p.cmd.ExtraFiles, file)
+		p.links = append(p.links, conn)
+		p.cmd.ExtraFiles = append(p.cmd.ExtraFiles, file)
 	}
 	if p.input, err = p.cmd.StdinPipe(); err != nil {
 		return err
@@ -115,7 +116,8 @@ func RunOM(environ []string, out, errout io.Writer) int {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		stop()
 	}()
-	program, dir := om.Program(), ""
+	program := om.Program()
+	dir := ""
 	var failure error
 	program.MemoryShare = memory.Budget.OM
 	program.Open = func(_ context.Context, c *conf.Config, traces trace.TracerProvider,
@@ -124,7 +126,8 @@ func RunOM(environ []string, out, errout io.Writer) int {
 		if err != nil {
 			return nil, err
 		}
-		cfg.Traces, dir = traces, cfg.Dir
+		cfg.Traces = traces
+		dir = cfg.Dir
 		// The level of the program hides warnings about the settings, which the server has already given.
 		// The warnings of om itself, such as those about damaged replicas, must reach the server's log.
 		log = log.Level(min(log.GetLevel(), zerolog.WarnLevel))

@@ -15,7 +15,8 @@ import (
 // serve answers the calls that register adds, until the cluster closes.
 func (c *Cluster) serve(listener net.Listener, key []byte, register func(*rpc.Server)) {
 	server := rpc.NewServer(c.log("om"))
-	server.Key, server.Traces = key, c.opts.Traces
+	server.Key = key
+	server.Traces = c.opts.Traces
 	register(server)
 	c.background(func(context.Context) {
 		if err := server.Serve(listener); err != nil {

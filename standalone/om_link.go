@@ -48,7 +48,8 @@ type reply struct {
 
 // serveJournal answers the calls of an om until the connection ends.
 func serveJournal(conn net.Conn, j raftnode.Journal, set *disks.Set, ready func(rpc, pages string) error) {
-	in, out := gob.NewDecoder(conn), gob.NewEncoder(conn)
+	in := gob.NewDecoder(conn)
+	out := gob.NewEncoder(conn)
 	for c := (call{}); in.Decode(&c) == nil; c = (call{}) {
 		var r reply
 		var err error
@@ -143,7 +144,9 @@ func (j linkedJournal) Scrub() ([]*ompb.Finding, error) {
 // openLinkedOM opens an om on the journal, and tells the server where that om listens.
 func openLinkedOM(cfg om.Config, links []net.Conn, log zerolog.Logger) (*om.Server, error) {
 	journal := linkedJournal{log: newLink(links[0]), base: newLink(links[1])}
-	cfg.Raft.Journal, cfg.Raft.TrailingLogs, cfg.Placement.Mirror = journal, 1, true
+	cfg.Raft.Journal = journal
+	cfg.Raft.TrailingLogs = 1
+	cfg.Placement.Mirror = true
 	cfg.DiskSet = newLink(links[2]).diskSet
 	// This om has no peers, so short election timeouts would only cause needless wake-ups.
 	cfg.Raft.ElectionTiming = raftnode.ElectionTiming{HeartbeatTimeout: 8 * time.Second,

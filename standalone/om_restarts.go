@@ -23,7 +23,9 @@ type omRestarts struct {
 func (r *omRestarts) add(cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.count, r.last, r.cause = r.count+1, time.Now(), cause
+	r.count = r.count + 1
+	r.last = time.Now()
+	r.cause = cause
 }
 
 // notes returns the restarts for the status. They are no problem, because the store has recovered by itself.

@@ -42,7 +42,8 @@ func (p *journalOM) choosePlace(ctx context.Context, last tablesPlace, failures 
 		return last, nil
 	}
 	p.dropOldTables(last) // those of a failed attempt
-	candidates, fresh := p.set.InUse(), (*disks.Disk)(nil)
+	candidates := p.set.InUse()
+	fresh := (*disks.Disk)(nil)
 	if failures <= 2 {
 		if fresh = p.c.metadataFolder(p.set).usable(ctx); fresh != nil {
 			candidates = []*disks.Disk{fresh}
@@ -92,7 +93,8 @@ func (p *journalOM) watchDisk(ctx context.Context, place tablesPlace) error {
 		if p.leaving.Swap(nil) == place.disk {
 			return errDiskLeaves
 		}
-		err, busy := place.disk.Ended(), p.changed.Swap(false)
+		err := place.disk.Ended()
+		busy := p.changed.Swap(false)
 		if err == nil && (p.trouble() != nil || p.quiet() > shortSilence || (busy && p.set.Asleep(place.disk))) {
 			err = checkDisk(ctx, p.set, place.disk)
 		} else if err == nil && p.shouldMove(ctx, place) {
@@ -130,7 +132,8 @@ func (p *journalOM) shouldMove(ctx context.Context, place tablesPlace) bool {
 		reserve := p.c.omReserve(capacity)
 		return int64(free) - int64(reserve+reserve/8) // once om refuses writes, it goes on only with an eighth more
 	}
-	to, size := p.set.Roomiest(place.disk.Path), int64(0)
+	to := p.set.Roomiest(place.disk.Path)
+	size := int64(0)
 	if _, stuck := p.set.Limits(); stuck != nil || to == nil || spare(place.disk) >= 0 || spare(to) <= 0 {
 		return false
 	}

@@ -21,7 +21,8 @@ func (f *oneFolder) startOM() error {
 	if err != nil {
 		return err
 	}
-	cfg.Fatal, cfg.WallClock = f.omFailed, c.opts.WallClock
+	cfg.Fatal = f.omFailed
+	cfg.WallClock = c.opts.WallClock
 	cfg.Backups, cfg.SSEKeyFile = filepath.Join(dir, datanodeName(1), "om-backup"), c.sseKeyIn(dir)
 	if cfg.SSEKeyFile != "" {
 		if err := sse.CreateKeyFile(cfg.SSEKeyFile); err != nil {
@@ -72,7 +73,9 @@ func (f *oneFolder) startDatanodes() error {
 
 func (f *oneFolder) openClient() {
 	cfg := client.DefaultConfig()
-	cfg.LocalOM, cfg.OwnsOM, cfg.OMProgress = true, true, f.om.SlowProgress
+	cfg.LocalOM = true
+	cfg.OwnsOM = true
+	cfg.OMProgress = f.om.SlowProgress
 	f.c.openClient(cfg)
 	f.c.onClose(f.c.client.Close)
 }

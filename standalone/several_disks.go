@@ -86,7 +86,8 @@ func (s *severalDisks) drainTime() time.Duration { return 0 }
 func (s *severalDisks) openDisks(ctx context.Context) error {
 	c, o := s.c, s.diskOptions()
 	scheme, _ := client.ParseScheme(c.scheme())
-	o.Parity, o.Keys = scheme.Parity, c.completeKeys
+	o.Parity = scheme.Parity
+	o.Keys = c.completeKeys
 	if err := s.openSet(ctx, o); err != nil {
 		return err
 	}
@@ -127,7 +128,8 @@ func (s *severalDisks) startOM(ctx context.Context) error {
 
 func (s *severalDisks) openClient() {
 	cfg := client.DefaultConfig()
-	cfg.OwnsOM, cfg.OMProgress = true, s.set.SlowProgress
+	cfg.OwnsOM = true
+	cfg.OMProgress = s.set.SlowProgress
 	cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
 	s.c.openClient(cfg)
 	s.set.SharePace(s.c.client.Pace())

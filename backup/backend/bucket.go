@@ -59,11 +59,13 @@ func openBucket(o Options) (*s3Bucket, error) {
 		if plain, err := url.PathUnescape(secret); err == nil {
 			secret = plain
 		}
-		keys, rest = credentials.NewStaticV4(id, secret, ""), rest[at+1:]
+		keys = credentials.NewStaticV4(id, secret, "")
+		rest = rest[at+1:]
 	}
 	host, path, _ := strings.Cut(rest, "/")
 	bucket, prefix, _ := strings.Cut(strings.Trim(path, "/")+"/", "/")
-	b, err := &s3Bucket{bucket: bucket, prefix: prefix, attacked: o.Attacked, transport: o.Transport}, error(nil)
+	b := &s3Bucket{bucket: bucket, prefix: prefix, attacked: o.Attacked, transport: o.Transport}
+	err := error(nil)
 	if b.transport == nil {
 		network, err := minio.DefaultTransport(false)
 		if err != nil {
@@ -90,7 +92,8 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 	defer cancel()
 	o := minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true}
 	if !lockUntil.IsZero() {
-		o.Mode, o.RetainUntilDate = minio.Compliance, lockUntil
+		o.Mode = minio.Compliance
+		o.RetainUntilDate = lockUntil
 	}
 	stored, err := b.s3.PutObject(ctx, b.bucket, b.prefix+name, bytes.NewReader(data), int64(len(data)), o)
 	return stored.VersionID, err

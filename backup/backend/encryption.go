@@ -71,7 +71,8 @@ func unseal(c cipher.AEAD, sealed []byte, segment, size int64) (data []byte, ok 
 		if err != nil {
 			return nil, false
 		}
-		data, segment = append(data, plain...), segment+1
+		data = append(data, plain...)
+		segment = segment + 1
 	}
 	return data, len(sealed) > 0
 }

@@ -92,7 +92,8 @@ func (f folder) read(name string, off, n int64) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	data, reader := make([]byte, n), sectors.NewReader(sectors.OSFile{File: file})
+	data := make([]byte, n)
+	reader := sectors.NewReader(sectors.OSFile{File: file})
 	got, err := reader.ReadAt(data, off)
 	if err == io.EOF {
 		err = nil

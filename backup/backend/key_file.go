@@ -40,7 +40,8 @@ func passwordCipher(password string, salt []byte) cipher.AEAD {
 // any could not be read.
 func (p *Place) keyFiles(ctx context.Context, most int) (contents map[version][]byte, failure error) {
 	versions, failure := p.stored(ctx, keyFile)
-	contents, seen := map[version][]byte{}, map[string]int{}
+	contents = map[version][]byte{}
+	seen := map[string]int{}
 	for _, v := range slices.Backward(versions) {
 		if seen[v.name]++; (v.name == keyFile || v.name == keyCopy) && seen[v.name] <= most {
 			content, err := p.files.get(ctx, v.name, v.id, 0, maxKeyFile)
@@ -73,7 +74,8 @@ func (p *Place) readKeys(ctx context.Context, password string, most int) error {
 		}
 		current = true
 		if key, ok := unseal(passwordCipher(password, k.Salt), k.Sealed, 0, 32); ok {
-			p.keys, p.keyFile = append([][]byte{key}, p.keys...), content
+			p.keys = append([][]byte{key}, p.keys...)
+			p.keyFile = content
 		}
 	}
 	switch {

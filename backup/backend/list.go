@@ -40,7 +40,8 @@ func (p *Place) List(ctx context.Context, folder string) (Files, error) {
 	if err != nil {
 		return nil, p.explain("list", folder, err)
 	}
-	files, hidden := Files{}, error(nil)
+	files := Files{}
+	hidden := error(nil)
 	for _, v := range versions {
 		rest, inside := strings.CutPrefix(v.name, folder)
 		if v.name == name || (inside && rest >= "0" && rest[0] <= '9' && !strings.Contains(rest, "/")) {

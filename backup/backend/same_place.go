@@ -52,7 +52,8 @@ func (p *Place) CheckSame(ctx context.Context) error {
 	p.written.mu.Lock()
 	defer p.written.mu.Unlock()
 	if err == nil && p.written.next != nil {
-		p.written.due, p.written.next = p.written.next, nil
+		p.written.due = p.written.next
+		p.written.next = nil
 	}
 	return err
 }

@@ -127,8 +127,13 @@ func (e *edit) grown(replication string) string {
 // moveToBackup makes the backup the only member of a container. The container is fenced, because no writer of the
 // original can commit a block here. So it is not preserved either, which would keep it from being encoded.
 func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
-	c.State, c.Fenced, c.Preserved = dnpb.ContainerState_CLOSED, true, false
-	c.Nodes, c.Encoding, c.UsedBytes, c.Blocks = []string{ompb.BackupNode}, nil, 0, 0
+	c.State = dnpb.ContainerState_CLOSED
+	c.Fenced = true
+	c.Preserved = false
+	c.Nodes = []string{ompb.BackupNode}
+	c.Encoding = nil
+	c.UsedBytes = 0
+	c.Blocks = 0
 	if e.fit(&c.Replication, &c.Scheme) {
 		c.FixedScheme = false
 	}
@@ -136,7 +141,8 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	missing := &ompb.SetMissingBlocks{Container: c.Id}
 	for b := range state.BlocksOf(tx, c.Id, 0) {
 		if !b.Freed {
-			c.UsedBytes, c.Blocks = c.UsedBytes+b.Length, c.Blocks+1
+			c.UsedBytes = c.UsedBytes + b.Length
+			c.Blocks = c.Blocks + 1
 			if !e.catalog.Has(c.Id, b.Local, b.Length) {
 				missing.Locals = append(missing.Locals, b.Local)
 			}

@@ -41,7 +41,8 @@ func TryKeys(ctx context.Context, at *backend.Place, last *backup.Loaded, keyrin
 		return err
 	}
 	defer z.Close()
-	number, tried := 0, uint64(0)
+	number := 0
+	tried := uint64(0)
 	_, _, err = raftnode.UnpackInSteps(filepath.Join(dir, "table"), z, func(tx *table.Txn) error {
 		for ; number < len(last.Files) && last.Files[number].Index <= tx.Index(); number++ {
 			if ids := missingKeys(tx, tried, keyrings); len(ids) > 0 {

@@ -139,7 +139,9 @@ func (m *metadata) Read(b []byte) (n int, err error) {
 		}
 		p := m.points[0]
 		if m.file == len(p.Metadata) {
-			m.rest, m.points, m.file = p.MetadataEnd, m.points[1:], 0
+			m.rest = p.MetadataEnd
+			m.points = m.points[1:]
+			m.file = 0
 			continue
 		}
 		if m.rest, err = m.at.ReadAll(m.ctx, p.Metadata[m.file].Name, int64(p.Metadata[m.file].Size)); err != nil {

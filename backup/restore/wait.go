@@ -59,7 +59,8 @@ type roomWatch struct {
 // check fails if the restore has made no progress for repairPatience, and the rest does not fit on the disks.
 func (w *roomWatch) check(ctx context.Context, c statusSource, left uint64) error {
 	if left != w.left {
-		w.left, w.since = left, time.Now()
+		w.left = left
+		w.since = time.Now()
 	}
 	if time.Since(w.since) < repairPatience {
 		return nil
@@ -100,7 +101,8 @@ const repairPatience = time.Minute
 // awaitCopies waits until the datanodes confirm every copy and shard. A restore fetches only one copy from the backup,
 // and the datanode with that copy may have failed since.
 func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
-	worked, before := time.Now(), uint64(0)
+	worked := time.Now()
+	before := uint64(0)
 	for polls := 0; ; polls++ {
 		status, err := c.Status(ctx)
 		incomplete := status.Safety.IncompleteContainers
@@ -108,7 +110,8 @@ func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
 		case err != nil || (incomplete == 0 && !status.Safety.Unknown):
 			return err
 		case status.Copies > 0 || incomplete != before:
-			worked, before = time.Now(), incomplete
+			worked = time.Now()
+			before = incomplete
 		case time.Since(worked) > repairPatience:
 			return ozerr.New(ozerr.Unavailable, "some objects have too few copies or none on the disks that work, "+
 				`so keep the backup: "ozone admin status" says what to do`)

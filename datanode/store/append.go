@@ -42,7 +42,9 @@ const (
 // failure none of them remains. The caller holds appendLock.
 func (c *container) append(recs ...record) ([]int64, int64, error) {
 	c.mu.RLock()
-	start, durable, broken := c.end, c.durable, c.writeErr
+	start := c.end
+	durable := c.durable
+	broken := c.writeErr
 	c.mu.RUnlock()
 	if broken != nil {
 		return nil, 0, broken

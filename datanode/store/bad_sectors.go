@@ -34,7 +34,8 @@ func (c *container) renewLastSector(end int64, cause error) bool {
 		return false
 	}
 	c.markDamaged(cause)
-	start, sector := end-end%sectors.Size, make([]byte, sectors.Size)
+	start := end - end%sectors.Size
+	sector := make([]byte, sectors.Size)
 	if _, err := c.file.ReadAt(sector[:end-start], start); err != nil && err != io.EOF {
 		return false
 	}

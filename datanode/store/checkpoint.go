@@ -69,7 +69,8 @@ func (c *container) useCheckpoint(cp checkpoint, file []byte) {
 			inQuarantine = append(inQuarantine, r)
 		}
 	}
-	c.index.rows, c.index.stored = inQuarantine, stored
+	c.index.rows = inQuarantine
+	c.index.stored = stored
 }
 
 // canCheckpoint reports whether the container is healthy and has no unfinished blocks, which a checkpoint cannot hold.
@@ -84,7 +85,8 @@ func (c *container) canCheckpoint() bool {
 func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	const retryAfter = time.Minute
 	c.mu.RLock()
-	x, state := &c.index, c.state
+	x := &c.index
+	state := c.state
 	hasFailed := x.stored != nil && x.stored.hasFailed.Load()
 	isDue := c.canCheckpoint() && (hasFailed || (state == dnpb.ContainerState_CLOSED && x.hasManyChanges()))
 	c.mu.RUnlock()

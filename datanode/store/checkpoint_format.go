@@ -68,7 +68,8 @@ func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, e
 	if size < indexHeader || (size-indexHeader)%rowSize != 0 {
 		return checkpoint{}, fmt.Errorf("%w: index checkpoint of %d bytes", format.ErrInvalid, size)
 	}
-	le, header := binary.LittleEndian, make([]byte, indexHeader)
+	le := binary.LittleEndian
+	header := make([]byte, indexHeader)
 	if err := format.ReadFull(f, header, 0); err != nil {
 		return checkpoint{}, err
 	}
@@ -77,7 +78,9 @@ func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, e
 		covered:    int64(le.Uint64(header[32:])),
 		state:      dnpb.ContainerState(le.Uint32(header[40:])),
 	}
-	sum, last, isSorted := crc32c.Sum(header[16:]), uint64(0), true
+	sum := crc32c.Sum(header[16:])
+	last := uint64(0)
+	isSorted := true
 	buf := make([]byte, min(size, pagesAtOnce*pageBytes))
 	for off := int64(indexHeader); off < size; off += int64(len(buf)) {
 		buf = buf[:min(int64(len(buf)), size-off)]

@@ -141,7 +141,9 @@ func (c *container) stop(ctx context.Context) error {
 	defer c.unlockAppend()
 	var err error
 	c.mu.RLock()
-	state, broken, dirty := c.state, c.writeErr, c.checkpointed < c.end
+	state := c.state
+	broken := c.writeErr
+	dirty := c.checkpointed < c.end
 	c.mu.RUnlock()
 	if state == dnpb.ContainerState_CLOSING {
 		dirty = true // the state is stored in the checkpoint only
@@ -171,7 +173,8 @@ func (c *container) release(cause error) error {
 func (c *container) stopWrites(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stopped, c.stopCause = true, cause
+	c.stopped = true
+	c.stopCause = cause
 	c.pages.forget(c.index.stored)
 	for _, p := range c.pending {
 		c.freeRun(p, len(p.run))

@@ -98,7 +98,8 @@ func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 // liveSize estimates the size of the log without dead bytes. The estimate is not too low, so that a new log is never
 // worth another compaction. c.mu is held.
 func (c *container) liveSize() int64 {
-	bytes, blocks := int64(c.index.bytes), int64(c.index.blocks)+int64(len(c.index.quarantined))
+	bytes := int64(c.index.bytes)
+	blocks := int64(c.index.blocks) + int64(len(c.index.quarantined))
 	for local := range c.index.quarantined {
 		r, _ := c.index.get(local)
 		bytes += int64(r.length)
@@ -146,7 +147,8 @@ func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (d
 			continue
 		}
 		if ratio, worth := c.worthCompacting(rule); worth {
-			due, ratios[c] = append(due, c), ratio
+			due = append(due, c)
+			ratios[c] = ratio
 		}
 	}
 	slices.SortStableFunc(due, func(a, b *container) int { return cmp.Compare(ratios[b], ratios[a]) })

@@ -120,7 +120,9 @@ func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container 
 }
 
 func (c *container) setHeader(h format.FileHeader) {
-	c.salt, c.born, c.state = h.Salt, h.Born, dnpb.ContainerState_OPEN
+	c.salt = h.Salt
+	c.born = h.Born
+	c.state = dnpb.ContainerState_OPEN
 	if h.State == uint32(dnpb.ContainerState_CLOSED) {
 		c.state = dnpb.ContainerState_CLOSED
 	}

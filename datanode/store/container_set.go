@@ -173,7 +173,8 @@ func (s *Set) diskFailed(dir string, err error) {
 func (s *Set) Close(ctx context.Context) error {
 	s.mu.Lock()
 	all := s.byID
-	s.byID, s.closed = map[LogID]*container{}, true
+	s.byID = map[LogID]*container{}
+	s.closed = true
 	s.mu.Unlock()
 	return s.eachDisk(func(d *disk) error {
 		if err := d.responds(); err != nil {

@@ -153,7 +153,10 @@ func (c *container) load(has foundFiles) error {
 	var unreadIndex error
 	if has.idx {
 		if cp, saved, err := c.loadCheckpoint(); err == nil {
-			c.index, from, c.state, c.checkpointed = saved, cp.covered, cp.state, cp.covered
+			c.index = saved
+			from = cp.covered
+			c.state = cp.state
+			c.checkpointed = cp.covered
 		} else if lacksDescriptors(err) {
 			return err
 		} else {
@@ -176,17 +179,21 @@ func (c *container) load(has foundFiles) error {
 // continueAfter decides how the log goes on after its replay from an offset.
 func (c *container) continueAfter(res format.Result, from int64, headerLost bool, has foundFiles) error {
 	if headerLost { // like any damaged log, this one is never truncated
-		res.Corrupt, res.End = append(res.Corrupt, format.Gap{End: format.FileHeaderSize}), res.UncutEnd
+		res.Corrupt = append(res.Corrupt, format.Gap{End: format.FileHeaderSize})
+		res.End = res.UncutEnd
 	}
 	if res.End < res.Size && len(res.Corrupt) == 0 && c.indexHasBadSector.Load() { // the checkpoint may cover the end
-		res.Corrupt, res.End = []format.Gap{{Off: res.End, End: res.Size}}, res.UncutEnd
+		res.Corrupt = []format.Gap{{Off: res.End, End: res.Size}}
+		res.End = res.UncutEnd
 	}
 	if has.quar {
 		if err := c.loadQuarantine(); err != nil {
 			return c.leaveUnread(err)
 		}
 	}
-	c.end, c.flushed, c.marked = res.End, res.End, min(res.Checked, res.End)
+	c.end = res.End
+	c.flushed = res.End
+	c.marked = min(res.Checked, res.End)
 	if len(res.Corrupt) > 0 {
 		c.durable = res.End
 		c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, res.Corrupt, res.Size))
@@ -244,7 +251,8 @@ func (c *container) replay(from int64) (format.Result, error) {
 // there will be served, so they must not disappear with the next power loss.
 func (c *container) truncateTail(res format.Result) error {
 	if c.disk.ReadOnly { // nothing can be appended to the incomplete end
-		c.durable, c.checkpointed = res.End, res.End
+		c.durable = res.End
+		c.checkpointed = res.End
 		return nil
 	}
 	if res.End < res.Size {

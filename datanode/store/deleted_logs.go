@@ -51,7 +51,8 @@ func (c *container) syncFile() error {
 // checkLength returns an error if a healthy log has lost its end. The caller holds appendLock.
 func (c *container) checkLength() error {
 	c.mu.RLock()
-	end, skip := c.end, c.state == dnpb.ContainerState_UNHEALTHY
+	end := c.end
+	skip := c.state == dnpb.ContainerState_UNHEALTHY
 	c.mu.RUnlock()
 	if size, err := c.file.Size(); !skip && err == nil && format.AlignUp(size) < end {
 		return fmt.Errorf("%w: the file has %d of its %d bytes", format.ErrInvalid, size, end)

@@ -120,7 +120,8 @@ func (d *disk) check(file string, size int) error {
 	if err := d.checkMark(); err != nil {
 		return err
 	}
-	name, data := path.Join(d.Dir, file), make([]byte, size)
+	name := path.Join(d.Dir, file)
+	data := make([]byte, size)
 	rand.Read(data) // never fails
 	if err := vfs.WriteFile(d.raw, name, data); err != nil {
 		return err

@@ -17,7 +17,8 @@ type load struct {
 // advance accounts for the time since the last call, during which the disk was either busy or idle.
 func (l *load) advance(now time.Time, busy bool) {
 	kept := math.Exp(-now.Sub(l.updated).Seconds() / loadMemory.Seconds())
-	l.updated, l.busy = now, l.busy*kept
+	l.updated = now
+	l.busy = l.busy * kept
 	if busy {
 		l.busy += 1 - kept
 	}

@@ -111,7 +111,8 @@ func (d *disk) readUsage(l *usageQuery) {
 	l.err = err
 	if err == nil {
 		u.Free -= min(u.Free, l.reserved+uint64(d.inRuns.Load()))
-		d.usage, d.usageAt = u, time.Now()
+		d.usage = u
+		d.usageAt = time.Now()
 	} else {
 		d.requestCheck() // the directory may be gone
 	}

@@ -25,7 +25,8 @@ func (d *disk) startOp() (end func()) {
 	d.opsMu.Lock()
 	defer d.opsMu.Unlock()
 	d.opSeq++
-	n, start := d.opSeq, time.Now()
+	n := d.opSeq
+	start := time.Now()
 	d.load.advance(start, len(d.ops) > 0)
 	d.ops[n] = start
 	return func() {

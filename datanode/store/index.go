@@ -71,7 +71,8 @@ func (x *index) count(r row, in bool) {
 		return
 	}
 	// The totals can lack a block whose deletion both the checkpoint and the log have lost.
-	x.blocks, x.bytes = x.blocks-min(x.blocks, 1), x.bytes-min(x.bytes, uint64(r.length))
+	x.blocks = x.blocks - min(x.blocks, 1)
+	x.bytes = x.bytes - min(x.bytes, uint64(r.length))
 	x.content -= r.digest()
 }
 

@@ -121,7 +121,8 @@ func (c *container) unpinned(locals []uint64) (rest []uint64) {
 // rowsFrom returns about a page of rows: all those with ids from first to last.
 func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) {
 	c.mu.RLock()
-	stored, number := c.index.stored, 0
+	stored := c.index.stored
+	number := 0
 	last = math.MaxUint64
 	if stored != nil {
 		number = stored.pageOf(first)

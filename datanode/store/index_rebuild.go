@@ -61,7 +61,8 @@ func (c *container) rebuildIndex(x *storedIndex, cause error) (rows []row, err e
 	if rows, err = c.rebuildRows(x); err == nil {
 		c.disk.rebuilds.keep(x, rows)
 	}
-	x.rebuildErr, x.rebuildEnd = err, time.Now()
+	x.rebuildErr = err
+	x.rebuildEnd = time.Now()
 	return rows, err
 }
 

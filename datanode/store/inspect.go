@@ -59,7 +59,8 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 		return err
 	}
 	c.mu.RLock()
-	durable, end := c.durable, c.end
+	durable := c.durable
+	end := c.end
 	c.mu.RUnlock()
 	err := cmp.Or(c.checkName(), c.checkLength())
 	c.unlockAppend()
@@ -102,7 +103,8 @@ func (c *container) checkHeader() error {
 // format and not its parser, because the check shares no code with what it checks.
 func (c *container) inspectRecords(ctx context.Context, end int64) error {
 	le, castagnoli := binary.LittleEndian, crc32.MakeTable(crc32.Castagnoli)
-	head, table := make([]byte, 64), []byte(nil)
+	head := make([]byte, 64)
+	table := []byte(nil)
 	for off := int64(4096); off < end; {
 		if err := cmp.Or(ctx.Err(), format.ReadFull(c.file, head, off)); err != nil {
 			return err

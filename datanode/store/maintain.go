@@ -56,7 +56,8 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 	}
 	defer c.unlockAppend()
 	c.mu.RLock()
-	state, broken := c.state, c.writeErr
+	state := c.state
+	broken := c.writeErr
 	c.mu.RUnlock()
 	switch left := c.dropIdle(now); {
 	case broken != nil:

@@ -21,7 +21,8 @@ func (s *Set) pickDisk() (*disk, error) {
 	}
 	s.picking.Lock()
 	defer s.picking.Unlock()
-	enough, writing := max(min(slices.Max(rooms)/4, ampleRoom), 1), s.writing()
+	enough := max(min(slices.Max(rooms)/4, ampleRoom), 1)
+	writing := s.writing()
 	var best []int
 	total := uint64(0)
 	for i, d := range s.disks {
@@ -29,9 +30,11 @@ func (s *Set) pickDisk() (*disk, error) {
 		case rooms[i] < enough || (len(best) > 0 && writing[d] > writing[s.disks[best[0]]]):
 			continue
 		case len(best) > 0 && writing[d] < writing[s.disks[best[0]]]:
-			best, total = nil, 0
+			best = nil
+			total = 0
 		}
-		best, total = append(best, i), total+rooms[i]
+		best = append(best, i)
+		total = total + rooms[i]
 	}
 	for at := rand.Uint64N(total); at >= rooms[best[0]]; best = best[1:] {
 		at -= rooms[best[0]]

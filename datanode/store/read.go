@@ -281,7 +281,8 @@ func readPieces(file io.ReaderAt, pieces []format.Piece, from uint64, buf []byte
 		if err := format.ReadFull(file, piece, p.Off+int64(from)); err != nil {
 			return err
 		}
-		buf, from = buf[len(piece):], 0
+		buf = buf[len(piece):]
+		from = 0
 	}
 	if len(buf) > 0 {
 		return io.ErrUnexpectedEOF

@@ -72,11 +72,13 @@ func (s *Set) repairInPlace(ctx context.Context, old *container,
 // about as much as the old log will give back.
 func (s *Set) startReplacement(ctx context.Context, old *container) (*container, error) {
 	old.mu.RLock()
-	size, writable := max(old.allocated, old.liveSize()), old.writeErr == nil
+	size := max(old.allocated, old.liveSize())
+	writable := old.writeErr == nil
 	old.mu.RUnlock()
 	d, err := s.pickDisk()
 	if errors.Is(err, ozerr.DiskFull) && old.disk.usable() == nil {
-		d, err = old.disk, nil
+		d = old.disk
+		err = nil
 	}
 	if err == nil && d == old.disk && writable { // an unwritable log still counts the blocks that om has freed
 		err = old.checkRoomForRewrite()

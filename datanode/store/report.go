@@ -101,9 +101,12 @@ func (d *disk) report(used uint64) *dnpb.Disk {
 	r := &dnpb.Disk{Path: d.Dir, Used: used}
 	r.BusyPercent = d.busyPercent()
 	u, room, err := d.space(true)
-	r.Capacity, r.Remaining, r.Device = u.Capacity, room, u.Device
+	r.Capacity = u.Capacity
+	r.Remaining = room
+	r.Device = u.Device
 	if u.NoInodes { // existing containers still take data, but there will be no new ones
-		r.Remaining, r.Reason = 0, dnpb.NoInodes
+		r.Remaining = 0
+		r.Reason = dnpb.NoInodes
 	}
 	if err != nil && err != errOldUsage {
 		r.Remaining, r.Reason = 0, err.Error() // not isolated yet, but not usable now

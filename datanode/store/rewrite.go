@@ -18,7 +18,8 @@ import (
 // container until install.
 func (s *Set) startRewrite(ctx context.Context, id LogID, born uint64, d *disk) (*container, error) {
 	h := id.header()
-	h.State, h.Born = uint32(dnpb.ContainerState_CLOSED), born
+	h.State = uint32(dnpb.ContainerState_CLOSED)
+	h.Born = born
 	var c *container
 	err := d.do(ctx, func() (err error) {
 		if c, err = s.createLog(d, ".new", h); err == nil {

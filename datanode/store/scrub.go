@@ -196,7 +196,8 @@ func (x *Scrubber) save() error {
 	if err != nil {
 		return err
 	}
-	x.unsaved, x.saved = 0, time.Now()
+	x.unsaved = 0
+	x.saved = time.Now()
 	return vfs.WriteFile(x.disk.FS, path.Join(x.disk.Dir, scrubFile), b)
 }
 

@@ -45,7 +45,8 @@ func (w *walk) through(ctx context.Context, end int64) (err error) {
 
 // checkPayload compares the payload of the last record with its checksum.
 func (w *walk) checkPayload(ctx context.Context) error {
-	sum, at := uint32(0), w.last.PayloadAt(w.off)
+	sum := uint32(0)
+	at := w.last.PayloadAt(w.off)
 	for end := at + int64(w.last.PayloadLen); at < end; at += copyStep {
 		p := w.x.buf[:min(copyStep, end-at)]
 		if err := w.x.throttle(ctx, len(p)); err != nil {

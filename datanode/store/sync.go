@@ -191,7 +191,8 @@ func (c *container) waitForWindow(ctx context.Context) error {
 // has little left to sync.
 func (c *container) startWriteback(ctx context.Context) {
 	c.mu.Lock()
-	from, end := c.flushed, c.end
+	from := c.flushed
+	end := c.end
 	due := end-from >= writebackStep
 	if due {
 		c.flushed = end

@@ -122,7 +122,9 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 	c.mu.RLock()
 	old, known := c.index.get(in.local)
 	p := c.pending[in.local]
-	state, broken, isStored := c.state, c.writeErr, c.index.stored != nil
+	state := c.state
+	broken := c.writeErr
+	isStored := c.index.stored != nil
 	c.mu.RUnlock()
 	if isStored { // a commit may be repeated after the container has closed
 		if old, known, err = c.awaitRow(ctx, in.local); err != nil {
@@ -303,7 +305,9 @@ func (p *pending) withChunk(in *incoming, repeat bool) *pending {
 		// p and the copy can share memory: p never reads beyond its own length.
 		next.sums = append(next.sums, in.sums...)
 		next.length += uint64(len(in.data))
-		next.lastOff, next.lastLen, next.lastCRC = in.offset, uint32(len(in.data)), in.crc
+		next.lastOff = in.offset
+		next.lastLen = uint32(len(in.data))
+		next.lastCRC = in.crc
 	}
 	return &next
 }

@@ -65,9 +65,12 @@ func (c *Client) ReadContainer(ctx context.Context, id uint64) (*ContainerReader
 // 4 MiB. It returns the CRC32C of each 256 KiB of the whole block.
 func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc uint32, dst []byte,
 	off uint64) ([]uint32, error) {
-	f, block := &r.fetcher, &commonpb.Block{Id: &commonpb.BlockID{Container: r.ID, Local: local},
+	f := &r.fetcher
+	block := &commonpb.Block{Id: &commonpb.BlockID{Container: r.ID, Local: local},
 		BlockLength: length, Crc32C: crc, Token: r.token}
-	f.block, f.list, f.stripes = block, nil, nil
+	f.block = block
+	f.list = nil
+	f.stripes = nil
 	for len(dst) > 0 {
 		n := min(len(dst), f.c.cfg.ChunkSize)
 		ch, err := f.fetch(ctx, piece{block: block, replicas: r.replicas, from: off, to: off + uint64(n)})
@@ -76,7 +79,8 @@ func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc 
 		}
 		copy(dst, ch.data)
 		ch.release()
-		dst, off = dst[n:], off+uint64(n)
+		dst = dst[n:]
+		off = off + uint64(n)
 	}
 	switch {
 	case f.stripes != nil:

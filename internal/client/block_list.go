@@ -65,7 +65,8 @@ type blockCursor struct {
 // end is where the caller will stop reading.
 func (c *blockCursor) blockAt(ctx context.Context, pos, end uint64) (placedBlock, error) {
 	for len(c.blocks) > 0 && c.start+c.blocks[0].GetLength() <= pos {
-		c.start, c.blocks = c.start+c.blocks[0].GetLength(), c.blocks[1:]
+		c.start = c.start + c.blocks[0].GetLength()
+		c.blocks = c.blocks[1:]
 	}
 	if len(c.blocks) == 0 && c.layout != nil {
 		page, err := c.fetchPage(ctx, pos, end)

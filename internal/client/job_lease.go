@@ -135,7 +135,9 @@ func (l *jobLease) renew(ctx context.Context, step time.Duration) {
 func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, error) {
 	r := l.report()
 	short := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxReportText)], "?") }
-	op.Job, op.Holder, op.OwnProcess = l.job, l.holder, l.c.cfg.OwnsOM
+	op.Job = l.job
+	op.Holder = l.holder
+	op.OwnProcess = l.c.cfg.OwnsOM
 	op.Report = &ompb.JobReport{Title: r.Title, Text: short(r.Text), LateAfterNs: int64(r.LateAfter),
 		KeepNs:  int64(r.Keep),
 		Waiting: r.Waiting, Failed: r.Failed, Error: short(r.Error), Heartbeat: r.Heartbeat}

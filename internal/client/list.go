@@ -85,7 +85,8 @@ func (c *Client) ListVersions(ctx context.Context, ref BucketRef, o VersionListO
 		if !page.Truncated || len(page.Versions)+len(page.CommonPrefixes) > 0 || page.NextKey <= o.AfterKey {
 			return page, err
 		}
-		o.AfterKey, o.AfterVersion = page.NextKey, page.NextVersion
+		o.AfterKey = page.NextKey
+		o.AfterVersion = page.NextVersion
 	}
 }
 

@@ -135,7 +135,9 @@ func (c *Client) CreateUpload(ctx context.Context, ref KeyRef, o UploadOptions) 
 		Initiator:         o.Initiator,
 	}
 	if !CombinesChecksum(o.ChecksumAlgorithm) {
-		op.GatewayChecksum, op.ChecksumAlgorithm, op.ChecksumType = o.ChecksumAlgorithm, "", ""
+		op.GatewayChecksum = o.ChecksumAlgorithm
+		op.ChecksumAlgorithm = ""
+		op.ChecksumType = ""
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return uploadFrom(resp.GetUpload()), err
@@ -178,7 +180,8 @@ func (c *Client) SharePart(ctx context.Context, ref UploadRef, from *Object, off
 		Number: limit32(part.Number), Size: uint64(part.Size), Etag: part.ETag,
 		Checksums: mapSlice(part.Checksums, checksumTo),
 	}
-	start, end := uint64(offset), uint64(offset+part.Size)
+	start := uint64(offset)
+	end := uint64(offset + part.Size)
 	for b, err := range from.blocks.inRange(ctx, start, end) {
 		if err != nil {
 			return Part{}, err
@@ -187,7 +190,8 @@ func (c *Client) SharePart(ctx context.Context, ref UploadRef, from *Object, off
 			break // om refuses blocks that do not add up to the size
 		}
 		shared := proto.CloneOf(b.Block)
-		shared.Token, op.Blocks = nil, append(op.Blocks, shared)
+		shared.Token = nil
+		op.Blocks = append(op.Blocks, shared)
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return partInfoFrom(resp.GetPart()), err
@@ -315,7 +319,8 @@ func uploadFrom(u *ompb.UploadInfo) Upload {
 		out.CreatedBy, out.CreatedIndex = by.User, by.Index()
 	}
 	if name := u.GetGatewayChecksum(); name != "" {
-		out.ChecksumAlgorithm, out.ChecksumType = name, "COMPOSITE"
+		out.ChecksumAlgorithm = name
+		out.ChecksumType = "COMPOSITE"
 	}
 	return out
 }

@@ -128,7 +128,8 @@ func (c *Client) lookUp(ctx context.Context, op *ompb.GetKey) (Object, error) {
 		return Object{}, err
 	}
 	r := resp.GetKey()
-	o, k := objectFrom(r), r.GetKey()
+	o := objectFrom(r)
+	k := r.GetKey()
 	o.Parts = PartList{c: c, parts: mapSlice(k.GetParts(), partFrom), layout: k.GetLayout(), encryption: o.Encryption}
 	o.blocks = blockList{
 		c: c, blocks: k.GetBlocks(), locations: r.GetLocations(), layout: k.GetLayout(),

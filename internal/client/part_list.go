@@ -85,7 +85,8 @@ func (l PartList) fetch(ctx context.Context, op *ompb.GetLayoutParts) (found Par
 		}
 		for _, p := range page.GetParts() {
 			found.Parts = append(found.Parts, partFrom(p))
-			op.After, op.Limit = p.GetNumber(), op.Limit-1
+			op.After = p.GetNumber()
+			op.Limit = op.Limit - 1
 		}
 		more = page.GetTruncated()
 	}

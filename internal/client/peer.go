@@ -94,10 +94,12 @@ func (p *peer) begin(k *call) (spinUp bool) {
 	defer p.mu.Unlock()
 	now := time.Now()
 	if len(p.running) == 0 {
-		p.spinUp, p.heard = now.Sub(p.heard) > spinDownAfter, now
+		p.spinUp = now.Sub(p.heard) > spinDownAfter
+		p.heard = now
 	}
 	p.node.Store(k.node)
-	k.begun, k.heard = now, now
+	k.begun = now
+	k.heard = now
 	p.running[k] = struct{}{}
 	return p.spinUp
 }

@@ -103,7 +103,9 @@ func (r *objectReader) advance() error {
 		} else if r.err = r.fetchFirst(); r.err == nil {
 			r.rest = r.pending[0].chunk.data
 		}
-		r.offered, r.consumed, r.paused = time.Now(), 0, false
+		r.offered = time.Now()
+		r.consumed = 0
+		r.paused = false
 	}
 	r.lastRead = time.Now()
 	return r.err
@@ -199,7 +201,9 @@ func (r *objectReader) Close() error {
 	for _, p := range r.pending {
 		p.drop()
 	}
-	r.pending, r.rest, r.err = nil, nil, errReaderClosed
+	r.pending = nil
+	r.rest = nil
+	r.err = errReaderClosed
 	return nil
 }
 

@@ -86,9 +86,11 @@ func (r *objectReader) readAhead() {
 
 // splitFirst ends the first piece with its first checksum unit, which is the least that can be verified.
 func (r *objectReader) splitFirst() {
-	first, rest := r.pending[0], &pendingPiece{piece: r.pending[0].piece}
+	first := r.pending[0]
+	rest := &pendingPiece{piece: r.pending[0].piece}
 	if end := first.from/usualUnit*usualUnit + usualUnit; end < first.to {
-		first.to, rest.from = end, end
+		first.to = end
+		rest.from = end
 		r.pending = slices.Insert(r.pending, 1, rest)
 	}
 }
@@ -110,7 +112,8 @@ func (r *objectReader) start(p *pendingPiece) {
 	if p.encoded() {
 		turn = int(p.from/uint64(r.c.cfg.ChunkSize)) % len(r.fetchers)
 	}
-	previous, done := r.fetching[turn], make(chan struct{})
+	previous := r.fetching[turn]
+	done := make(chan struct{})
 	p.done, r.fetching[turn] = done, done
 	r.wg.Go(func() {
 		defer close(done)

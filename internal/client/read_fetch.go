@@ -42,7 +42,9 @@ type response struct {
 // container.
 func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	if f.block != p.block {
-		f.block, f.list, f.stripes = p.block, nil, nil
+		f.block = p.block
+		f.list = nil
+		f.stripes = nil
 	}
 	if now := f.now[p.block.GetId().GetContainer()]; now != nil {
 		p.replicas = now
@@ -83,7 +85,8 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the other reads
 	responses := make(chan response, len(order))
-	latest, asked := f.c.ask(ctx, order[0], p, f.list, responses), 1
+	latest := f.c.ask(ctx, order[0], p, f.list, responses)
+	asked := 1
 	hedge := time.NewTimer(f.c.cfg.HedgeAfter)
 	defer hedge.Stop()
 	var failure *ozerr.Error
@@ -144,7 +147,8 @@ func worse(before *ozerr.Error, a response) *ozerr.Error {
 // ask starts to read p from one replica, and later sends the verified response to a channel that must have room for it.
 // It remembers a fault and reports it to om.
 func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, to chan<- response) *call {
-	want, begun := known == nil && p.block.GetBlockLength() > usualUnit, time.Now()
+	want := known == nil && p.block.GetBlockLength() > usualUnit
+	begun := time.Now()
 	var a response
 	read := func(ctx context.Context) error {
 		if a = c.readVerified(ctx, n, p, known, want); a.err == errNeedList {

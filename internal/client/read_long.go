@@ -77,7 +77,8 @@ func (f *fetcher) fetchRenewing(ctx context.Context, p piece) (*chunk, error) {
 	renewable := f.object.renewal != nil || f.object.layout != nil
 	for renewed := false; ; renewed = true {
 		if f.renewed.Block != nil && f.renewed.start == p.start {
-			p.block, p.replicas = f.renewed.Block, f.renewed.replicas
+			p.block = f.renewed.Block
+			p.replicas = f.renewed.replicas
 		}
 		ch, err := f.fetch(ctx, p)
 		if renewed || !errors.Is(err, ozerr.BlockTokenRefused) || !renewable {

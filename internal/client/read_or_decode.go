@@ -174,7 +174,8 @@ func (s *shardRead) enough(expected bool) bool {
 }
 
 func (s *shardRead) askNext(ctx context.Context) {
-	index, h := s.asked, s.Holders[s.asked]
+	index := s.asked
+	h := s.Holders[s.asked]
 	s.asked++
 	if s.got[h.Number] != nil {
 		return

@@ -226,7 +226,8 @@ func (r *StripeReader) ask(ctx context.Context, h Holder, at uint64, n int,
 
 // Sums returns the verified checksums of the block's units. It reads them once, from any piece.
 func (r *StripeReader) Sums(ctx context.Context) ([]uint32, error) {
-	length, crc := r.block.GetBlockLength(), r.block.GetCrc32C()
+	length := r.block.GetBlockLength()
+	crc := r.block.GetCrc32C()
 	if length <= stripe.Unit {
 		return []uint32{crc}, nil
 	}

@@ -41,7 +41,9 @@ func (p *piece) encoded() bool { return p.replicas.GetEncoding() != nil }
 // verify first checks the list in the response against om's checksum of the block. It returns the
 // requested range of payload, and the verified list.
 func (p *piece) verify(resp *dnpb.ReadResponse, payload []byte, known *unitList) ([]byte, *unitList, error) {
-	unit, start, end := uint64(resp.GetUnit()), resp.GetPayloadOffset(), resp.GetPayloadOffset()+uint64(len(payload))
+	unit := uint64(resp.GetUnit())
+	start := resp.GetPayloadOffset()
+	end := resp.GetPayloadOffset() + uint64(len(payload))
 	switch {
 	case resp.GetBlockLength() != p.block.GetBlockLength():
 		return nil, nil, ozerr.New(ozerr.ChecksumMismatch, "the replica has %d bytes, not %d", resp.GetBlockLength(),
@@ -72,7 +74,8 @@ func (p *piece) verify(resp *dnpb.ReadResponse, payload []byte, known *unitList)
 
 // prove checks that the list in resp is complete and combines to the block's CRC32C.
 func (p *piece) prove(resp *dnpb.ReadResponse) (*unitList, error) {
-	unit, length := uint64(resp.GetUnit()), p.block.GetBlockLength()
+	unit := uint64(resp.GetUnit())
+	length := p.block.GetBlockLength()
 	sums := resp.GetChecksums()
 	switch units := (length + unit - 1) / unit; {
 	case uint64(len(sums)) < units:

@@ -36,7 +36,9 @@ func (c *Client) submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 // process needs no such id, because the call is made only once.
 func (c *Client) submitOnce(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	origin := originOf(ctx)
-	req.ClientAddress, req.UserAgent, req.Actor = origin.Address, origin.UserAgent, origin.Actor
+	req.ClientAddress = origin.Address
+	req.UserAgent = origin.UserAgent
+	req.Actor = origin.Actor
 	req.AccessKey = origin.AccessKey
 	req.Replicated, req.Replica = ctx.Value(asReplicaKey{}).(bool)
 	if c.cfg.LocalOM {

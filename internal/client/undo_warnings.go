@@ -48,6 +48,7 @@ func (c *Client) unfinishedUploads(ctx context.Context, ref BucketRef, o UndoOpt
 		if err != nil || !page.Truncated {
 			return found, err
 		}
-		next.AfterKey, next.AfterUploadID = page.NextKey, page.NextUploadID
+		next.AfterKey = page.NextKey
+		next.AfterUploadID = page.NextUploadID
 	}
 }

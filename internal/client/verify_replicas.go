@@ -45,7 +45,8 @@ func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, 
 
 func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas *ompb.Replicas,
 	n *commonpb.Node) error {
-	size, end := uint64(c.cfg.ChunkSize), b.GetOffset()+b.GetLength()
+	size := uint64(c.cfg.ChunkSize)
+	end := b.GetOffset() + b.GetLength()
 	for from := b.GetOffset(); from < end; {
 		to := min(end, from/size*size+size) // aligned, so that no unit is read twice
 		responses := make(chan response, 1)
@@ -64,7 +65,8 @@ func (r *StripeReader) verifyPiece(ctx context.Context, h Holder) error {
 	sums, err := r.Sums(ctx)
 	want := stripe.Piece{Scheme: r.scheme, Number: h.Number, Length: r.block.GetBlockLength(), Sums: sums,
 		ReadAt: func(dst []byte, off uint64) error { return r.ReadAt(ctx, dst, off) }}
-	length, buf := stripe.PieceLength(r.scheme, want.Length), make([]byte, stripe.Cell)
+	length := stripe.PieceLength(r.scheme, want.Length)
+	buf := make([]byte, stripe.Cell)
 	for at := uint64(0); at < length && err == nil; at += stripe.Cell {
 		var cell []byte
 		if cell, err = want.Next(int(min(stripe.Cell, length-at))); err != nil {

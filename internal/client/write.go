@@ -23,7 +23,8 @@ func (c *Client) kindOf(ctx context.Context, ref BucketRef, o PutOptions) (block
 		return kind, nil
 	}
 	bucket, err := c.bucketReplication(ctx, ref)
-	kind.Replication, kind.Scheme = cmp.Or(kind.Replication, bucket.Replication), cmp.Or(kind.Scheme, bucket.Scheme)
+	kind.Replication = cmp.Or(kind.Replication, bucket.Replication)
+	kind.Scheme = cmp.Or(kind.Scheme, bucket.Scheme)
 	return kind, err
 }
 
@@ -78,7 +79,8 @@ func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 	if err != nil {
 		return err
 	}
-	w.memory.reserved, w.memory.since = memory, time.Now()
+	w.memory.reserved = memory
+	w.memory.since = time.Now()
 	defer w.memory.release()
 	defer source.start(w.ctx)()
 	w.alive.mustEnd = make(chan *commonpb.BlockID)
@@ -141,8 +143,10 @@ type openBlock struct {
 
 // add takes over a chunk and writes it, into more than one block if necessary.
 func (w *writer) add(ch *chunk) error {
-	w.waiting, w.chunks = append(w.waiting, ch.data), append(w.chunks, ch)
-	w.bytes, w.last = w.bytes+len(ch.data), ch.last
+	w.waiting = append(w.waiting, ch.data)
+	w.chunks = append(w.chunks, ch)
+	w.bytes = w.bytes + len(ch.data)
+	w.last = ch.last
 	return w.flush()
 }
 
@@ -205,7 +209,8 @@ func (w *writer) open() error {
 
 // next returns how many of the waiting bytes go to b with one write, and whether they complete it.
 func (w *writer) next(b *openBlock) (n int, commit bool) {
-	n, room := len(w.waiting[0]), int(b.size-b.off)
+	n = len(w.waiting[0])
+	room := int(b.size - b.off)
 	if b.striped() {
 		n = min(w.bytes, b.stripeSize())
 	}
@@ -251,7 +256,9 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	if err := checkAcks(b, len(acked), lost); err != nil {
 		return len(lost), err
 	}
-	next.replicas, next.off, next.commitSent = acked, b.off+uint64(n), b.commitSent
+	next.replicas = acked
+	next.off = b.off + uint64(n)
+	next.commitSent = b.commitSent
 	*b = next
 	return len(lost), nil
 }
@@ -262,7 +269,8 @@ func (w *writer) copies(b *openBlock, n int, commit bool) (outgoing, error) {
 	var data []byte
 	if n > 0 {
 		w.chunks[0].hold()
-		out.chunks, data = []*chunk{w.chunks[0]}, w.waiting[0][:n]
+		out.chunks = []*chunk{w.chunks[0]}
+		data = w.waiting[0][:n]
 	}
 	req := w.request(b, b.off, &b.crc, extent{len(data), crc32c.Sum(data)}, commit)
 	req.Truncate = n == 0
@@ -291,7 +299,8 @@ func (w *writer) request(b *openBlock, off uint64, crc *uint32, data extent, com
 // discard gives back all blocks of a failed upload. It first commits the open block, in the background, because
 // datanodes free an uncommitted block only when its container closes, which any slow upload can delay.
 func (w *writer) discard() {
-	c, b := w.c, w.cur
+	c := w.c
+	b := w.cur
 	c.release(w.blocks)
 	if b == nil || b.off == 0 {
 		return

@@ -69,11 +69,13 @@ func (s *bodySource) readSmall() (*chunk, error) {
 	}
 	ch := s.c.chunks.get(min(int(cmp.Or(max(s.expected, 0), SmallBody))+sizeSlack, s.c.cfg.ChunkSize))
 	n, err := s.fill(ch, 0)
-	ch.data, ch.last = ch.mem[:n], s.ended
+	ch.data = ch.mem[:n]
+	ch.last = s.ended
 	if ch.last || err != nil {
 		return ch, err
 	}
-	s.carry, s.expected = ch.data, 0
+	s.carry = ch.data
+	s.expected = 0
 	return nil, nil
 }
 
@@ -90,7 +92,8 @@ func (s *bodySource) chunkSize() int {
 
 // memoryFor returns the memory that collecting a stripe takes. The size of a stripe is 0 for replicas.
 func (s *bodySource) memoryFor(stripe int) int64 {
-	size, need := int64(s.chunkSize()), int64(max(stripe, 1))
+	size := int64(s.chunkSize())
+	need := int64(max(stripe, 1))
 	if s.expected > 0 {
 		need = min(need, s.expected)
 	}
@@ -107,7 +110,8 @@ func (s *bodySource) overhead() int64 {
 
 // start starts the goroutine. stop waits until the body is no longer read.
 func (s *bodySource) start(ctx context.Context) (stop func()) {
-	s.orders, s.results = make(chan chunkOrder, s.c.cfg.Window+1), make(chan readResult, s.c.cfg.Window+1)
+	s.orders = make(chan chunkOrder, s.c.cfg.Window+1)
+	s.results = make(chan readResult, s.c.cfg.Window+1)
 	stopReading := ticks.Go(ctx, s.run)
 	return func() {
 		stopReading()
@@ -173,7 +177,8 @@ func (s *bodySource) readChunk(size int) (*chunk, error) {
 	if err == nil {
 		err = s.peek()
 	}
-	ch.data, ch.last = ch.mem[:n], len(s.carry) == 0
+	ch.data = ch.mem[:n]
+	ch.last = len(s.carry) == 0
 	return ch, err
 }
 

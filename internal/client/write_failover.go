@@ -33,7 +33,9 @@ var errNodeStopping = errors.New("a datanode is stopping")
 // fails, place truncates it at its last acknowledged length, and writes the bytes to another block.
 func (w *writer) place() (int, error) {
 	var failure error
-	begun, closed, silent := time.Now(), 0, 0
+	begun := time.Now()
+	closed := 0
+	silent := 0
 	for i := 0; i < w.c.cfg.Attempts && closed < maxClosed && silent < maxSilent; i++ {
 		if err := w.open(); errors.Is(err, ozerr.Timeout) && errors.Is(failure, ozerr.DiskFull) && w.ctx.Err() == nil {
 			continue // om holds the request while it frees space, which may take several steps
@@ -146,7 +148,8 @@ func stopping(lost []replicaError) bool {
 // A striped block is begun only if all datanodes accept its first stripe. Otherwise om can offer a narrower
 // scheme with the same parity on the datanodes that work.
 func checkAcks(b *openBlock, acked int, lost []replicaError) error {
-	need, full := b.min, 0
+	need := b.min
+	full := 0
 	if b.striped() && b.off == 0 {
 		need = len(b.replicas)
 	}

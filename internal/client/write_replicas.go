@@ -66,7 +66,8 @@ var errWriteCanceled error = ozerr.New(ozerr.Canceled, "the write was canceled")
 
 // awaitWrites returns the errors of n writes.
 func awaitWrites(ctx context.Context, n int, results <-chan writeResult) []error {
-	errs, canceled := slices.Repeat([]error{errWriteCanceled}, n), ctx.Done()
+	errs := slices.Repeat([]error{errWriteCanceled}, n)
+	canceled := ctx.Done()
 	var grace <-chan time.Time
 	for n > 0 {
 		select {

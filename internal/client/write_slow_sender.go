@@ -71,7 +71,8 @@ func (w *writer) giveWay(source *bodySource, size int) error {
 	if w.c.uploads.Stats().Waiting == 0 {
 		return nil
 	}
-	w.memory.slow, w.kind.small = true, true
+	w.memory.slow = true
+	w.kind.small = true
 	if w.cur != nil && w.cur.scheme.Data > 1 {
 		if err := w.interrupt(); err != nil {
 			return err

@@ -32,10 +32,12 @@ func (w *writer) waitsForStripe() bool {
 
 // stripe is like copies, for the shards of b.
 func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
-	length, rest := b.off+uint64(n), n
+	length := b.off + uint64(n)
+	rest := n
 	for _, part := range w.waiting { // only the last part of a block can end within a unit
 		part = part[:min(rest, len(part))]
-		b.sums, rest = crc32c.Units(b.sums, part, stripe.Unit), rest-len(part)
+		b.sums = crc32c.Units(b.sums, part, stripe.Unit)
+		rest = rest - len(part)
 	}
 	var trailer []byte
 	if commit {
@@ -45,7 +47,8 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 	if err != nil {
 		return outgoing{}, err
 	}
-	reqs, pieces := make([]*dnpb.WriteRequest, len(cells)), make([]uint32, len(cells))
+	reqs := make([]*dnpb.WriteRequest, len(cells))
+	pieces := make([]uint32, len(cells))
 	copy(pieces, b.pieces)
 	for i, cell := range cells {
 		data := extent{length: len(cell)}
@@ -71,7 +74,8 @@ func (w *writer) cut(s Scheme, n int, trailer []byte) (out outgoing, cells [][]b
 	isPartial := func(part []byte) bool { return len(part) != stripe.Cell }
 	inPlace := n == int(stripe.Size(s)) && trailer == nil && !slices.ContainsFunc(w.waiting[:s.Data], isPartial)
 	if inPlace {
-		cells, out.chunks = slices.Clone(w.waiting[:s.Data]), slices.Clone(w.chunks[:s.Data])
+		cells = slices.Clone(w.waiting[:s.Data])
+		out.chunks = slices.Clone(w.chunks[:s.Data])
 		for _, ch := range out.chunks {
 			ch.hold()
 		}
@@ -85,7 +89,8 @@ func (w *writer) cut(s Scheme, n int, trailer []byte) (out outgoing, cells [][]b
 	}
 	for len(cells) < s.Shards() {
 		ch := w.c.chunks.get(size)
-		cells, out.chunks = append(cells, ch.mem), append(out.chunks, ch)
+		cells = append(cells, ch.mem)
+		out.chunks = append(out.chunks, ch)
 	}
 	if inPlace {
 		err = stripe.Encode(s, cells)

@@ -6,10 +6,12 @@ func didYouMean(name string) string {
 	if len(name) > 200 {
 		return ""
 	}
-	best, distance := "", 1+len(name)/5
+	best := ""
+	distance := 1 + len(name)/5
 	for _, k := range keys {
 		if d := editDistance(name, k.Name, distance); d < distance {
-			best, distance = k.Name, d
+			best = k.Name
+			distance = d
 		}
 	}
 	if best == "" {

@@ -67,7 +67,9 @@ func findSuffixed(name string) (Key, bool) {
 				continue
 			}
 			k.Name += "." + rest
-			k.Aliases, k.Suffixes, k.Env = nil, 0, ""
+			k.Aliases = nil
+			k.Suffixes = 0
+			k.Env = ""
 			return k, true
 		}
 	}

@@ -18,7 +18,8 @@ type OM struct {
 // Service returns the name of the service that the oms form (ozone.om.service.ids). It is "" for a
 // single om without a service.
 func (c *Config) Service() (string, error) {
-	ids, own := c.Strings("ozone.om.service.ids"), c.String("ozone.om.internal.service.id")
+	ids := c.Strings("ozone.om.service.ids")
+	own := c.String("ozone.om.internal.service.id")
 	switch {
 	case own != "" && !slices.Contains(ids, own):
 		return "", fmt.Errorf("ozone.om.internal.service.id is %s, which is not in ozone.om.service.ids", own)

@@ -33,7 +33,8 @@ func (c *Config) expand(text string) (string, error) {
 		if at == nil {
 			return text, nil
 		}
-		start, end := from+at[0], from+at[1]
+		start := from + at[0]
+		end := from + at[1]
 		value, ok := c.variable(text[from+at[2] : from+at[3]])
 		if !ok {
 			from = end

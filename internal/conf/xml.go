@@ -37,7 +37,8 @@ func ParseXML(r io.Reader) ([]Property, error) {
 	limited := &io.LimitedReader{R: r, N: maxFile + 1}
 	d := xml.NewDecoder(limited)
 	var props []Property
-	depth, seen := 0, false
+	depth := 0
+	seen := false
 	for {
 		tok, err := d.Token()
 		if limited.N <= 0 {
@@ -58,7 +59,8 @@ func ParseXML(r io.Reader) ([]Property, error) {
 				if t.Name.Local != "configuration" || seen {
 					return nil, at(d, "want one <configuration> element, got <%s>", t.Name.Local)
 				}
-				depth, seen = 1, true
+				depth = 1
+				seen = true
 				continue
 			}
 			p, err := parseProperty(d, t)

@@ -46,7 +46,8 @@ func Whole(sums []uint32, unit, length int64) uint32 {
 	if len(sums) == 0 {
 		return 0
 	}
-	by, crc := ring.Shift(uint64(unit)), uint64(sums[0])
+	by := ring.Shift(uint64(unit))
+	crc := uint64(sums[0])
 	for _, s := range sums[1 : max(2, len(sums))-1] {
 		crc = ring.Multiply(by, crc) ^ uint64(s)
 	}

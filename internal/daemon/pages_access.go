@@ -61,6 +61,7 @@ func shows(r *http.Request, token string) bool {
 		_, shown, ok = r.BasicAuth()
 	}
 	// ConstantTimeCompare needs equal lengths, which the hashes have.
-	got, want := sha256.Sum256([]byte(shown)), sha256.Sum256([]byte(token))
+	got := sha256.Sum256([]byte(shown))
+	want := sha256.Sum256([]byte(token))
 	return ok && token != "" && subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }

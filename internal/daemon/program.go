@@ -120,7 +120,8 @@ func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) 
 	v := version.Get()
 	log.Info().Str("version", v.Version).Str("revision", v.Revision).Str("go", v.Go).
 		Int("pid", os.Getpid()).Msg("starting")
-	process, opened := p.memory(c), make(chan Reporter, 1)
+	process := p.memory(c)
+	opened := make(chan Reporter, 1)
 	defer ticks.Go(ctx, func(ctx context.Context) { process.Limit(ctx, func(line string) { log.Error().Msg(line) }) })()
 	defer ticks.Go(ctx, func(ctx context.Context) {
 		select {
@@ -170,7 +171,8 @@ type options struct {
 // negative.
 func (p Program) parse(args []string, out, errout io.Writer) (o options, code int) {
 	if len(args) > 0 && args[0] == "healthcheck" {
-		o.health, args = true, args[1:]
+		o.health = true
+		args = args[1:]
 	}
 	fs := flag.NewFlagSet(p.Name, flag.ContinueOnError)
 	fs.SetOutput(io.Discard)

@@ -43,7 +43,8 @@ func (p *Process) Limit(ctx context.Context, report func(line string)) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	defer ticks.Go(ctx, releaseWhenIdle)()
 	for reported := int64(0); ctx.Err() == nil; {
-		collected, demand := nextCollection(), currentDemand()
+		collected := nextCollection()
+		demand := currentDemand()
 		if os.Getenv("GOMEMLIMIT") == "" {
 			debug.SetMemoryLimit(max(int64(p.Share), demand))
 		}
@@ -80,14 +81,16 @@ func (p *Process) observe(now time.Time, demand int64) {
 		p.since = time.Time{}
 		p.need(0)
 	case p.since.IsZero():
-		p.since, p.lowest = now, demand
+		p.since = now
+		p.lowest = demand
 		p.need(0)
 	case now.Sub(p.since) < shortageAfter:
 		p.lowest = min(p.lowest, demand)
 	default:
 		const roomForBuffers = 1.5
 		p.need(Budget(roomForBuffers * float64(min(p.lowest, demand)) * float64(p.Budget) / float64(p.Share)))
-		p.since, p.lowest = now, demand
+		p.since = now
+		p.lowest = demand
 	}
 }
 

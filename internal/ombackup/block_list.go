@@ -39,7 +39,8 @@ func WriteBlocks(w io.Writer, blocks iter.Seq2[uint64, *ompb.ContainerBlock]) er
 			out.Write(binary.AppendUvarint(binary.AppendUvarint(nil, page.Container), uint64(len(page.encoded))))
 			out.Write(page.encoded)
 		}
-		page.encoded, last = page.encoded[:0], 0
+		page.encoded = page.encoded[:0]
+		last = 0
 	}
 	for container, b := range blocks {
 		if container != page.Container || len(page.encoded) >= pageBytes {
@@ -79,7 +80,8 @@ func (p BlockPage) Blocks() []Block {
 	for rest := p.encoded; len(rest) > 0; blocks = append(blocks, b) {
 		step, n := binary.Uvarint(rest)
 		length, m := binary.Uvarint(rest[n:])
-		b, rest = Block{b.Local + step, length, binary.BigEndian.Uint32(rest[n+m:])}, rest[n+m+4:]
+		b = Block{b.Local + step, length, binary.BigEndian.Uint32(rest[n+m:])}
+		rest = rest[n+m+4:]
 	}
 	return blocks
 }

@@ -152,7 +152,8 @@ func verifyChain(files []string) (last string, h Header, err error) {
 		if err != nil {
 			return last, h, err
 		}
-		last, h = path, next
+		last = path
+		h = next
 	}
 	return last, h, nil
 }
@@ -189,7 +190,8 @@ func (j *joined) Read(p []byte) (int, error) {
 	_, next, err := openFile(j.rest[0])
 	if err == nil {
 		err = j.Close()
-		j.ReadCloser, j.rest = next, j.rest[1:]
+		j.ReadCloser = next
+		j.rest = j.rest[1:]
 	}
 	if n == 0 && err == nil {
 		return j.Read(p)

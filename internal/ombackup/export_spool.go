@@ -108,7 +108,8 @@ func readPart(path string, offset, size uint64) (_ []byte, err error) {
 func (s *Spool) beginUnlessStalled(ctx context.Context, req *ompb.GetBackup) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	id, done := "", make(chan error, 1)
+	id := ""
+	done := make(chan error, 1)
 	go func() {
 		var err error
 		id, err = s.begin(ctx, req)
@@ -153,7 +154,8 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 	var id string
 	f := &spooled{readers: 1}
 	err := s.export(req, func(h Header, export func(io.Writer) error) (err error) {
-		id, f.header = strconv.FormatInt(h.Time.UnixNano(), 36), h
+		id = strconv.FormatInt(h.Time.UnixNano(), 36)
+		f.header = h
 		f.size, err = s.write(ctx, id, h, export)
 		return err
 	})

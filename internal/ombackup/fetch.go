@@ -56,7 +56,8 @@ func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint6
 		}
 	}
 	if len(leaders) == 0 {
-		leaders, atLeast = unadopted, unadoptedIndex
+		leaders = unadopted
+		atLeast = unadoptedIndex
 	}
 	return append(followers, leaders...), atLeast, len(leaders) > 0
 }
@@ -167,7 +168,8 @@ func (p *parts) Read(b []byte) (int, error) {
 		p.last = next
 	}
 	n := copy(b, p.last.Data)
-	p.last.Data, p.offset = p.last.Data[n:], p.offset+uint64(n)
+	p.last.Data = p.last.Data[n:]
+	p.offset = p.offset + uint64(n)
 	return n, nil
 }
 

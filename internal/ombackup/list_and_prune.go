@@ -35,7 +35,8 @@ func List(dir string) (files []File, err error) {
 		if f.Header, err = readHeaderOf(f.Path); err != nil && !errors.Is(err, ErrDamaged) {
 			return nil, err
 		}
-		files, latest[f.Cluster] = append(files, f), i
+		files = append(files, f)
+		latest[f.Cluster] = i
 	}
 	slices.SortStableFunc(files, func(a, b File) int {
 		return cmp.Or(cmp.Compare(latest[a.Cluster], latest[b.Cluster]), cmp.Compare(a.Recovery, b.Recovery),
@@ -113,7 +114,8 @@ func Find(path string) (found string, h Header, skipped []error, err error) {
 			skipped = append(skipped, err)
 		}
 		if last != "" && (found == "" || reached.Index > h.Index) {
-			found, h = last, reached
+			found = last
+			h = reached
 		}
 	}
 	if found != "" {

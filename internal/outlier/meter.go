@@ -65,7 +65,10 @@ func (m *meter) fade() {
 	const kept = 1 - 1.0/memory
 	m.lately *= kept
 	if m.calls > leastCalls {
-		m.busy, m.waited, m.calls, m.bytes = m.busy*kept, m.waited*kept, m.calls*kept, m.bytes*kept
+		m.busy = m.busy * kept
+		m.waited = m.waited * kept
+		m.calls = m.calls * kept
+		m.bytes = m.bytes * kept
 	}
 }
 

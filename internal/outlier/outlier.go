@@ -102,7 +102,9 @@ func (c Call) End(bytes int, success bool) {
 	m.advance(time.Now())
 	m.running--
 	if success {
-		m.calls, m.bytes, m.answered = m.calls+1, m.bytes+float64(bytes), m.updated
+		m.calls = m.calls + 1
+		m.bytes = m.bytes + float64(bytes)
+		m.answered = m.updated
 	}
 }
 

@@ -43,7 +43,9 @@ func (w *Watch) declareSlow(m *meter, typical string) {
 	} else if !v.holds() {
 		v.needed = min(relapseFactor*v.needed, mostPasses)
 	}
-	v.evidence, v.typical, v.passed = m, typical, 0
+	v.evidence = m
+	v.typical = typical
+	v.passed = 0
 	v.tested = time.Now() // a test would only lengthen the backlog
 }
 
@@ -95,7 +97,8 @@ func (w *Watch) testIfDue(id string, v *verdict) {
 	v.tested = time.Now()
 	typical := v.typical
 	w.tests.Go(func() {
-		took, usual := w.test(id), time.Duration(0)
+		took := w.test(id)
+		usual := time.Duration(0)
 		if took >= goodTest && took < testTimeout {
 			usual = w.test(typical)
 		}

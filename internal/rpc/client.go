@@ -188,7 +188,8 @@ func (s *slot) get(ctx context.Context) (*clientConn, error) {
 			return nil, ozerr.Ended(ctx, "connect to "+s.client.addr)
 		}
 		s.mu.Lock()
-		conn, err = s.conn, s.err
+		conn = s.conn
+		err = s.err
 		s.mu.Unlock()
 		if conn != nil || err != nil {
 			return conn, err

@@ -79,7 +79,8 @@ func parseHeader(b []byte) (header, error) {
 		call:     binary.BigEndian.Uint64(b[8:]),
 		bodyCRC:  binary.BigEndian.Uint32(b[24:]),
 	}
-	message, payload := binary.BigEndian.Uint32(b[16:]), binary.BigEndian.Uint32(b[20:])
+	message := binary.BigEndian.Uint32(b[16:])
+	payload := binary.BigEndian.Uint32(b[20:])
 	switch {
 	case h.kind < kindCall || h.kind > kindPong:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of unknown kind %d", b[0])
@@ -90,7 +91,8 @@ func parseHeader(b []byte) (header, error) {
 	case h.kind != kindCall && h.method+h.requestID > 0:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with a name", b[0])
 	}
-	h.message, h.payload = int(message), int(payload)
+	h.message = int(message)
+	h.payload = int(payload)
 	return h, nil
 }
 

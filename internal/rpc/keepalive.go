@@ -25,7 +25,9 @@ func (l *link) watch(every, timeout time.Duration, ping bool) {
 			t.Reset(ticks.About(tick))
 		}
 		if n := l.reads.Load(); n != seen {
-			seen, silent, asked = n, 0, false
+			seen = n
+			silent = 0
+			asked = false
 			continue
 		}
 		silent += tick

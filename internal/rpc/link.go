@@ -119,7 +119,9 @@ func (l *link) encode(h header, method, requestID string, m proto.Message, paylo
 		h.message = opt.Size(m)
 		opt.UseCachedSize = true
 	}
-	h.method, h.requestID, h.payload = len(method), len(requestID), payload
+	h.method = len(method)
+	h.requestID = len(requestID)
+	h.payload = payload
 	switch {
 	case h.message > MaxMessage:
 		return nil, ozerr.New(ozerr.InvalidArgument, "message of %d bytes is above the limit %d", h.message, MaxMessage)

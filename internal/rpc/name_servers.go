@@ -115,7 +115,8 @@ func dialByName(ctx context.Context, network, addr string, resolver resolvers,
 		}
 		c, err := d.DialContext(ctx, network, addr)
 		if winner.Load() == d || (skip == 0 && wins()) {
-			conn, failure = c, err
+			conn = c
+			failure = err
 			cancel()
 		}
 	}

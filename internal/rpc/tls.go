@@ -80,9 +80,12 @@ func certificate(name string, public ed25519.PublicKey, issuer *x509.Certificate
 		BasicConstraintsValid: true,
 	}
 	if issuer == nil {
-		issuer, c.IsCA, c.KeyUsage = c, true, x509.KeyUsageCertSign
+		issuer = c
+		c.IsCA = true
+		c.KeyUsage = x509.KeyUsageCertSign
 	} else {
-		c.DNSNames, c.KeyUsage = []string{name}, x509.KeyUsageDigitalSignature
+		c.DNSNames = []string{name}
+		c.KeyUsage = x509.KeyUsageDigitalSignature
 		c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, issuer, public, issuerKey)

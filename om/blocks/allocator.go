@@ -355,7 +355,8 @@ const wideWait = time.Second
 // latter case the allocation itself reports what is missing. Once the datanodes have had the time to register,
 // it fails at once with TooFewDatanodes if the cluster is too small.
 func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
-	need, settled := r.min, time.Since(m.since) >= m.cfg.AllocateWait
+	need := r.min
+	settled := time.Since(m.since) >= m.cfg.AllocateWait
 	if !settled {
 		need = max(r.factor, min(r.wanted.Shards(), len(m.alloc.cluster())))
 	}

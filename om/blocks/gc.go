@@ -141,7 +141,8 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 		if g.behind = len(out) >= limit; g.behind || !g.expired(row, tx.Index(), now) {
 			break
 		}
-		g.index, g.ordinal = row.Index, row.Ordinal+1
+		g.index = row.Index
+		g.ordinal = row.Ordinal + 1
 		passed += row.Length
 		add(row)
 	}

@@ -59,7 +59,8 @@ func (k *TokenKeys) renew(ctx context.Context, now time.Time) ([]*ompb.SealedTok
 		return rows, keys, nil
 	}
 	row, key := k.make(last, now)
-	rows, keys = append(rows, row), append(keys, key)
+	rows = append(rows, row)
+	keys = append(keys, key)
 	op := &ompb.SetTokenKeys{Keys: rows}
 	if _, err := k.node.Change(ctx, ompb.New(op)); err != nil {
 		return nil, nil, fmt.Errorf("set the token keys: %w", err)
@@ -73,7 +74,8 @@ func (k *TokenKeys) renew(ctx context.Context, now time.Time) ([]*ompb.SealedTok
 // replace them.
 func (k *TokenKeys) usable(rows []*ompb.SealedTokenKey) (usable []*ompb.SealedTokenKey, keys []*dnpb.TokenKey) {
 	now := k.clock()
-	expired, future := now.Earliest.UnixNano(), now.Latest.Add(k.maxOffset).UnixNano()
+	expired := now.Earliest.UnixNano()
+	future := now.Latest.Add(k.maxOffset).UnixNano()
 	for _, r := range rows {
 		if r.ExpiresNs <= expired || r.CreatedNs > future {
 			continue

@@ -41,7 +41,8 @@ func (t *Tokens) Renew(ctx context.Context) error {
 	if t.keys == nil {
 		return nil
 	}
-	now, rotation := t.keys.clock().Date, t.keys.cfg.TokenKeyRotation
+	now := t.keys.clock().Date
+	rotation := t.keys.cfg.TokenKeyRotation
 	if old := t.signer.Load(); old != nil && now.Before(old.until) && old.until.Sub(now) <= rotation {
 		return nil
 	}
@@ -55,7 +56,8 @@ func (t *Tokens) Renew(ctx context.Context) error {
 	// After a long stop, the older key may not outlive a token. Datanodes go by the date, even if om doubts it.
 	lasts := newest > 0 && rows[newest-1].ExpiresNs > now.Add(t.keys.cfg.Expiry-blocktoken.Skew).UnixNano()
 	if settled := created.Add(tokenKeySettle); lasts && now.Before(settled) {
-		use, until = newest-1, settled
+		use = newest - 1
+		until = settled
 	}
 	t.signer.Store(&signer{blocktoken.NewMinter(keys[use]), until})
 	return nil

@@ -12,7 +12,8 @@ import (
 // due returns the open containers that should close: those that are full, old or largely dead, those with
 // fewer replicas, less parity or fewer machines than is possible now, and those on a node that gets no new blocks.
 func (a *allocator) due(now time.Time) []uint64 {
-	healthy, isConcentrated := a.view.Usable(nil, a.cfg.MinFree), a.concentration()
+	healthy := a.view.Usable(nil, a.cfg.MinFree)
+	isConcentrated := a.concentration()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []uint64
@@ -87,7 +88,8 @@ const (
 func (a *allocator) needsCompaction(c *openContainer) bool {
 	for i, id := range c.info.Nodes {
 		r, _ := a.view.Report(id, c.info.Id, c.info.Stripes().Shard(i))
-		node, dead := a.view.Status(id), r.GetDeadBytes()
+		node := a.view.Status(id)
+		dead := r.GetDeadBytes()
 		switch {
 		case r.GetUsedBytes() >= diskspace.CompactableLog() && dead+r.Blocks*deadPerBlock >= trappedDead:
 			return true

@@ -33,7 +33,8 @@ func (p *pass) block(row, value []byte) error {
 		return nil
 	}
 	p.newest = blockID{max(p.newest.container, b.container), max(p.newest.local, b.local)}
-	p.blocks, p.bytes = p.blocks+1, p.bytes+b.length
+	p.blocks = p.blocks + 1
+	p.bytes = p.bytes + b.length
 	p.ledger.state(blockTable, row, b.content(), int64(b.references))
 	return nil
 }
@@ -104,7 +105,8 @@ func gatherBlockFacts(id blockID, accounts []*account) blockFacts {
 	for _, a := range accounts {
 		switch a.table {
 		case referenceTable:
-			f.holders, f.references = f.holders+a.expected, f.references+a.stated
+			f.holders = f.holders + a.expected
+			f.references = f.references + a.stated
 			if a.expected == 0 {
 				f.lostHolders = append(f.lostHolders, []byte(a.detail))
 				continue
@@ -114,7 +116,8 @@ func gatherBlockFacts(id blockID, accounts []*account) blockFacts {
 				f.mend.References = append(f.mend.References, []byte(a.detail))
 			}
 		case blockTable:
-			f.count, f.otherContent = f.count+a.stated, f.otherContent || a.expected == 0
+			f.count = f.count + a.stated
+			f.otherContent = f.otherContent || a.expected == 0
 			f.contents += int(min(a.expected, 1))
 		case deletedTable:
 			f.mend.Queued = a.sources
@@ -145,6 +148,7 @@ func (p *pass) explainBlock(id blockID, accounts []*account) {
 		p.name(finding, name)
 	}
 	if f.holders > 0 && !disputed && len(f.lostHolders) == 0 {
-		p.mend.Blocks, p.mendable[finding] = append(p.mend.Blocks, f.mend), true
+		p.mend.Blocks = append(p.mend.Blocks, f.mend)
+		p.mendable[finding] = true
 	}
 }

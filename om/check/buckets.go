@@ -106,7 +106,8 @@ func (p *pass) history(row, value []byte) error {
 	if err := proto.Unmarshal(value, &h); err != nil || len(row) != idSize {
 		return cmp.Or(err, errMalformed)
 	}
-	key, name := rowKey(historyTable, row), p.names.bucket(number(row))
+	key := rowKey(historyTable, row)
+	name := p.names.bucket(number(row))
 	p.recorded[string(key)] = amount{int64(h.Objects), int64(h.Bytes)}
 	if b := p.buckets[number(row)]; b != nil {
 		b.snapshots += h.Snapshots
@@ -179,7 +180,9 @@ func (p *pass) checkSnapshotCounts() {
 // tallyUsage adds what the pass has found in each bucket to the totals of the bucket, its volume and its owner.
 func (p *pass) tallyUsage() {
 	for id, b := range p.buckets {
-		bucketRow, volumeRow, ownerRow := "b"+string(numberBytes(id)), "v"+b.volume, "u"+b.owner
+		bucketRow := "b" + string(numberBytes(id))
+		volumeRow := "v" + b.volume
+		ownerRow := "u" + b.owner
 		for _, row := range []string{bucketRow, volumeRow, ownerRow} {
 			p.tally(rowKey(usageTable, []byte(row)), b.used)
 			p.tally(metadataCounter([]byte(row)), amount{bytes: b.metadata})
@@ -193,7 +196,8 @@ func (p *pass) tallyUsage() {
 func (p *pass) compareCounters() {
 	rowsMayBeLost := slices.ContainsFunc(p.list, func(f *ompb.Finding) bool { return !p.mendable[f] })
 	for _, key := range p.counterKeys() {
-		counted, recorded := p.counted[key], p.recorded[key]
+		counted := p.counted[key]
+		recorded := p.recorded[key]
 		if counted == recorded {
 			continue
 		}

@@ -82,7 +82,8 @@ func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error)
 	if o.Last.GetDeletionsStopped() && !m.contradicted && m.incomplete {
 		m.add(ompb.Finding_ERROR, KindUnchecked, "an earlier check has found an ERROR that this one cannot rule out")
 	}
-	report.Findings, report.OmittedFindings = append(m.list, mended...), m.omitted
+	report.Findings = append(m.list, mended...)
+	report.OmittedFindings = m.omitted
 	slices.SortStableFunc(report.Findings, func(a, b *ompb.Finding) int { return cmp.Compare(rank(b), rank(a)) })
 	report.DeletionsStopped = m.contradicted
 	report.Passed = m.count[ompb.Finding_ERROR]+m.count[ompb.Finding_WARNING] == 0
@@ -120,7 +121,8 @@ func checkAndMend(ctx context.Context, store Store, step func(float64) error) (m
 		}
 		for _, f := range m.list {
 			if m.mendable[f] && len(mended) < maxFindings {
-				f.Severity, mended = ompb.Finding_MENDED, append(mended, f)
+				f.Severity = ompb.Finding_MENDED
+				mended = append(mended, f)
 			}
 		}
 	}

@@ -48,7 +48,8 @@ func (m *member) flaw(kind, what string) flaw {
 
 func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
 	read := d.options.ReadData || d.wasDamaged(p.id)
-	c, members := &comparison{page: p}, make([]*member, len(p.nodes))
+	c := &comparison{page: p}
+	members := make([]*member, len(p.nodes))
 	for i, node := range p.nodes {
 		members[i] = &member{node: node, stored: map[uint64]*dnpb.StoredBlock{}}
 		if e := p.info.Encoding; e != nil {
@@ -87,11 +88,13 @@ func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b b
 		flaws = append(flaws, flaw{ompb.Finding_ERROR, KindInvalidRow, "",
 			"the metadata server has not given out the ids of blocks"})
 	}
-	good, unanswered := make([]*member, 0, len(members)), 0
+	good := make([]*member, 0, len(members))
+	unanswered := 0
 	for _, m := range members {
 		switch stored := m.stored[b.local]; {
 		case d.silent[m.node.Id] != nil:
-			flaws, unanswered = append(flaws, d.silence(m)), unanswered+1
+			flaws = append(flaws, d.silence(m))
+			unanswered = unanswered + 1
 		case stored == nil && m.unlisted != nil:
 			flaws = append(flaws, m.flaw(KindUnchecked, fmt.Sprintf("could not be checked: %v", m.unlisted)))
 			unanswered++
@@ -113,7 +116,8 @@ func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b b
 		if err != nil {
 			return nil, err
 		}
-		flaws, intact = append(flaws, bad...), intact-unusable
+		flaws = append(flaws, bad...)
+		intact = intact - unusable
 	}
 	return append(flaws, d.judgeRedundancy(p.info, intact+unanswered)...), nil
 }
@@ -165,7 +169,8 @@ func (d *data) list(ctx context.Context, p *page, m *member, read bool) {
 			if b.Local <= p.last {
 				m.stored[b.Local] = b
 			}
-			req.AfterLocal, more = b.Local, more && b.Local < p.last
+			req.AfterLocal = b.Local
+			more = more && b.Local < p.last
 		}
 	}
 }

@@ -67,7 +67,8 @@ func nextContainer(rows Rows, after uint64) (id uint64, found bool) {
 		for key := range rows.StoredRows([]byte{table}, rowKey(table, numberBytes(after+1))) {
 			if len(key) > idSize && number(key[1:]) > after {
 				if !found || number(key[1:]) < id {
-					id, found = number(key[1:]), true
+					id = number(key[1:])
+					found = true
 				}
 				break
 			}
@@ -105,7 +106,8 @@ func loadPage(rows Rows, id, after uint64) *page {
 }
 
 func (d *data) checkContainer(ctx context.Context, id uint64) error {
-	d.open, d.completing = map[flaw]*tally{}, false
+	d.open = map[flaw]*tally{}
+	d.completing = false
 	for after := uint64(0); after <= d.newest.local && after < math.MaxUint64; {
 		var p *page
 		if err := d.store.View(ctx, func(rows Rows) error { p = loadPage(rows, id, after); return nil }); err != nil {
@@ -149,7 +151,8 @@ func (d *data) advance(blocks, bytes uint64) error {
 	all := float64(d.blocks + 1)
 	d.done += float64(blocks)
 	if d.options.ReadData {
-		d.done, all = d.done+float64(bytes)/bytesPerBlock, all+float64(d.bytes)/bytesPerBlock
+		d.done = d.done + float64(bytes)/bytesPerBlock
+		all = all + float64(d.bytes)/bytesPerBlock
 	}
 	return d.options.Step(min(d.done/all, 1))
 }

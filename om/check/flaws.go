@@ -61,7 +61,8 @@ func (d *data) confirm(rows Rows, c *comparison) {
 // note counts blocks of a container with a flaw, and returns their finding.
 func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
 	if f.kind == KindRedundancy && d.completing {
-		f.severity, f.kind = ompb.Finding_NOTE, KindRepairing
+		f.severity = ompb.Finding_NOTE
+		f.kind = KindRepairing
 	}
 	if d.open[f] == nil {
 		d.open[f] = &tally{finding: d.add(f.severity, f.kind, "container %d: %s", container, f.text)}

@@ -143,7 +143,8 @@ func decodeVersion(value []byte) (v *ompb.KeyInfo, bodies [][]byte, err error) {
 	if n <= 0 || headSize > uint64(len(value)-n) {
 		return nil, nil, errMalformed
 	}
-	head, rest := value[n:n+int(headSize)], value[n+int(headSize):]
+	head := value[n : n+int(headSize)]
+	rest := value[n+int(headSize):]
 	count, n := binary.Uvarint(rest)
 	if n <= 0 || count > maxBodyRows || (count > 0 && len(rest) < n+positionSize) {
 		return nil, nil, errMalformed

@@ -53,7 +53,8 @@ func (l *ledger) enter(table byte, subject, detail []byte, n int64) *account {
 	if l.accounts == nil {
 		l.hash.WriteByte(table)
 		l.hash.Write(detail)
-		b.sum, b.entries = b.sum+uint64(n)*l.hash.Sum64(), b.entries+1
+		b.sum = b.sum + uint64(n)*l.hash.Sum64()
+		b.entries = b.entries + 1
 	}
 	if !b.collect {
 		return nil
@@ -93,7 +94,9 @@ func (l *ledger) endFirstPass() (chosen, unbalanced int) {
 		if b := &l.bins[i]; b.sum != 0 {
 			unbalanced++
 			if entries < maxCollected {
-				b.collect, chosen, entries = true, chosen+1, entries+int(b.entries)
+				b.collect = true
+				chosen = chosen + 1
+				entries = entries + int(b.entries)
 			}
 		}
 	}

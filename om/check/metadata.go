@@ -107,7 +107,8 @@ func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error)
 		rows:     rows, ledger: l, buckets: map[uint64]*bucket{}, counted: map[string]amount{},
 		recorded: map[string]amount{}, nextVersion: nextID(rows, "version"),
 	}
-	p.keyUsers, p.keySamples = map[string][]string{}, ompb.KeySamples{}
+	p.keyUsers = map[string][]string{}
+	p.keySamples = ompb.KeySamples{}
 	p.loadBuckets()
 	all := float64(recordedSum(rows).rows + 1)
 	for key, value := range rows.StoredRows(nil, nil) {
@@ -132,7 +133,9 @@ func (p *pass) anyRow(key, value []byte) error {
 	if len(value) == 0 || value[0] != rowFormat {
 		return fmt.Errorf("its format is not %d", rowFormat)
 	}
-	table, name, value := key[0], key[1:], value[1:]
+	table := key[0]
+	name := key[1:]
+	value = value[1:]
 	switch table {
 	case currentTable:
 		return p.currentVersion(name, value)

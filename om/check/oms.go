@@ -18,7 +18,8 @@ type OM struct {
 
 // checkOMs compares the oms with each other. If the check reads data, each om also verifies its files.
 func (f *findings) checkOMs(ctx context.Context, store Store, o Options) {
-	wasDamaged, unverified := o.fileWasDamaged(), o.kindOfUnverified()
+	wasDamaged := o.fileWasDamaged()
+	unverified := o.kindOfUnverified()
 	all := store.OMs(ctx)
 	if slices.ContainsFunc(all, func(om OM) bool { return om.Silent }) && ticks.Sleep(ctx, retryAfter) {
 		all = store.OMs(ctx)

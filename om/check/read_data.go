@@ -93,7 +93,9 @@ func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, mem
 
 // damagedTogether returns the largest number of copies or pieces that are damaged in the same unit.
 func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
-	everywhere, worst, byUnit := 0, 0, map[uint64]int{}
+	everywhere := 0
+	worst := 0
+	byUnit := map[uint64]int{}
 	for _, r := range readings {
 		if r.problem != nil && r.problem.kind == KindDamagedCopy && len(r.badUnits) == 0 {
 			everywhere++ // the checksums of its units do not show where
@@ -178,7 +180,8 @@ func (s *stripes) add(offset uint64) {
 	if !s.complete() {
 		return
 	}
-	end, data := cellsLength(s.block, s.encoding), int(s.encoding.Data)
+	end := cellsLength(s.block, s.encoding)
+	data := int(s.encoding.Data)
 	size := min(cellSize, end-min(offset, end))
 	cells := make([][]byte, len(s.pieces))
 	for i, r := range s.pieces {
@@ -209,9 +212,12 @@ func (s *stripes) addData(p []byte) {
 	s.crcSoFar = updateCRC(s.crcSoFar, p)
 	for len(p) > 0 {
 		n := min(uint64(len(p)), unitSize-(s.length-s.rest)%unitSize)
-		s.unit, s.rest, p = updateCRC(s.unit, p[:n]), s.rest-n, p[n:]
+		s.unit = updateCRC(s.unit, p[:n])
+		s.rest = s.rest - n
+		p = p[n:]
 		if s.rest == 0 || (s.length-s.rest)%unitSize == 0 {
-			s.trailer, s.unit = binary.LittleEndian.AppendUint32(s.trailer, s.unit), 0
+			s.trailer = binary.LittleEndian.AppendUint32(s.trailer, s.unit)
+			s.unit = 0
 		}
 	}
 }

@@ -139,14 +139,16 @@ func (r *Requested) hasEnded() bool {
 func (r *Requested) Advance(began time.Time, done float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.report.StartedNs, r.report.Progress = began.UnixNano(), max(done, r.report.Progress)
+	r.report.StartedNs = began.UnixNano()
+	r.report.Progress = max(done, r.report.Progress)
 }
 
 // End gives the result to the operator. It must be called once.
 func (r *Requested) End(report *ompb.CheckReport, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.report, r.err = report, err
+	r.report = report
+	r.err = err
 	close(r.ended)
 }
 

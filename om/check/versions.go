@@ -20,7 +20,8 @@ func (p *pass) currentVersion(row, value []byte) error {
 	if err != nil || len(row) <= idSize {
 		return cmp.Or(err, errMalformed)
 	}
-	bucket, key := number(row), row[idSize:]
+	bucket := number(row)
+	key := row[idSize:]
 	name := func() string { return p.names.object(bucket, key, v.VersionId) }
 	if v.DeleteMarker {
 		p.invalid(name(), "a delete marker is among the current versions")
@@ -38,7 +39,8 @@ func (p *pass) olderVersion(row, value []byte) error {
 		return err
 	}
 	name := func() string { return p.names.object(bucket, key, cmp.Or(v.VersionId, "null")) }
-	order, escaped := orderOf(v), row[:len(row)-orderSize]
+	order := orderOf(v)
+	escaped := row[:len(row)-orderSize]
 	if !bytes.Equal(inverted(place), order) {
 		p.invalid(name(), "a version is in the row of another one")
 	}
@@ -161,7 +163,8 @@ func (p *pass) holdBlocks(pieces []*commonpb.Block, size uint64, reference []byt
 		if piece.Offset > piece.BlockLength || piece.Length > piece.BlockLength-piece.Offset {
 			p.invalid(name(), "a range lies outside of block %v", id)
 		}
-		sum, blocks[i] = sum+piece.Length, block{blockID: id, length: piece.BlockLength, crc: piece.Crc32C}
+		sum = sum + piece.Length
+		blocks[i] = block{blockID: id, length: piece.BlockLength, crc: piece.Crc32C}
 	}
 	if sum != size {
 		p.invalid(name(), "the blocks of an object have %d bytes, but should have %d", sum, size)
@@ -184,7 +187,8 @@ func (p *pass) upload(row, value []byte) error {
 	}
 	name := func() string { return p.names.part(bucket, key) }
 	p.needKey(u.DataKey(), name)
-	used, metadata := amount{}, u.MetadataBytes
+	used := amount{}
+	metadata := u.MetadataBytes
 	for partRow, value := range p.rows.StoredRows(rowKey(partTable, id), nil) {
 		p.versions++
 		p.expectRow(partRow, nil, name, nil)

@@ -143,7 +143,8 @@ func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways 
 	defer c.mu.Unlock()
 	c.next = time.Now().Add(rest)
 	if err == nil {
-		c.last, c.finished = result, c.begun
+		c.last = result
+		c.finished = c.begun
 	}
 	return err
 }
@@ -173,7 +174,8 @@ func (c *Counter) begin(changing bool, keyrings []string) bool {
 	isOutdated := c.begun > 0 && len(keyrings) > 0 && !slices.Equal(keyrings, c.keyrings)
 	due := c.wanted > c.finished || isOutdated || (changing && !time.Now().Before(c.next))
 	if due {
-		c.begun, c.keyrings = c.begun+1, keyrings
+		c.begun = c.begun + 1
+		c.keyrings = keyrings
 	}
 	return due
 }
@@ -182,7 +184,8 @@ func (c *Counter) begin(changing bool, keyrings []string) bool {
 // nothing can be recorded yet.
 func newRecord(tx *table.Txn, keys []*ompb.KeyUse) *ompb.RecordKeyUses {
 	const framingBytes = 4
-	record, size := &ompb.RecordKeyUses{}, 0
+	record := &ompb.RecordKeyUses{}
+	size := 0
 	for _, key := range keys {
 		key = proto.CloneOf(key)
 		key.Objects = nil

@@ -36,13 +36,15 @@ func sources() []source {
 
 // Page returns some data keys of uploads, versions and past versions. An empty position is the beginning.
 func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
-	page, all := &ompb.DataKeyPage{Index: tx.Index()}, sources()
+	page := &ompb.DataKeyPage{Index: tx.Index()}
+	all := sources()
 	if from.Table >= uint32(len(all)) {
 		return page
 	}
 	rows := all[from.Table].since(tx, from.WrittenAfter)
 	defer rows.Close()
-	more, size := rows.Seek(from.Row), 0
+	more := rows.Seek(from.Row)
+	size := 0
 	for n := 0; more && n < pageRows && size < pageBytes; n, more = n+1, rows.Next() {
 		if key := all[from.Table].dataKey(rows); key != nil {
 			if from.WantPositions {

@@ -17,7 +17,8 @@ const shownWithoutBackup = 30 * 24 * time.Hour
 // continuous backup keeps restore points, or 0.
 func (c Count) Describe(gateways []*ompb.AnnounceGateway, keep time.Duration) (lines []string) {
 	for _, key := range c.Keys {
-		unusedFor, inVault := time.Since(time.Unix(0, key.UnusedSinceNs)), key.VaultVersion != ""
+		unusedFor := time.Since(time.Unix(0, key.UnusedSinceNs))
+		inVault := key.VaultVersion != ""
 		switch {
 		case key.Total() > 0:
 			lines = append(lines, c.describeUsed(key, gateways))

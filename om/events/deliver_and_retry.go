@@ -82,7 +82,8 @@ func (s *sender) deliver(ctx context.Context, node *raftnode.Node) error {
 				return err
 			}
 			last := events[taken-1]
-			s.index, s.ordinal = last.Index, last.Ordinal
+			s.index = last.Index
+			s.ordinal = last.Ordinal
 		}
 		if failure != nil {
 			return failure
@@ -114,7 +115,9 @@ func (s *sender) next(ctx context.Context, node *raftnode.Node) (events []*ompb.
 		if err := node.ReadIndex(ctx); err != nil {
 			return nil, err
 		}
-		s.term, s.index, s.ordinal = term, 0, 0
+		s.term = term
+		s.index = 0
+		s.ordinal = 0
 	}
 	err = node.View(func(tx *table.Txn) error {
 		if state.Paused(tx) {

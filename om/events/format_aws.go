@@ -91,12 +91,16 @@ func NewRecord(e *ompb.EventInfo, region string) Record {
 	}
 	switch group, _, _ := strings.Cut(e.Event, ":"); group {
 	case "LifecycleExpiration":
-		r.EventVersion, r.UserIdentity.PrincipalID = "2.3", "s3.amazonaws.com"
+		r.EventVersion = "2.3"
+		r.UserIdentity.PrincipalID = "s3.amazonaws.com"
 	case "ObjectRemoved":
 	case "ObjectCreated":
-		r.S3.Object.Size, r.S3.Object.ETag = &e.Size, e.Etag
+		r.S3.Object.Size = &e.Size
+		r.S3.Object.ETag = e.Etag
 	default:
-		r.EventVersion, r.S3.Object.Size, r.S3.Object.ETag = "2.3", &e.Size, e.Etag
+		r.EventVersion = "2.3"
+		r.S3.Object.Size = &e.Size
+		r.S3.Object.ETag = e.Etag
 	}
 	return r
 }

@@ -17,8 +17,11 @@ type source struct {
 
 // ofMinIO returns the record with the names and the additional fields of MinIO.
 func (r Record) ofMinIO() Record {
-	r.EventVersion, r.EventSource, r.EventName = "2.0", "minio:s3", "s3:"+r.EventName
-	r.RequestParameters.PrincipalID, r.RequestParameters.Region = r.event.User, r.AWSRegion
+	r.EventVersion = "2.0"
+	r.EventSource = "minio:s3"
+	r.EventName = "s3:" + r.EventName
+	r.RequestParameters.PrincipalID = r.event.User
+	r.RequestParameters.Region = r.AWSRegion
 	r.Source = &source{Host: r.event.ClientAddress, UserAgent: r.event.UserAgent}
 	if meta := r.event.Meta; meta != nil {
 		r.S3.Object.ContentType, r.S3.Object.UserMetadata = meta.Headers["Content-Type"], userMetadata(meta)

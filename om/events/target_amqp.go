@@ -70,7 +70,8 @@ func (t *amqpTarget) connect(ctx context.Context) (err error) {
 
 // open opens a channel with confirmations.
 func (t *amqpTarget) open() (err error) {
-	user, password := t.user, t.password
+	user := t.user
+	password := t.password
 	if user == "" {
 		user, password = "guest", "guest" // as in RabbitMQ's URLs
 	}
@@ -133,5 +134,7 @@ func (t *amqpTarget) Close() {
 	if t.socket != nil {
 		_ = t.socket.Close()
 	}
-	t.socket, t.conn, t.channel = nil, nil, nil
+	t.socket = nil
+	t.conn = nil
+	t.channel = nil
 }

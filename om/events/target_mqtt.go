@@ -53,10 +53,14 @@ func (t *mqttTarget) connect(ctx context.Context) (err error) {
 		return err
 	}
 	p := packets.NewControlPacket(packets.Connect).(*packets.ConnectPacket)
-	p.ProtocolName, p.ProtocolVersion, p.CleanSession = "MQTT", 4, true
+	p.ProtocolName = "MQTT"
+	p.ProtocolVersion = 4
+	p.CleanSession = true
 	p.ClientIdentifier = "ozone-" + rand.Text()[:16] // some brokers allow 23 characters
-	p.UsernameFlag, p.Username = t.user != "", t.user
-	p.PasswordFlag, p.Password = t.password != "", []byte(t.password)
+	p.UsernameFlag = t.user != ""
+	p.Username = t.user
+	p.PasswordFlag = t.password != ""
+	p.Password = []byte(t.password)
 	return within(ctx, t.socket, func() error {
 		if err := p.Write(t.socket); err != nil {
 			return err
@@ -84,7 +88,10 @@ func (t *mqttTarget) exchange(ctx context.Context, messages []payload) error {
 			}
 			waiting[t.last] = true
 			p := packets.NewControlPacket(packets.Publish).(*packets.PublishPacket)
-			p.Qos, p.TopicName, p.MessageID, p.Payload = 1, t.topic, t.last, m.body
+			p.Qos = 1
+			p.TopicName = t.topic
+			p.MessageID = t.last
+			p.Payload = m.body
 			if err := p.Write(t.socket); err != nil {
 				return err
 			}

@@ -13,9 +13,11 @@ type Contents struct {
 func (v *View) Contents() (sum Contents) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	blocks, living := map[uint64]uint64{}, map[string]bool{}
+	blocks := map[uint64]uint64{}
+	living := map[string]bool{}
 	add := func(r *dnpb.ContainerReport, dataShards uint32) {
-		sum.Live, sum.Dead = sum.Live+spaceOf(r)-r.DeadBytes, sum.Dead+r.DeadBytes
+		sum.Live = sum.Live + spaceOf(r) - r.DeadBytes
+		sum.Dead = sum.Dead + r.DeadBytes
 		blocks[r.Id] = max(blocks[r.Id], r.UsedBytes*uint64(dataShards))
 	}
 	for id, n := range v.nodes {

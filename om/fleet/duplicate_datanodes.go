@@ -67,7 +67,9 @@ func (i *Processes) Admit(hb *dnpb.Heartbeat, closed <-chan struct{}) error {
 		n = &process{number: hb.Process}
 		i.nodes[id] = n
 	}
-	n.address, n.seen, n.closed = hb.Node.Address, now, closed
+	n.address = hb.Node.Address
+	n.seen = now
+	n.closed = closed
 	n.beats++
 	return nil
 }
@@ -83,7 +85,8 @@ func (n *process) running(now time.Time, stale time.Duration) bool {
 
 func (n *process) refuse(hb *dnpb.Heartbeat) error {
 	if n.rival != hb.Process {
-		n.rival, n.beats = hb.Process, 0
+		n.rival = hb.Process
+		n.beats = 0
 	}
 	if n.beats < ProvenBeats {
 		return ozerr.New(ozerr.Unavailable, "datanode %s at %s waits until its earlier process at %s has ended",

@@ -27,7 +27,8 @@ func DomainOf(n *commonpb.Node) FailureDomain {
 // Exposure says how much of a container the loss of a single failure domain would destroy, if its replicas are in
 // these failure domains. The best value is 0: no two replicas share a machine, and not all are in one rack.
 func Exposure(replicas []FailureDomain) int {
-	shared, oneRack := 0, len(replicas) > 1
+	shared := 0
+	oneRack := len(replicas) > 1
 	for _, p := range replicas {
 		here := -1
 		for _, q := range replicas {
@@ -35,7 +36,8 @@ func Exposure(replicas []FailureDomain) int {
 				here++
 			}
 		}
-		shared, oneRack = max(shared, here), oneRack && p.Rack == replicas[0].Rack
+		shared = max(shared, here)
+		oneRack = oneRack && p.Rack == replicas[0].Rack
 	}
 	if oneRack {
 		shared += len(replicas)
@@ -45,7 +47,8 @@ func Exposure(replicas []FailureDomain) int {
 
 // Safer reports whether replicas would have a lower exposure if one of them moved to the failure domain p.
 func Safer(replicas []FailureDomain, p FailureDomain) bool {
-	now, moved := Exposure(replicas), slices.Clone(replicas)
+	now := Exposure(replicas)
+	moved := slices.Clone(replicas)
 	for i, old := range replicas {
 		moved[i] = p
 		if Exposure(moved) < now {
@@ -69,7 +72,8 @@ func ShardExposure(shards []FailureDomain, parity int) int {
 
 // added returns by how much a further shard raises the ShardExposure.
 func added(shards []FailureDomain, p FailureDomain, parity int) int {
-	machine, rack := 0, 0
+	machine := 0
+	rack := 0
 	for _, q := range shards {
 		if q == p {
 			machine++
@@ -109,7 +113,8 @@ func ReplicaTolerance(cluster []FailureDomain) Tolerance {
 
 // countPerDomain returns how many of the failure domains are on each machine and in each rack.
 func countPerDomain(domains []FailureDomain) (machines, racks map[FailureDomain]int) {
-	machines, racks = map[FailureDomain]int{}, map[FailureDomain]int{}
+	machines = map[FailureDomain]int{}
+	racks = map[FailureDomain]int{}
 	for _, p := range domains {
 		machines[p]++
 		racks[FailureDomain{Rack: p.Rack}]++

@@ -35,7 +35,8 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	var candidates []Candidate
-	healthy, full := 0, 0
+	healthy := 0
+	full := 0
 	for id, n := range v.nodes {
 		switch {
 		case !v.works(id):

@@ -72,7 +72,8 @@ func (v *View) ShardGone(nodeID string, container uint64, id dnpb.Shard) {
 
 // setShard replaces what is known of a shard; nil removes it. The caller holds mu.
 func (v *View) setShard(nodeID string, at heldShard, sh *Shard) {
-	n, list := v.nodes[nodeID], slices.Clone(v.shards[at.container])
+	n := v.nodes[nodeID]
+	list := slices.Clone(v.shards[at.container])
 	i, found := slices.BinarySearchFunc(list, at.id, func(sh Shard, id dnpb.Shard) int {
 		return cmp.Or(cmp.Compare(sh.Node, nodeID), cmp.Compare(sh.ID(), id))
 	})
@@ -83,7 +84,8 @@ func (v *View) setShard(nodeID string, at heldShard, sh *Shard) {
 		list = slices.Delete(list, i, i+1)
 	}
 	if sh != nil {
-		next, n.shards[at] = sh.Report, struct{}{}
+		next = sh.Report
+		n.shards[at] = struct{}{}
 		list = slices.Insert(list, i, *sh)
 	}
 	v.touch(at.container, last, next)

@@ -111,7 +111,8 @@ func NewView(cfg Config, now func() time.Time) *View {
 func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	id, now := hb.GetNode().GetId(), v.now()
+	id := hb.GetNode().GetId()
+	now := v.now()
 	n := v.nodes[id]
 	if n == nil {
 		n = &node{containers: map[uint64]*dnpb.ContainerReport{}, shards: map[heldShard]struct{}{}}
@@ -202,7 +203,8 @@ func (v *View) touch(id uint64, last, r *dnpb.ContainerReport) {
 func (v *View) TakeTouched() (ids map[uint64]bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	ids, v.touched = v.touched, map[uint64]bool{}
+	ids = v.touched
+	v.touched = map[uint64]bool{}
 	return ids
 }
 
@@ -322,9 +324,16 @@ func (v *View) Status(id string) Status {
 func (v *View) status(id string) Status {
 	s := Status{ID: id, Health: v.healthOf(id)}
 	if n := v.nodes[id]; n != nil {
-		s.Node, s.Seen, s.Version, s.Disks = n.last.Node, n.seen, n.last.Version, n.last.Disks
-		s.Capacity, s.Used, s.Remaining = n.last.Capacity, n.used+n.shardBytes, n.last.Remaining
-		s.Containers, s.Full, s.OldBackup = len(n.containers)+len(n.shards), n.full, time.Duration(n.last.OldBackupNs)
+		s.Node = n.last.Node
+		s.Seen = n.seen
+		s.Version = n.last.Version
+		s.Disks = n.last.Disks
+		s.Capacity = n.last.Capacity
+		s.Used = n.used + n.shardBytes
+		s.Remaining = n.last.Remaining
+		s.Containers = len(n.containers) + len(n.shards)
+		s.Full = n.full
+		s.OldBackup = time.Duration(n.last.OldBackupNs)
 		s.Machine = n.last.BootId
 		s.FeatureLevel = n.last.FeatureLevel
 	}
@@ -374,14 +383,16 @@ func (v *View) Usage(container uint64, nodeIDs []string) (bytes, blocks uint64) 
 	for _, id := range nodeIDs {
 		if n := v.nodes[id]; n != nil {
 			if r := n.containers[container]; r != nil {
-				bytes, blocks = max(bytes, r.UsedBytes, r.FileBytes), max(blocks, r.Blocks)
+				bytes = max(bytes, r.UsedBytes, r.FileBytes)
+				blocks = max(blocks, r.Blocks)
 			}
 		}
 	}
 	for _, sh := range v.shards[container] {
 		if r := sh.Report; slices.Contains(nodeIDs, sh.Node) {
 			size := max(r.UsedBytes, r.FileBytes) * uint64(sh.Encoding.GetData())
-			bytes, blocks = max(bytes, size), max(blocks, r.Blocks)
+			bytes = max(bytes, size)
+			blocks = max(blocks, r.Blocks)
 		}
 	}
 	return bytes, blocks

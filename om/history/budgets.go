@@ -53,7 +53,9 @@ func (s *Service) byUnprotected(buckets []bucket) ([]bucket, error) {
 	buckets = slices.Clone(buckets)
 	err := s.node.View(func(tx *table.Txn) error {
 		for i, b := range buckets {
-			last, of, began := &s.ledgerOf(b).survey, [3]uint64{b.Objects, b.Bytes, b.first}, time.Now()
+			last := &s.ledgerOf(b).survey
+			of := [3]uint64{b.Objects, b.Bytes, b.first}
+			began := time.Now()
 			if last.of != of && (b.Objects <= smallHistory || !began.Before(last.again)) {
 				protected := state.ProtectedBytes(tx, b.id, b.BucketHistory, b.first)
 				*last = survey{of, protected, time.Now().Add(100 * time.Since(began))}

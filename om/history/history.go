@@ -170,7 +170,8 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	s.steps = min(len(a.buckets)/bucketsPerStep, maxSteps)
 	var errs []error
 	note := func(again bool, err error) {
-		more, errs = more || (again && err == nil), append(errs, err)
+		more = more || (again && err == nil)
+		errs = append(errs, err)
 	}
 	note(s.shrink(ctx, a))
 	if !more {
@@ -210,8 +211,10 @@ func (s *Service) PastBytes(tx *table.Txn) (sum uint64) {
 
 // readAgenda reads the histories of all buckets.
 func (s *Service) readAgenda(tx *table.Txn) agenda {
-	all, ends := table.ClusterHistory.Get(tx, nil), s.windowEnds(tx)
-	a, longest := agenda{applied: tx.Index(), dayAgo: ends.index(state.Guarded)}, max(s.cfg.Window, state.Guarded)
+	all := table.ClusterHistory.Get(tx, nil)
+	ends := s.windowEnds(tx)
+	a := agenda{applied: tx.Index(), dayAgo: ends.index(state.Guarded)}
+	longest := max(s.cfg.Window, state.Guarded)
 	oldNs := s.clock.Now().Latest.Add(-state.Guarded).UnixNano()
 	a.old, a.restored = state.IndexAt(tx, oldNs), state.Paused(tx)
 	for row, h := range table.Histories.Scan(tx, nil, nil) {
@@ -227,7 +230,8 @@ func (s *Service) readAgenda(tx *table.Txn) agenda {
 			b.path, b.quota = state.BucketPath(info), state.SpaceQuota(tx, info)
 			b.disposable = h.ExpiresNs != 0 && info.CreatedNs > oldNs && s.clock.Good()
 		}
-		a.buckets, longest = append(a.buckets, b), max(longest, window)
+		a.buckets = append(a.buckets, b)
+		longest = max(longest, window)
 	}
 	a.pointsInTimeBefore = ends.pointsInTime(longest)
 	return a

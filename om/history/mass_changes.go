@@ -55,7 +55,8 @@ func (s *Service) MassChanges() []string {
 
 // watch reads a page of the new removals of each bucket, and reports whether there are more.
 func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
-	all, found := map[uint64]*watched{}, []string{}
+	all := map[uint64]*watched{}
+	found := []string{}
 	var notes []*ompb.NoteRoutine
 	now := s.clock.Now().Date
 	since := now.Add(-massChangeShown).UnixNano()
@@ -124,7 +125,9 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
 			// A rename must not make an old object look like a temporary one.
 			count(r, index, state.BeforeRenames(tx, b.id, table.Past.Get(tx, past)))
 		})
-		w.objects, w.bytes, w.unsaved = b.Objects, b.Bytes, true
+		w.objects = b.Objects
+		w.bytes = b.Bytes
+		w.unsaved = true
 	}
 	if !w.More {
 		for _, lost := range w.fresh.withoutCopy(tx, b.id, now) {
@@ -136,7 +139,8 @@ func (w *watched) read(tx *table.Txn, b bucket, old uint64, now time.Time) {
 // massChanges describes the mass changes of a bucket that ended after the time since, except for routine changes such
 // as those of a cache. It also returns the routines that are not stored yet.
 func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []string, learned routines) {
-	known, isMass := routines(slices.Clone(b.Routines)), w.newJudge(tx, b)
+	known := routines(slices.Clone(b.Routines))
+	isMass := w.newJudge(tx, b)
 	shown := map[string]bool{} // by user
 	var alarming []*ompb.ChangeSet
 	report := func(changeSets []*ompb.ChangeSet, advice string) {
@@ -148,7 +152,8 @@ func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []str
 			if !known.excuse(a) {
 				alarming = append(alarming, a)
 				if a.LastNs >= since {
-					found, shown[a.User] = append(found, b.path+": "+a.Describe()+advice), true
+					found = append(found, b.path+": "+a.Describe()+advice)
+					shown[a.User] = true
 				}
 			}
 			known = known.with(a, 0)

@@ -32,7 +32,8 @@ func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
 }
 
 func countRemoval(a *ompb.ChangeSet, r *ompb.Removal) {
-	a.LastNs, a.Bytes = r.TimeNs, a.Bytes+r.Size
+	a.LastNs = r.TimeNs
+	a.Bytes = a.Bytes + r.Size
 	if r.Overwritten {
 		a.Overwritten++
 	} else {
@@ -47,7 +48,8 @@ func (s slowChanges) sums(since int64) []*ompb.ChangeSet {
 	for id, a := range s {
 		sum := cmp.Or(users[id.user], &ompb.ChangeSet{User: id.user, FirstNs: a.FirstNs})
 		sum.FirstNs = min(sum.FirstNs, a.FirstNs)
-		sum.Deleted, sum.Overwritten = sum.Deleted+a.Deleted, sum.Overwritten+a.Overwritten
+		sum.Deleted = sum.Deleted + a.Deleted
+		sum.Overwritten = sum.Overwritten + a.Overwritten
 		users[id.user], sum.LastNs, sum.Bytes = sum, max(sum.LastNs, a.LastNs), sum.Bytes+a.Bytes
 	}
 	return slices.SortedFunc(maps.Values(users), func(a, b *ompb.ChangeSet) int { return cmp.Compare(a.User, b.User) })

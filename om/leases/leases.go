@@ -81,7 +81,8 @@ func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
 	b.jobs[r.Job] = j
 	j.note(now, r.Report)
 	if r.Release {
-		j.holder, j.until = "", now
+		j.holder = ""
+		j.until = now
 		return &ompb.JobLease{}, nil
 	}
 	j.holder, j.until = r.Holder, now.Add(Period)
@@ -113,7 +114,8 @@ func (j *job) note(now time.Time, r *ompb.JobReport) {
 	}
 	j.report = r
 	if r.AgeNs != nil {
-		j.since, j.complete = now.Add(-time.Duration(r.GetAgeNs())), true
+		j.since = now.Add(-time.Duration(r.GetAgeNs()))
+		j.complete = true
 	}
 }
 
@@ -143,11 +145,13 @@ func (b *Board) Status(now time.Time) (all []*ompb.JobStatus) {
 		if j.report == nil {
 			continue
 		}
-		age, r := int64(now.Sub(j.since)), proto.CloneOf(j.report)
+		age := int64(now.Sub(j.since))
+		r := proto.CloneOf(j.report)
 		if j.complete {
 			r.AgeNs = &age
 		}
-		running, late := now.Before(j.until), age > r.LateAfterNs
+		running := now.Before(j.until)
+		late := age > r.LateAfterNs
 		all = append(all, &ompb.JobStatus{Job: name, Report: r, Running: running, Late: late})
 	}
 	return all

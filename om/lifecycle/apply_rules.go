@@ -66,7 +66,8 @@ func (x *expirer) load(tx *table.Txn) error {
 	}
 	d := table.Documents.Get(tx, table.DocumentKey(b.Id, kind))
 	config, err := expiration.Decode(d.GetContent())
-	x.index, x.config = index, config
+	x.index = index
+	x.config = config
 	return errors.Join(tx.Err(), err)
 }
 
@@ -144,7 +145,8 @@ func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
 	if expiration.AsksTags(x.config, &v) {
 		get := &ompb.GetKey{Ref: x.ref, Key: v.Key, VersionId: versionName(f.info), Paged: true}
 		resp := state.Read(tx, ompb.New(get))
-		v.Tags, v.TagsUnknown = resp.GetKey().GetKey().GetMeta().GetTags(), false
+		v.Tags = resp.GetKey().GetKey().GetMeta().GetTags()
+		v.TagsUnknown = false
 		if verdict = expiration.Judge(x.config, &v, x.days); verdict.Action == expiration.Keep ||
 			verdict.Due.After(now) {
 			return
@@ -156,9 +158,11 @@ func (x *expirer) judge(tx *table.Txn, f *found, now time.Time) {
 	}
 	switch verdict.Action {
 	case expiration.Remove:
-		d.VersionId, d.OnlyNoncurrent = versionName(f.info), true
+		d.VersionId = versionName(f.info)
+		d.OnlyNoncurrent = true
 	case expiration.RemoveMarker:
-		d.VersionId, d.OnlyLoneMarker = versionName(f.info), true
+		d.VersionId = versionName(f.info)
+		d.OnlyLoneMarker = true
 	}
 	x.due = append(x.due, d)
 }

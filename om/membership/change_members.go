@@ -164,7 +164,8 @@ func (m *Member) transfer(ctx context.Context, isFit func(*ompb.GroupInfo) bool)
 		}
 	}
 	slices.SortStableFunc(fit, func(a, b string) int {
-		x, y := responses[a].info, responses[b].info
+		x := responses[a].info
+		y := responses[b].info
 		switch {
 		case y.ClockWrong && !x.ClockWrong:
 			return -1
@@ -193,7 +194,8 @@ func (m *Member) canSpare(ctx context.Context, id string) error {
 	if !m.Leads() {
 		return nil // the node returns the leader's address
 	}
-	voters, silent := 0, []string{}
+	voters := 0
+	silent := []string{}
 	for _, s := range m.Standings(ctx) {
 		if !s.Voter || s.ID == id {
 			continue

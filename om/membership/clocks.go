@@ -29,7 +29,8 @@ type Clocks struct {
 }
 
 func (c *Clocks) open(cfg *Config) {
-	c.wall, c.peers = cfg.WallClock, map[string]string{}
+	c.wall = cfg.WallClock
+	c.peers = map[string]string{}
 	if c.wall == nil {
 		c.wall = time.Now
 	}

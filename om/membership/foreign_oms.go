@@ -131,9 +131,10 @@ func (m *Member) outnumbered(responses map[string]peerResponse) error {
 			continue
 		}
 		slices.Sort(ids)
-		others, advice := english.WordSeries(ids, "and"), "if this metadata server has the settings of another "+
-			"store, correct them; if the others lost their metadata and began anew, stop them and see "+
-			"docs/guides/metadata-recovery.md; only if nothing here is needed any more, "+
+		others := english.WordSeries(ids, "and")
+		advice := "if this metadata server has the settings of another " +
+			"store, correct them; if the others lost their metadata and began anew, stop them and see " +
+			"docs/guides/metadata-recovery.md; only if nothing here is needed any more, " +
 			"start this metadata server with an empty directory to make it a member of theirs"
 		if identity.Recovery != 0 {
 			advice = "if this is a backup of another store, restore the right one; if they began anew because their " +
@@ -149,7 +150,8 @@ func (m *Member) outnumbered(responses map[string]peerResponse) error {
 
 // noteForeign keeps the foreign oms for ForeignCluster, and logs new ones.
 func (m *Member) noteForeign(responses map[string]peerResponse) {
-	found, before := map[string]string{}, m.foreign.Load()
+	found := map[string]string{}
+	before := m.foreign.Load()
 	for id, a := range responses {
 		var s *foreignError
 		if !errors.As(a.err, &s) {

@@ -101,7 +101,8 @@ func (p *progress) acknowledged() (index uint64, known bool) {
 
 // learnProgress asks the other oms until this one has all acknowledged changes and knows a leader.
 func (m *Member) learnProgress() {
-	began, noticed := time.Now(), time.Now()
+	began := time.Now()
+	noticed := time.Now()
 	records := map[string]*ompb.GroupInfo{} // see wasReplaced
 	for m.ctx.Err() == nil {
 		answered := 1

@@ -71,7 +71,8 @@ func (m *Member) adviseAfterFailure(err error) error {
 
 // howToRestore names the commands that replace the metadata of the only om with its newest backup.
 func (m *Member) howToRestore() string {
-	dir, backups := m.cfg.Dir, cmp.Or(m.cfg.Backups, "DIRECTORY_OF_A_DATANODE/om-backup")
+	dir := m.cfg.Dir
+	backups := cmp.Or(m.cfg.Backups, "DIRECTORY_OF_A_DATANODE/om-backup")
 	return fmt.Sprintf("move %s aside, restore the newest backup with `ozone admin om restore %s --to %s --id %s`, "+
 		"and copy back any files *.key; docs/guides/metadata-recovery.md has the details", dir, backups, dir, m.cfg.ID)
 }

@@ -52,7 +52,8 @@ func (m *Member) noteDirectories(responses map[string]peerResponse) {
 	m.noting.Lock()
 	defer m.noting.Unlock()
 	noted := m.peersJoined()
-	joined, learns := maps.Clone(noted), map[string]bool{}
+	joined := maps.Clone(noted)
+	learns := map[string]bool{}
 	for _, r := range m.node.Roles() {
 		learns[r.ID] = !r.Voter && hasLeader(m.node)
 	}

@@ -36,7 +36,8 @@ func (c *leaderCommits) note(rpc raft.RPC) {
 // The log is checked before the vote, because a node that has lost its disk replays old memberships in
 // which it was a voter.
 func (n *Node) CaughtUp() error {
-	first, highest := n.trans.commits.first.Load(), n.trans.commits.highest.Load()
+	first := n.trans.commits.first.Load()
+	highest := n.trans.commits.highest.Load()
 	switch {
 	case first == 0:
 		return errors.New("this metadata server is waiting for the metadata of the leader")

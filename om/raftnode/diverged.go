@@ -122,7 +122,8 @@ func (t *peerTransport) doubts(rpc raft.RPC) bool {
 	if !isSnapshot || req.Term < t.node.raft.CurrentTerm() {
 		return false
 	}
-	applied, origin := t.node.fsm.applied.get(), originOf(req)
+	applied := t.node.fsm.applied.get()
+	origin := originOf(req)
 	if !origin.Unconfirmed || applied == 0 || applied >= req.LastLogIndex || origin.Trimmed.termAt(applied) != 0 {
 		return false
 	}

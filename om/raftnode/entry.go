@@ -84,7 +84,8 @@ func splitEntry(release ompb.Release, b []byte) (level uint32, bodies [][]byte, 
 		if n > uint64(len(b)) {
 			return 0, nil, fmt.Errorf("%w: request of %d bytes in %d", errEntry, n, len(b))
 		}
-		bodies, b = append(bodies, b[:n]), b[n:]
+		bodies = append(bodies, b[:n])
+		b = b[n:]
 	}
 	if len(b) != 0 {
 		return 0, nil, fmt.Errorf("%w: %d bytes too many", errEntry, len(b))

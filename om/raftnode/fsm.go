@@ -234,7 +234,8 @@ func (f *fsm) joined(tx *table.Txn) {
 }
 
 func (f *fsm) commit(tx *table.Txn, last *raft.Log) error {
-	stamped, earliest := f.lastTime.Load(), f.earliest.Load()
+	stamped := f.lastTime.Load()
+	earliest := f.earliest.Load()
 	times := binary.BigEndian.AppendUint64(nil, uint64(stamped))
 	if earliest != stamped {
 		times = binary.BigEndian.AppendUint64(times, uint64(earliest))

@@ -96,6 +96,7 @@ func (w *stallWatch) check(now time.Duration, write int64) time.Duration {
 	} else {
 		w.elapsed += min(now-w.last, 2*w.interval)
 	}
-	w.last, w.write = now, write
+	w.last = now
+	w.write = write
 	return w.elapsed
 }

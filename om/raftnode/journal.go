@@ -122,7 +122,8 @@ func (n *Node) openJournal() (m storedState, err error) {
 	log := journalLog{raft.NewInmemStore(), n.cfg.Journal, n.baseDue, &n.logBytes}
 	n.logs = newLogStore(log, &votes{file: noFile{}}, n.cfg.Fatal)
 	n.snaps = &snapshots{dir: n.cfg.Dir, fsm: n.fsm, logs: n.logs}
-	n.fsm.snaps, n.fsm.changed = n.snaps, n.cfg.Changed
+	n.fsm.snaps = n.snaps
+	n.fsm.changed = n.cfg.Changed
 	members := n.cfg.configuration()
 	if last > 0 {
 		n.snaps.use(&checkpoint{Meta: raft.SnapshotMeta{Version: 1, Index: last, Term: term,
@@ -139,11 +140,13 @@ func (n *Node) openJournal() (m storedState, err error) {
 // openCache opens the table. If the table is older than the journal's base, it is rebuilt from that base
 // or, if that fails, from the previous base.
 func (n *Node) openCache(base uint64) (err error) {
-	dir, opts := filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions()
+	dir := filepath.Join(n.cfg.Dir, "table")
+	opts := n.cfg.tableOptions()
 	if n.fsm, err = openFSM(dir, opts, n.cfg.Release); err != nil || n.fsm.applied.get() >= base {
 		return err
 	}
-	err, n.fsm = n.fsm.close(), nil
+	err = n.fsm.close()
+	n.fsm = nil
 	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
 		return err
 	}
@@ -172,7 +175,8 @@ func (n *Node) replayJournal(last uint64) (term uint64, err error) {
 		if err := n.fsm.replay(batch); err != nil {
 			return 0, err
 		}
-		at, term = batch[len(batch)-1].Index, batch[len(batch)-1].Term
+		at = batch[len(batch)-1].Index
+		term = batch[len(batch)-1].Term
 	}
 	_, err = n.fsm.barrier()
 	return max(term, 1), err
@@ -191,7 +195,8 @@ func journalEntries(journal Journal, index uint64) (found []*raft.Log, err error
 		}
 		for _, l := range logs {
 			if l.Index == index {
-				found, index = append(found, l), index+1
+				found = append(found, l)
+				index = index + 1
 			}
 		}
 	}

@@ -32,7 +32,8 @@ type leadership struct {
 func (r *leadership) set(term uint64, began TermStart) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.term, r.began = term, began
+	r.term = term
+	r.began = began
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -205,7 +206,8 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
 	n.watchCampaign() // raft limits a transfer by the election timeout, which may still be suspended
-	began, limit := time.Now(), transferLimit
+	began := time.Now()
+	limit := transferLimit
 	if n.hasSlowDisks() || isRecent(n.campaign.lateWrite.Load()) {
 		limit = slowTransferLimit
 		defer n.prolongTransfer()()

@@ -24,7 +24,8 @@ func LeaveJournal(journal Journal, cache, dir string, budget memory.Budget) erro
 		return err
 	}
 	n := &Node{cfg: offline(cache, id)}
-	n.cfg.Journal, n.cfg.Memory = journal, budget
+	n.cfg.Journal = journal
+	n.cfg.Memory = budget
 	m, err := n.openStores() // brings the table to the end of the journal
 	if err != nil {
 		return errors.Join(err, n.closeStores())

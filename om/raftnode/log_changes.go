@@ -77,7 +77,8 @@ func (n *Node) entries(first, last uint64) (logs []*raft.Log, err error) {
 			if l.Index > last || size > maxChanges {
 				return logs, nil
 			}
-			logs, first = append(logs, l), l.Index+1
+			logs = append(logs, l)
+			first = l.Index + 1
 		}
 	}
 	return logs, nil

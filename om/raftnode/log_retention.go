@@ -140,7 +140,8 @@ func oldestWithin(files []logFile, bytes uint64) uint64 {
 		if f.bytes > bytes {
 			break
 		}
-		oldest, bytes = f.first, bytes-f.bytes
+		oldest = f.first
+		bytes = bytes - f.bytes
 	}
 	return oldest
 }

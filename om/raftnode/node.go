@@ -250,7 +250,8 @@ func (n *Node) startRaft() (err error) {
 	if n.cache, err = raft.NewLogCache(128, n.logs); err != nil {
 		return err
 	}
-	n.fsm.advanced, n.fsm.failed = n.keepIdentityNoted(), n.cfg.TableFailed
+	n.fsm.advanced = n.keepIdentityNoted()
+	n.fsm.failed = n.cfg.TableFailed
 	rc := n.cfg.raftConfig(n.notify)
 	if n.cfg.Bootstrap {
 		err := raft.BootstrapCluster(rc, n.cache, n.logs.votes, n.snaps, n.trans, n.cfg.configuration())

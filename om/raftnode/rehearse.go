@@ -21,7 +21,8 @@ func (n *Node) rehearse(req *ompb.Request) (resp *ompb.Response) {
 		return nil
 	}
 	req = proto.CloneOf(req)
-	req.TimeNs, req.Entropy = n.cfg.Clock().Date.UnixNano(), make([]byte, entropyBytes)
+	req.TimeNs = n.cfg.Clock().Date.UnixNano()
+	req.Entropy = make([]byte, entropyBytes)
 	_ = n.View(func(tx *table.Txn) error { // the real run meets the same errors
 		resp = state.Apply(tx.Scratch(), tx.Index()+1, req)
 		return nil

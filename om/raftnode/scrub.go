@@ -66,7 +66,8 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	add := func(severity ompb.Finding_Severity, text string) {
 		damage = append(damage, &ompb.Finding{Severity: severity, Text: text})
 	}
-	dropped, rewritten := n.logs.dropped.Load(), n.rewrittenTables()
+	dropped := n.logs.dropped.Load()
+	rewritten := n.rewrittenTables()
 	if err = n.scrub(startRest); err == nil {
 		err = n.verifyStart()
 	} else if n.isFatal(err) {

@@ -161,6 +161,7 @@ func (f *segmentFile) restore() error {
 	f.replacing.Lock()
 	defer f.replacing.Unlock()
 	lost := f.WritableFile
-	f.WritableFile, f.id = restored, id
+	f.WritableFile = restored
+	f.id = id
 	return lost.Close()
 }

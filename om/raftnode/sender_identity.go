@@ -25,7 +25,9 @@ func (s sender) encode() []byte {
 
 func decodeSender(encoded []byte) (s sender) {
 	parts := append(strings.Split(string(encoded), " "), "", "", "")
-	s.raft, s.Cluster, s.rpc = parts[0], parts[1], parts[2]
+	s.raft = parts[0]
+	s.Cluster = parts[1]
+	s.rpc = parts[2]
 	s.Recovery, _ = strconv.ParseUint(parts[3], 10, 64) // 0 in a message without a sender
 	return s
 }
@@ -67,7 +69,8 @@ func (c *contacts) get(id raft.ServerID) *contact {
 // meet records the sender of a message. It returns an error if the sender has another Identity. A node whose cluster
 // has no name yet matches every other.
 func (n *Node) meet(h raft.RPCHeader) error {
-	from, own := decodeSender(h.Addr), n.Identity()
+	from := decodeSender(h.Addr)
+	own := n.Identity()
 	if own.Cluster != "" && from.Cluster != "" && from.Identity != own {
 		return fmt.Errorf("%s belongs to cluster %v, and %s to cluster %v", n.cfg.ID, own, h.ID, from.Identity)
 	}
@@ -77,7 +80,8 @@ func (n *Node) meet(h raft.RPCHeader) error {
 	n.contacts.mu.Lock()
 	defer n.contacts.mu.Unlock()
 	if c := n.contacts.get(raft.ServerID(h.ID)); c.sender != from {
-		c.sender, c.choice = from, 0
+		c.sender = from
+		c.choice = 0
 	}
 	return nil
 }

@@ -47,9 +47,14 @@ func (u *unexported) export(req *raft.InstallSnapshotRequest) error {
 	if err != nil {
 		return err
 	}
-	u.meta, u.ReadCloser = *m, content
-	req.SnapshotVersion, req.LastLogIndex, req.LastLogTerm, req.Size = m.Version, m.Index, m.Term, m.Size
-	req.Configuration, req.ConfigurationIndex = raft.EncodeConfiguration(m.Configuration), m.ConfigurationIndex
+	u.meta = *m
+	u.ReadCloser = content
+	req.SnapshotVersion = m.Version
+	req.LastLogIndex = m.Index
+	req.LastLogTerm = m.Term
+	req.Size = m.Size
+	req.Configuration = raft.EncodeConfiguration(m.Configuration)
+	req.ConfigurationIndex = m.ConfigurationIndex
 	return nil
 }
 

@@ -91,7 +91,8 @@ func (s *snapshots) check(applied, newest uint64) error {
 	if err != nil {
 		return err
 	}
-	end, reached := max(last, s.logs.purged), max(reached, newest)
+	end := max(last, s.logs.purged)
+	reached = max(reached, newest)
 	if reached > max(end, m.Meta.Index) || (end < m.Meta.Index && m.LogReaches) {
 		return fmt.Errorf("%w: the end of the log was lost: the log ends at entry %d, but entry %d was already applied",
 			ErrCorruptLog, end, max(reached, m.Meta.Index))

@@ -34,7 +34,8 @@ func (n *Node) verifyStart() (err error) {
 }
 
 func (s *snapshots) verifyCheckpoint() error {
-	want, path := s.index(), filepath.Join(s.dir, checkpointFile)
+	want := s.index()
+	path := filepath.Join(s.dir, checkpointFile)
 	stored, err := readCheckpoint(path)
 	if err == nil && want > 0 && (stored == nil || stored.Meta.Index < want) {
 		return fmt.Errorf("%s is missing or outdated", path)

@@ -113,7 +113,8 @@ func (b *balancer) proceed(o planner.Outcome, next time.Time, log zerolog.Logger
 		b.stopped = "nothing more can be moved"
 	case o.Idle:
 		b.iteration++
-		b.budget, b.pause = b.maxBytes, next
+		b.budget = b.maxBytes
+		b.pause = next
 	}
 	if b.stopped != "" {
 		log.Info().Str("why", b.stopped).Uint64("bytes", b.moved).Uint64("containers", b.count).

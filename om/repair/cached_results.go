@@ -58,7 +58,8 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 			exposures: map[ompb.Scheme]int{}}
 		changed, err = setOf(s.view.Held()), s.loadContainers(s.assessor(a, l, withOffers))
 	} else {
-		a.unread, l.dirty = l.invalidate(s, changed), map[uint64]bool{}
+		a.unread = l.invalidate(s, changed)
+		l.dirty = map[uint64]bool{}
 		a.merge(l.sum)
 		add := s.assessor(a, l, false)
 		for _, id := range slices.Sorted(maps.Keys(changed)) {
@@ -84,7 +85,8 @@ func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
 func (s *survey) changes(l *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64, err error) {
 	ids = touched
 	if l == nil {
-		ids, l = nil, &resultCache{}
+		ids = nil
+		l = &resultCache{}
 	}
 	rows, index, err := s.catalog.changedContainers(l.index)
 	if ids == nil || rows == nil {

@@ -110,7 +110,8 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, s *planner.Step)
 		Verify:    verifies(s),
 	}
 	for _, from := range s.Sources {
-		what.Sources, what.SourceShards = append(what.Sources, from.Node), append(what.SourceShards, uint32(from.Shard))
+		what.Sources = append(what.Sources, from.Node)
+		what.SourceShards = append(what.SourceShards, uint32(from.Shard))
 	}
 	order := &dnpb.Order{What: &dnpb.Order_ReconcileContainer{ReconcileContainer: what}}
 	return m.running.order(ctx, now, s, order)

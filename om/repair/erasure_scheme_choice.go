@@ -69,7 +69,8 @@ func (s *survey) surveySchemes(permanent []fleet.Candidate) {
 // machinesDown returns the machines that have several datanodes, all of them dead. The other machines can take over all
 // shards of such a machine, but its outage is no reason to convert the whole store to a scheme for fewer machines.
 func (s *survey) machinesDown() map[fleet.FailureDomain]bool {
-	all, dead := map[fleet.FailureDomain]int{}, map[fleet.FailureDomain]int{}
+	all := map[fleet.FailureDomain]int{}
+	dead := map[fleet.FailureDomain]int{}
 	for _, n := range s.datanodes {
 		all[n.Domain]++
 		if n.Health == fleet.Dead {

@@ -28,7 +28,8 @@ func (s *Sought) add(container uint64, missing *missingBlocks) bool {
 // FetchMissing schedules one repair of each container with missing blocks that are not in sought, using a backup as an
 // additional source, and adds the blocks to sought. The call is cheap while nothing changes.
 func (m *Manager) FetchMissing(backup *commonpb.Node, sought *Sought) error {
-	version, containers := m.missing.version(), m.Status().ByHealth[string(evaluation.Missing)]
+	version := m.missing.version()
+	containers := m.Status().ByHealth[string(evaluation.Missing)]
 	if sought.blocks == nil {
 		sought.blocks = map[uint64]*missingBlocks{}
 	} else if version == sought.version && containers == sought.containers {
@@ -40,7 +41,8 @@ func (m *Manager) FetchMissing(backup *commonpb.Node, sought *Sought) error {
 			m.damage.begin([]uint64{id}, true, backup)
 		}
 	}
-	sought.version, sought.containers = version, containers
+	sought.version = version
+	sought.containers = containers
 	m.RunSoon()
 	return err
 }

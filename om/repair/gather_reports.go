@@ -104,7 +104,8 @@ func (s *survey) describe(info *ompb.ContainerInfo, listed func() bool) evaluati
 
 func (s *survey) describeReplicated(c *evaluation.Container, listed func() bool) {
 	info := c.Info
-	blocks, wrong := false, len(info.Nodes) < c.Factor
+	blocks := false
+	wrong := len(info.Nodes) < c.Factor
 	for _, id := range info.Nodes {
 		r := s.replica(info.Id, id, true)
 		c.Replicas = append(c.Replicas, r)
@@ -193,7 +194,8 @@ func (s *survey) held(at heldKey, report *dnpb.ContainerReport, member bool) eva
 // find describes one container. known is false if the metadata does not contain it.
 func (s *survey) find(id uint64) (c evaluation.Container, known bool, err error) {
 	err = s.loadContainer(id, func(info *ompb.ContainerInfo, listed func() bool) {
-		c, known = s.describe(info, listed), true
+		c = s.describe(info, listed)
+		known = true
 	})
 	return c, known, err
 }

@@ -152,7 +152,8 @@ func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, com
 
 // completeContents returns the content ids of the members that are known to hold every acknowledged block.
 func (n *copyCount) completeContents(c *evaluation.Container, members []evaluation.Replica) (complete []contentID) {
-	all, witnesses := map[contentID]int{}, map[contentID]int{}
+	all := map[contentID]int{}
+	witnesses := map[contentID]int{}
 	for _, r := range members {
 		if r.Verified {
 			complete = append(complete, contentOf(r.Report))
@@ -204,12 +205,15 @@ func (a *assessment) doubts(info *ompb.ContainerInfo) bool {
 // agreed reports whether a container and all its members are closed, and the members have the same content or were each
 // completed from om's list.
 func agreed(c *evaluation.Container) bool {
-	members, same, verified := c.Members(), !c.AllMayLackBlocks(), true
+	members := c.Members()
+	same := !c.AllMayLackBlocks()
+	verified := true
 	for _, r := range members {
 		if r.Report.GetState() != dnpb.ContainerState_CLOSED {
 			return false
 		}
-		same, verified = same && contentOf(r.Report) == contentOf(members[0].Report), verified && r.Verified
+		same = same && contentOf(r.Report) == contentOf(members[0].Report)
+		verified = verified && r.Verified
 	}
 	return c.Info.State == dnpb.ContainerState_CLOSED && (same || verified)
 }

@@ -61,7 +61,8 @@ type missingIndex struct {
 func (x *missingIndex) note(container uint64, ordered, missing []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	old, next := x.blocks[container], slices.Clone(missing)
+	old := x.blocks[container]
+	next := slices.Clone(missing)
 	if len(ordered) > 0 {
 		for _, l := range old {
 			if !slices.Contains(ordered, l) {
@@ -206,7 +207,8 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 			return false, false, err
 		}
 		if known && evaluation.Evaluate(c).Health != evaluation.Missing {
-			checking, fetching = true, k.Backup != nil
+			checking = true
+			fetching = k.Backup != nil
 		}
 	}
 	return checking, fetching, nil
@@ -218,7 +220,8 @@ func (m *Manager) Checking() (checking, fetching bool, err error) {
 func (m *Manager) mayHold(info *ompb.ContainerInfo, s *survey) (ids []string) {
 	holders := m.view.Holders(info.Id)
 	for id, n := range s.datanodes {
-		member, dead := slices.Contains(info.Nodes, id), n.Health == fleet.Dead
+		member := slices.Contains(info.Nodes, id)
+		dead := n.Health == fleet.Dead
 		failed := slices.ContainsFunc(s.used[id].Disks, func(d *dnpb.Disk) bool { return d.Failed })
 		silent := info.Encoding != nil && !n.Known
 		if (member && (dead || failed || silent)) || (dead && (!n.Known || slices.Contains(holders, id))) {
@@ -347,7 +350,8 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found, logged := make(map[string]bool, len(list.Objects)), 0
+	found := make(map[string]bool, len(list.Objects))
+	logged := 0
 	for _, o := range list.Objects {
 		name := strings.Join([]string{o.Volume, o.Bucket, o.Key, o.VersionId}, "\x00")
 		found[name] = true

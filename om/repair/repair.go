@@ -75,8 +75,11 @@ func New(cfg Config, log zerolog.Logger, node *raftnode.Node, view *fleet.View, 
 	closeContainer func(context.Context, uint64) error, replicasChanged func(container uint64, added,
 		removed []string)) *Manager {
 	m := newManager(&cfg, log, view, nodes, orders, node.Change, nil)
-	m.node, m.closeContainer, m.replicasChanged = node, closeContainer, replicasChanged
-	m.loadContainers, m.loadContainer = m.loadAll, m.loadOne
+	m.node = node
+	m.closeContainer = closeContainer
+	m.replicasChanged = replicasChanged
+	m.loadContainers = m.loadAll
+	m.loadContainer = m.loadOne
 	m.catalog = tables{node}
 	return m
 }
@@ -142,7 +145,8 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 	}
 	s := m.survey(now, nil)
 	s.balanceIfDue()
-	stopped, bal := m.stopped.Load(), m.balancing()
+	stopped := m.stopped.Load()
+	bal := m.balancing()
 	a, err := s.assessChanged(bal != nil)
 	if err != nil {
 		return errors.Join(append(errs, err)...)

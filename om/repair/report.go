@@ -77,7 +77,9 @@ func (t *tally) count(sh *share, n int) {
 func (t *tally) merge(from *tally) {
 	from.ReportedNs = t.ReportedNs
 	proto.Merge(t.ReplicationReport, from.ReplicationReport)
-	t.members, t.needed, t.unhealthy = maps.Clone(from.members), maps.Clone(from.needed), from.unhealthy
+	t.members = maps.Clone(from.members)
+	t.needed = maps.Clone(from.needed)
+	t.unhealthy = from.unhealthy
 }
 
 // add counts a container.
@@ -257,7 +259,8 @@ func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, replicas 
 	for _, info := range list {
 		c := s.describe(info, func() bool { return hasBlocks(tx, info.Id) })
 		v := evaluation.Evaluate(c)
-		info.Health, info.WaitsFor = string(v.Health), string(v.Waits)
+		info.Health = string(v.Health)
+		info.WaitsFor = string(v.Waits)
 		if !c.Goal.Unknown {
 			info.WantedScheme = v.Wanted.String()
 		}
@@ -269,7 +272,8 @@ func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, replicas 
 		}
 		for _, sh := range slices.Concat(c.Shards, c.Strays) {
 			r := describeReplica(sh.Replica)
-			r.Shard, info.Replicas = proto.Uint32(uint32(sh.Number)), append(info.Replicas, r)
+			r.Shard = proto.Uint32(uint32(sh.Number))
+			info.Replicas = append(info.Replicas, r)
 		}
 		for _, x := range c.Replicas {
 			info.Replicas = append(info.Replicas, describeReplica(x))

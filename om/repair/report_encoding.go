@@ -55,7 +55,9 @@ func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdi
 func (t *tally) countStored(st *stored, n uint64) {
 	r, encoded := t.Encoding, st.scheme.Shards() > 0
 	add := func(to *ompb.Stored) {
-		to.Containers, to.Bytes, to.DiskBytes = to.Containers+n, to.Bytes+n*st.bytes, to.DiskBytes+n*st.disk
+		to.Containers = to.Containers + n
+		to.Bytes = to.Bytes + n*st.bytes
+		to.DiskBytes = to.DiskBytes + n*st.disk
 	}
 	switch {
 	case !st.counts:

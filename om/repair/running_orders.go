@@ -229,7 +229,8 @@ func (r *running) carriedOut(p replicaKey, t *task) {
 // lacked anything has only shown its own pieces, which do not make a block readable. So a block stays missing while
 // the repair of another shard fails because of that block. The caller holds mu.
 func (r *running) lostElsewhere(p replicaKey, t *task) (lost []uint64) {
-	missing, hasLacked := r.missing.of(p.container), r.failures[p].count > 0 || r.partial[heldBy(&t.Step)]
+	missing := r.missing.of(p.container)
+	hasLacked := r.failures[p].count > 0 || r.partial[heldBy(&t.Step)]
 	if len(missing) == 0 || t.Kind != evaluation.Repair || t.Encoding == nil || hasLacked {
 		return nil
 	}
@@ -271,7 +272,8 @@ func (r *running) failed(p replicaKey, t *task, f *dnpb.OrderFailure) {
 		r.log.Error().Uint64("container", p.container).EmbedObject(r.view.Status(p.node)).
 			Str("reason", f.GetReason()).
 			Msg("could not copy all blocks: no living datanode has the missing ones")
-		t.done, t.lacks = true, true
+		t.done = true
+		t.lacks = true
 	default:
 		t.lost = f.GetLost()
 		t.reason = f.GetReason()
@@ -294,7 +296,8 @@ func (r *running) checkAgain(p replicaKey, t *task) {
 func (r *running) giveUp(p replicaKey, t *task, now time.Time) {
 	delete(r.tasks, p)
 	f := r.failures[p]
-	f.count, f.lost = f.count+1, t.lost
+	f.count = f.count + 1
+	f.lost = t.lost
 	f.reason = cmp.Or(t.reason, "a copy was not completed")
 	wait := r.cfg.Interval << min(f.count-1, 10)
 	f.until = now.Add(min(wait, max(maxRetryDelay, r.cfg.Interval)))

@@ -75,7 +75,8 @@ func (s *survey) balanceIfDue() {
 	if !due || !s.ready || s.stopped.Load() || !s.cluster.IsUneven(s.cfg.BalancerThreshold/100) {
 		return
 	}
-	s.balancedCapacity, s.balancedAt = capacity, s.at
+	s.balancedCapacity = capacity
+	s.balancedAt = s.at
 	if s.startBalancer(nil) == nil { // an error means that the balancer is already running
 		s.log.Info().Msg("container balancer started, because some datanodes are much fuller than others")
 	} else if b := s.balancing(); b != nil && (full || resized) {

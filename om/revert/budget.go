@@ -31,7 +31,8 @@ type Budgets struct {
 
 // Charge returns an error if the user of a change of a setting has used up the budget.
 func (b *Budgets) Charge(req *ompb.Request, now time.Time, fullDisk bool) error {
-	user, cost := cmp.Or(req.Actor, req.User), rowBytes+proto.Size(req)
+	user := cmp.Or(req.Actor, req.User)
+	cost := rowBytes + proto.Size(req)
 	if fullDisk {
 		cost *= fullDiskFactor
 	}

@@ -218,11 +218,13 @@ func (r *release) authorsOf(v *ompb.KeyInfo) (authors []*ompb.Author) {
 func (r *release) countByAuthor(v *ompb.KeyInfo, pastRow []byte) {
 	counted := map[[2]string]bool{}
 	for _, by := range r.authorsOf(v) {
-		user, key := userOf(by), by.AccessKey
+		user := userOf(by)
+		key := by.AccessKey
 		if both := [2]string{user, key}; r.isRecent(by) && !counted[both] {
 			counted[both] = true
 			count := countOf(v, pastRow)
-			count.User, count.AccessKey = user, key
+			count.User = user
+			count.AccessKey = key
 			r.result.Add(count)
 		}
 	}

@@ -46,7 +46,8 @@ func (s step) suspendsVersioning() bool {
 // returnsToDefaultOfOneCopy reports whether the step would take back the redundancy that a bucket got when its store
 // grew. A single copy that somebody has chosen has the scheme "none".
 func (s step) returnsToDefaultOfOneCopy() bool {
-	from, to := s.from.GetProperty().GetReplicationConfig(), s.to.GetProperty().GetReplicationConfig()
+	from := s.from.GetProperty().GetReplicationConfig()
+	to := s.to.GetProperty().GetReplicationConfig()
 	return to.GetReplication() == ompb.ReplicationOne && to.GetScheme() != ompb.SchemeNone &&
 		from.GetReplication() != ompb.ReplicationOne
 }
@@ -54,7 +55,8 @@ func (s step) returnsToDefaultOfOneCopy() bool {
 // withoutUnblocking splits the step of a public access block. The switches that were on come back, and those that are
 // on now stay, because they may be all that keeps the objects private.
 func (s step) withoutUnblocking() []step {
-	present, earlier := s.from.GetProperty().GetPublicAccessBlock(), s.to.GetProperty().GetPublicAccessBlock()
+	present := s.from.GetProperty().GetPublicAccessBlock()
+	earlier := s.to.GetProperty().GetPublicAccessBlock()
 	both := blockingAll(present, earlier)
 	if proto.Equal(both, blockingAll(earlier)) {
 		return []step{s}
@@ -199,15 +201,20 @@ func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
 // the step only names those of others. Without any change, it has no value.
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
-	found, shared := false, false
+	found := false
+	shared := false
 	for _, change := range changesOf(tx, p.bucket.Id, name, p.at) {
 		user := userOf(change.By)
 		ofUser := cmp.Or(p.request.By, user) == user
 		selected := ofUser && change.By.Index() <= p.until
 		if s.to == nil || (selected && !found) {
-			s.to, s.ChangedNs, s.Users, found = change.Before, change.By.DateNs, nil, selected
+			s.to = change.Before
+			s.ChangedNs = change.By.DateNs
+			s.Users = nil
+			found = selected
 		}
-		s.Users, shared = addName(s.Users, user, usersOfAStep), shared || (found && !selected && !change.ByUndo)
+		s.Users = addName(s.Users, user, usersOfAStep)
+		shared = shared || (found && !selected && !change.ByUndo)
 	}
 	switch at, unlocks := p.request.At.GetTimeNs(), s.to.GetProperty().GetNoObjectLock(); {
 	case at != 0 && at < p.bucket.CreatedNs:

@@ -13,7 +13,8 @@ const anywhere = -1
 
 // newDomains puts servers into one domain if they have a key in common, directly or through other servers.
 func newDomains(servers []Server, keys func(Server) []string) domains {
-	d, first := make(domains, len(servers)), map[string]int{}
+	d := make(domains, len(servers))
+	first := map[string]int{}
 	for i, s := range servers {
 		d[i] = i
 		for _, key := range keys(s) {
@@ -102,13 +103,15 @@ func newRacks(servers []Server) domains {
 // domains with the most holders fail first, and the first of them also contains all holders whose domain is unknown.
 func (d domains) mayFail(holders []int, need int) (n uint32) {
 	spare := len(holders) - need
-	seen, sizes := make([]int, 0, 32), make([]int, 0, 32)
+	seen := make([]int, 0, 32)
+	sizes := make([]int, 0, 32)
 	for _, server := range holders {
 		switch i := slices.Index(seen, d[server]); {
 		case d[server] == anywhere:
 			spare--
 		case i < 0:
-			seen, sizes = append(seen, d[server]), append(sizes, 1)
+			seen = append(seen, d[server])
+			sizes = append(sizes, 1)
 		default:
 			sizes[i]++
 		}

@@ -113,7 +113,8 @@ func (g *Gateways) since(asked time.Time) (servers []Server, expected bool) {
 		case a.at.After(asked):
 			s.Condition = Good
 		case asked.Sub(a.at) < 2*announcementWait:
-			s.Condition, expected = Unconfirmed, true
+			s.Condition = Unconfirmed
+			expected = true
 		}
 		servers = append(servers, s)
 	}
@@ -129,7 +130,8 @@ func (c *Census) AddGateways(gateways []Server) {
 	if slices.ContainsFunc(c.Servers, func(s Server) bool { return s.Kind == Backup }) {
 		c.Services = append(c.Services, restoreService(gateways))
 	}
-	c.Servers, c.Services = append(c.Servers, gateways...), append(c.Services, service)
+	c.Servers = append(c.Servers, gateways...)
+	c.Services = append(c.Services, service)
 	c.Services = append(c.Services, decryptionServices(gateways)...)
 	for _, id := range failingKeys(gateways) {
 		fails := func(a *ompb.AnnounceGateway) bool { return slices.Contains(a.GetFailingKeys(), id) }
@@ -150,7 +152,8 @@ func failingKeys(gateways []Server) (ids []string) {
 // keepOneWithout adds a service that needs one of the gateways that do not have a problem. If all gateways have the
 // problem, no service is added, so that they can be restarted with the right keys.
 func (c *Census) keepOneWithout(gateways []Server, hasProblem func(*ompb.AnnounceGateway) bool, problem string) {
-	service, affected := Service{Group: Group{Need: 1}, Outage: "The other gateways " + problem + "."}, false
+	service := Service{Group: Group{Need: 1}, Outage: "The other gateways " + problem + "."}
+	affected := false
 	for _, s := range gateways {
 		switch {
 		case s.Condition == Gone:
@@ -199,10 +202,12 @@ func (c *Census) gatewaysToTry(stopped []int) (stopping, remaining []string) {
 		switch a := s.Announced; {
 		case a == nil || s.Condition == Gone:
 		case slices.Contains(stopped, i):
-			stopping, leavingKeys = append(stopping, a.Title()), append(leavingKeys, a.EncryptionKeys...)
+			stopping = append(stopping, a.Title())
+			leavingKeys = append(leavingKeys, a.EncryptionKeys...)
 			vault = vault || a.HasVault
 		case s.Condition == Good:
-			remaining, remainingKeys = append(remaining, a.Title()), append(remainingKeys, a.EncryptionKeys...)
+			remaining = append(remaining, a.Title())
+			remainingKeys = append(remainingKeys, a.EncryptionKeys...)
 		}
 	}
 	lost := func(key string) bool { return !slices.Contains(remainingKeys, key) }

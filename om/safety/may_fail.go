@@ -12,7 +12,8 @@ import (
 // MayFail returns how many disks, machines and racks may fail. Only good copies count. The result is unknown if the
 // unconfirmed copies would change it.
 func (c *Census) MayFail() *ompb.Safety {
-	x, metadata := newIndex(c), []Group{c.Metadata}
+	x := newIndex(c)
+	metadata := []Group{c.Metadata}
 	s := &ompb.Safety{Data: x.tolerance(c.Data, Good), Metadata: x.tolerance(metadata, Good)}
 	s.Store = lower(s.Metadata, s.Data)
 	s.Unknown = !proto.Equal(s.Data, x.tolerance(c.Data, Unconfirmed)) ||

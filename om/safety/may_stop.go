@@ -92,7 +92,8 @@ func (x *index) outages(stopped []int) (reasons []string) {
 // leavesOneMachine reports whether a service loses servers, and the rest are on a single machine. Like the block
 // allocator, it goes by the configured names, so containers on one host are separate machines.
 func (x *index) leavesOneMachine(s Service, stopped []int) bool {
-	loses, machines := false, map[string]bool{}
+	loses := false
+	machines := map[string]bool{}
 	for _, i := range x.holders(s.Group, Good) {
 		if slices.Contains(stopped, i) {
 			loses = true

@@ -73,7 +73,8 @@ func (x *index) onDisk(name string) (servers []int) {
 		if !isDisk {
 			return nil
 		}
-		candidates, folder = x.named(owner), "/"+rest
+		candidates = x.named(owner)
+		folder = "/" + rest
 	}
 	prefix := strings.TrimSuffix(path.Clean(folder), "/") + "/"
 	var fileSystems []string

@@ -53,8 +53,10 @@ func (c *Census) addDisk(d MemberDisk) (id string) {
 		if !isOwn(*s) {
 			continue
 		}
-		id, s.Title = s.ID, "disk "+d.Path
-		s.Names, s.Disks = append(s.Names, d.ID), append(s.Disks, Disk{Path: d.Path})
+		id = s.ID
+		s.Title = "disk " + d.Path
+		s.Names = append(s.Names, d.ID)
+		s.Disks = append(s.Disks, Disk{Path: d.Path})
 		if !d.Works && s.Condition == Good {
 			s.Condition = Damaged // it is read-only or slow
 		} else if !d.Works {

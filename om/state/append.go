@@ -45,7 +45,8 @@ func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response,
 	if err != nil {
 		return nil, err
 	}
-	k.ModifiedNs, k.Imported = c.now(), false
+	k.ModifiedNs = c.now()
+	k.Imported = false
 	e := edit{old: old, new: k, appended: &ompb.KeyInfo{Blocks: r.Blocks, Parts: parts}, event: createdEvent(r)}
 	return c.changeKey(b, byClient, e)
 }
@@ -112,7 +113,8 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	if n < 0 {
 		return k
 	}
-	blocks, parts := len(k.Blocks), len(k.Parts)
+	blocks := len(k.Blocks)
+	parts := len(k.Parts)
 	var cut uint64 // stored bytes
 	for _, p := range k.Parts[n:] {
 		k.Size -= p.Size
@@ -120,11 +122,16 @@ func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
 	}
 	for cut > 0 && len(k.Blocks) > 0 { // each append has blocks of its own
 		last := len(k.Blocks) - 1
-		cut, k.Blocks = cut-k.Blocks[last].Length, k.Blocks[:last]
+		cut = cut - k.Blocks[last].Length
+		k.Blocks = k.Blocks[:last]
 	}
 	before := k.Parts[n].Before
-	k.Generation, k.ModifiedNs, k.Etag = max(before.Generation, k.AddedIndex), before.ModifiedNs, before.Etag
-	k.Parts, k.Appends, k.Origin = k.Parts[:n], nil, before.Origin
+	k.Generation = max(before.Generation, k.AddedIndex)
+	k.ModifiedNs = before.ModifiedNs
+	k.Etag = before.Etag
+	k.Parts = k.Parts[:n]
+	k.Appends = nil
+	k.Origin = before.Origin
 	switch {
 	case n == 0:
 		k.Checksums = nil

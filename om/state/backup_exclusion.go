@@ -32,7 +32,8 @@ func ExcludedBuckets(tx *table.Txn, names []string) Excluded {
 	if len(names) == 0 {
 		return nil
 	}
-	excluded, c := Excluded{}, &call{tx: tx}
+	excluded := Excluded{}
+	c := &call{tx: tx}
 	for id, b := range AllBuckets(tx) {
 		named := slices.Contains(names, NameInBackup(b)) || slices.Contains(names, "/"+b.Volume+"/"+b.Name) ||
 			(b.S3 && slices.Contains(names, "/s3v/"+b.S3Name()))
@@ -58,7 +59,8 @@ func (e Excluded) OtherBlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64
 		return BlocksSince(tx, index)
 	}
 	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
-		owns, references := e.owner(tx), table.References.Iter(tx, nil)
+		owns := e.owner(tx)
+		references := table.References.Iter(tx, nil)
 		defer references.Close()
 		for container, b := range BlocksSince(tx, index) {
 			if !isUsedOnlyBy(tx, references, blockID{container, b.Local}, owns) && !yield(container, b) {

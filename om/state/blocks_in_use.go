@@ -112,7 +112,9 @@ func (u BlockUse) listed(tx *table.Txn) *ompb.ContainerBlock {
 	NewReferences(tx).Of(u.Container, u.Local, nil, func(r Reference) bool {
 		for _, piece := range r.Key.Blocks {
 			if idOf(piece) == (blockID{u.Container, u.Local}) {
-				b.Length, b.Crc32C, b.HasCrc = piece.BlockLength, piece.Crc32C, true
+				b.Length = piece.BlockLength
+				b.Crc32C = piece.Crc32C
+				b.HasCrc = true
 			}
 		}
 		return b.Length == 0
@@ -122,7 +124,8 @@ func (u BlockUse) listed(tx *table.Txn) *ompb.ContainerBlock {
 
 // isUsedOnlyBy reports whether both facts say that a block has no references but those that owns accepts.
 func isUsedOnlyBy(tx *table.Txn, references *table.Iter, id blockID, owns func(reference) bool) bool {
-	u, prefix := BlockUse{Container: id.container, Local: id.local}, id.row()
+	u := BlockUse{Container: id.container, Local: id.local}
+	prefix := id.row()
 	for ok := references.Seek(prefix); ok && bytes.HasPrefix(references.Key(), prefix); ok = references.Next() {
 		if !owns(references.Key()[len(prefix):]) {
 			return false

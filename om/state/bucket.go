@@ -29,7 +29,8 @@ func (c *call) bucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketIn
 
 // sharedBucket is like bucket, but does not copy the result. The caller must not modify it.
 func (c *call) sharedBucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketInfo, error) {
-	volume, name := ref.GetVolume(), ref.GetBucket()
+	volume := ref.GetVolume()
+	name := ref.GetBucket()
 	if volume == "" {
 		v, ok := table.S3Names.Get(c.tx, []byte(name))
 		if !ok {
@@ -93,7 +94,8 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 		S3: r.S3 || c.s3NameAvailable(r.Bucket), Acl: r.Acl, ObjectOwnership: r.ObjectOwnership, Scheme: r.Scheme,
 	}
 	if r.ObjectLock {
-		b.Versioning, b.ObjectLock = enabled, &ompb.ObjectLock{}
+		b.Versioning = enabled
+		b.ObjectLock = &ompb.ObjectLock{}
 	}
 	for _, d := range r.Documents {
 		c.putDocument(b, d)
@@ -187,7 +189,8 @@ func (c *call) setS3Name(b *ompb.BucketInfo, name string) error {
 	case b.S3:
 		table.S3Names.Delete(c.tx, []byte(b.S3Name()))
 	}
-	b.S3, b.Link = true, name
+	b.S3 = true
+	b.Link = name
 	if name == b.Name {
 		b.Link = ""
 	}
@@ -241,7 +244,8 @@ func (c *call) getBucket(b *ompb.BucketInfo, r *ompb.GetBucket) (*ompb.Response,
 }
 
 func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
-	list, limit := &ompb.BucketList{}, page(r.Limit)
+	list := &ompb.BucketList{}
+	limit := page(r.Limit)
 	add := func(b *ompb.BucketInfo) bool {
 		if b == nil || (r.Owner != "" && b.Owner != r.Owner) {
 			return true
@@ -292,7 +296,8 @@ const maxLookedUp = 1100
 // s3Buckets calls add for the S3 buckets that may match r, in name order, until add returns false. After maxLookedUp
 // buckets, it searches the raw rows for the owner's name, which is much faster than looking up each bucket.
 func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
-	n, rest := 0, ""
+	n := 0
+	rest := ""
 	for name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After))) {
 		if n++; n > maxLookedUp {
 			rest = string(name)

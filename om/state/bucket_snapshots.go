@@ -106,7 +106,8 @@ func (c *call) renameSnapshot(b *ompb.BucketInfo, r *ompb.RenameSnapshot) (*ompb
 		return nil, err
 	}
 	table.Snapshots.Delete(c.tx, table.ObjectKey(b.Id, s.Name))
-	s.Name, s.Schedule = r.To, ""
+	s.Name = r.To
+	s.Schedule = ""
 	return c.putSnapshot(b, s, 0)
 }
 

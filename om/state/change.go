@@ -162,7 +162,9 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 		return
 	}
 	c.noteFirstLocks(b, v, e.lockedBy)
-	v.Serial, v.Generation, v.AddedBy = c.nextIDs("version", 1), c.index, ""
+	v.Serial = c.nextIDs("version", 1)
+	v.Generation = c.index
+	v.AddedBy = ""
 	v.Origin = cmp.Or(v.Origin, v.Serial)
 	if v.WrittenIndex == 0 {
 		v.WrittenIndex, v.WrittenNs = c.index, c.latest()
@@ -185,7 +187,9 @@ func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInf
 
 // beginPeriod records in v that this request makes it the current version.
 func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
-	v.CurrentSince, v.Writer, v.ByUndo = c.index, "", why.undo
+	v.CurrentSince = c.index
+	v.Writer = ""
+	v.ByUndo = why.undo
 	if c.actor() != v.Owner {
 		v.Writer = c.actor()
 	}

@@ -59,7 +59,8 @@ func replaceDataKey(e *ompb.Encryption, key *ompb.ReplaceDataKeys_Replacement) b
 	if e == nil || !bytes.Equal(e.WrappedKey, key.OldWrapped) {
 		return false
 	}
-	e.WrappedKey, e.KeyChecksum = key.Wrapped, key.KeyChecksum
+	e.WrappedKey = key.Wrapped
+	e.KeyChecksum = key.KeyChecksum
 	if e.Kind == "SSE-S3" {
 		e.KeyId = key.KeyId
 	}

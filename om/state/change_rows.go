@@ -23,7 +23,8 @@ func (c *call) writeVersions(b *ompb.BucketInfo, why cause, e *edit, newest *omp
 	if e.old != nil {
 		c.removeVersion(b, why, e.old, e.new)
 	}
-	removesNewest, addsNewest := e.old.SameVersion(newest), orderOf(newest).older(orderOf(e.new))
+	removesNewest := e.old.SameVersion(newest)
+	addsNewest := orderOf(newest).older(orderOf(e.new))
 	switch {
 	case newest.GetDeleteMarker() && (removesNewest || addsNewest):
 		table.Markers.Delete(c.tx, table.ObjectKey(b.Id, newest.Key))

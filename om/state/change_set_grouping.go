@@ -93,7 +93,8 @@ func noteTime(s *ompb.Series, change *ompb.ChangeSet) int64 {
 
 func endBurst(list *ompb.ChangeSetList, s *ompb.Series) {
 	if s.Burst != nil {
-		s.Burst.IsBurst, s.Burst.IsPart = true, true
+		s.Burst.IsBurst = true
+		s.Burst.IsPart = true
 		addChangeSet(list, s.Burst)
 		s.Burst = nil
 	}
@@ -143,7 +144,8 @@ func extended(a, later *ompb.ChangeSet) *ompb.ChangeSet {
 	if a == nil {
 		return proto.CloneOf(later)
 	}
-	a.LastIndex, a.LastNs = later.LastIndex, later.LastNs
+	a.LastIndex = later.LastIndex
+	a.LastNs = later.LastNs
 	a.Deleted += later.Deleted
 	a.Overwritten += later.Overwritten
 	a.Bytes += later.Bytes

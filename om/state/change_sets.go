@@ -44,7 +44,8 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 	if len(list.Next) == 0 {
 		list.Next = table.RemovalKey(bucket, table.Histories.Get(tx, table.U64(bucket)).GetOldestIndex(), 0)
 	}
-	examined, index := 0, uint64(0)
+	examined := 0
+	index := uint64(0)
 	list.More = false
 	for row, r := range table.Removals.Scan(tx, table.U64(bucket), slices.Clone(list.Next)) {
 		rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
@@ -52,7 +53,8 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 			list.More = true
 			return
 		}
-		examined, index = examined+1, rm.removed.index
+		examined = examined + 1
+		index = rm.removed.index
 		switch {
 		case selects != nil && !selects(r, index, rm.row()):
 		case rm.erasesMarker(tx):

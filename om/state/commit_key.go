@@ -35,10 +35,25 @@ func briefBucket(b *ompb.BucketInfo) *ompb.BucketInfo {
 
 // brief clears the internal and the potentially large fields of k, because responses are stored as rows.
 func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
-	k.Blocks, k.Parts, k.Acl, k.Appends, k.LockChanges = nil, nil, nil, nil, nil
-	k.Latest, k.Imported, k.Replicated, k.Writer, k.AddedBy, k.ByUndo = false, false, false, "", "", false
-	k.OrderNs, k.Origin, k.WrittenIndex, k.WrittenNs, k.AddedIndex, k.CurrentSince = 0, 0, 0, 0, 0, 0
-	k.MetadataBytes, k.LabelChanges = 0, nil
+	k.Blocks = nil
+	k.Parts = nil
+	k.Acl = nil
+	k.Appends = nil
+	k.LockChanges = nil
+	k.Latest = false
+	k.Imported = false
+	k.Replicated = false
+	k.Writer = ""
+	k.AddedBy = ""
+	k.ByUndo = false
+	k.OrderNs = 0
+	k.Origin = 0
+	k.WrittenIndex = 0
+	k.WrittenNs = 0
+	k.AddedIndex = 0
+	k.CurrentSince = 0
+	k.MetadataBytes = 0
+	k.LabelChanges = nil
 	return k
 }
 

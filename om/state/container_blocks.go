@@ -16,7 +16,8 @@ func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBl
 		if after == math.MaxUint64 {
 			return
 		}
-		prefix, from := table.U64(container), table.BlockKey(container, after+1)
+		prefix := table.U64(container)
+		from := table.BlockKey(container, after+1)
 		for u := range joinUses(tx, table.Blocks.Scan(tx, prefix, from), table.References.Scan(tx, prefix, from)) {
 			if !yield(u.listed(tx)) {
 				return
@@ -47,9 +48,10 @@ func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerB
 const maxContainerBlocks = 10_000
 
 func (c *call) listContainerBlocks(m *ompb.ContainerInfo, r *ompb.ListContainerBlocks) (*ompb.Response, error) {
-	list, limit := &ompb.ContainerBlocks{
+	list := &ompb.ContainerBlocks{
 		Container: m,
-	}, int(cmp.Or(min(r.Limit, maxContainerBlocks), maxContainerBlocks))
+	}
+	limit := int(cmp.Or(min(r.Limit, maxContainerBlocks), maxContainerBlocks))
 	list.Nodes = c.registered(m.Nodes)
 	for b := range BlocksOf(c.tx, r.Container, r.AfterLocal) {
 		if len(list.Blocks) == limit {

@@ -81,7 +81,8 @@ func stage(state dnpb.ContainerState) int {
 }
 
 func (c *call) listContainers(r *ompb.ListContainers) (*ompb.Response, error) {
-	list, rows := &ompb.ContainerList{}, table.Containers.Scan(c.tx, nil, append(table.U64(r.After), 0))
+	list := &ompb.ContainerList{}
+	rows := table.Containers.Scan(c.tx, nil, append(table.U64(r.After), 0))
 	list.Containers, list.Truncated = firstRows(rows, page(r.Limit))
 	return &ompb.Response{Result: &ompb.Response_Containers{Containers: list}}, nil
 }

@@ -56,7 +56,8 @@ func (c *call) copyKey(r *ompb.CopyKey) (*ompb.Response, error) {
 		return nil, err
 	}
 	if from.Id == to.Id && r.SourceKey == r.Key { // a metadata update keeps the age, which protects the content
-		k.WrittenIndex, k.WrittenNs = src.WrittenIndex, src.WrittenNs
+		k.WrittenIndex = src.WrittenIndex
+		k.WrittenNs = src.WrittenNs
 	}
 	response, err := c.writeVersion(to, write{version: k, condition: r.Condition, event: notification.CreatedCopy})
 	if err == nil && from.Versioning != "" {

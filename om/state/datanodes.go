@@ -18,7 +18,9 @@ func (c *call) registerNode(r *ompb.RegisterNode) (*ompb.Response, error) {
 	}
 	n := &ompb.NodeInfo{Node: r.Node, RegisteredNs: c.now()}
 	if old := table.Nodes.Get(c.tx, []byte(id)); old != nil {
-		n.RegisteredNs, n.OpState, n.UntilNs = old.RegisteredNs, old.OpState, old.UntilNs
+		n.RegisteredNs = old.RegisteredNs
+		n.OpState = old.OpState
+		n.UntilNs = old.UntilNs
 	}
 	table.Nodes.Put(c.tx, []byte(id), n)
 	return nil, nil
@@ -44,7 +46,8 @@ func (c *call) setNodeState(r *ompb.SetNodeState) (*ompb.Response, error) {
 	if n == nil {
 		return nil, ozerr.New(ozerr.InvalidArgument, "node %s is not registered", r.Node)
 	}
-	n.OpState, n.UntilNs = r.OpState, 0
+	n.OpState = r.OpState
+	n.UntilNs = 0
 	switch n.State() {
 	case ompb.InService:
 		n.OpState = "" // as in a new row

@@ -45,7 +45,8 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 	if d.OnlyLoneMarker || d.OnlyNoncurrent {
 		return ozerr.New(ozerr.InvalidRequest, "the request needs a version id")
 	}
-	cur, why := c.current(b, d.Key), c.cause()
+	cur := c.current(b, d.Key)
+	why := c.cause()
 	r.Existed = cur != nil
 	if err := cmp.Or(checkKey(d.Key), precondition.Check(d.Condition, cur), checkSerial(d, cur)); err != nil {
 		return err
@@ -67,7 +68,9 @@ func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.Delete
 		event: why.deletionEvent(true),
 	})
 	if err == nil {
-		r.VersionId, r.DeleteMarker, r.MarkerAdded = versionName(marker), true, true
+		r.VersionId = versionName(marker)
+		r.DeleteMarker = true
+		r.MarkerAdded = true
 	}
 	return err
 }

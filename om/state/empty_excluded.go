@@ -43,7 +43,8 @@ func (e *Emptying) Done() bool { return len(e.sweeps) == 0 }
 
 // Step removes a page of rows. The caller commits tx with the next index.
 func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
-	c, s := &call{tx: tx, index: tx.Index() + 1, req: &ompb.Request{TimeNs: now.UnixNano()}}, &e.sweeps[0]
+	c := &call{tx: tx, index: tx.Index() + 1, req: &ompb.Request{TimeNs: now.UnixNano()}}
+	s := &e.sweeps[0]
 	b := s.bucket
 	rows := s.nextRows(tx)
 	if len(rows) == 0 {
@@ -55,7 +56,8 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 	c.putHistory(b.Id, h)
 	c.markIncomplete(b, Snapshots(tx, b.Id))
 	for i, row := range rows {
-		s.from, c.moved = row, 0
+		s.from = row
+		c.moved = 0
 		if err := s.remove(c, b, row); errors.Is(err, ozerr.Unavailable) && i > 0 { // see MaxMoved
 			break
 		} else if err != nil {
@@ -97,7 +99,8 @@ func (c *call) discard(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
 }
 
 func (c *call) discardPast(b *ompb.BucketInfo, row []byte) error {
-	h, p := c.history(b), pastVersion{b.Id, table.Removals.Get(c.tx, row).GetKey(), lastPosition(row)}
+	h := c.history(b)
+	p := pastVersion{b.Id, table.Removals.Get(c.tx, row).GetKey(), lastPosition(row)}
 	if !c.drop(h, p, &ompb.Dropped{}) {
 		return ozerr.New(ozerr.Unavailable, "too many references to blocks change at once")
 	}

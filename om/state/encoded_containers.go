@@ -22,7 +22,9 @@ func (c *call) setContainerShards(m *ompb.ContainerInfo, r *ompb.SetContainerSha
 	if err := c.checkNodes(r.Encoding, r.Nodes); err != nil {
 		return nil, err
 	}
-	m.Encoding, m.Nodes, m.Replication = r.Encoding, r.Nodes, ompb.ReplicationThree
+	m.Encoding = r.Encoding
+	m.Nodes = r.Nodes
+	m.Replication = ompb.ReplicationThree
 	c.putContainer(m)
 	return containerResponse(m), nil
 }

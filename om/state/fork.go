@@ -33,8 +33,10 @@ func (c *call) forkBucket(r *ompb.ForkBucket) (*ompb.Response, error) {
 		return nil, err
 	}
 	b := response.GetBucket()
-	b.Replication, b.Scheme = source.Replication, source.Scheme
-	b.Encryption, b.BlocksCustomerKeys = source.Encryption, source.BlocksCustomerKeys
+	b.Replication = source.Replication
+	b.Scheme = source.Scheme
+	b.Encryption = source.Encryption
+	b.BlocksCustomerKeys = source.BlocksCustomerKeys
 	b.Fork = &ompb.Fork{SourceId: source.Id, SourceIndex: at, CreatedIndex: c.index, Filter: r.Filter}
 	c.putBucket(b)
 	own := &ompb.BucketHistory{
@@ -84,11 +86,19 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	if v == nil || (len(owners) > 0 && !slices.Contains(owners, v.Owner)) {
 		return nil
 	}
-	v.Owner, v.Writer, v.AddedBy, v.ByUndo, v.Acl, v.VersionId = b.Owner, "", "", false, nil, ""
-	v.AddedIndex, v.CurrentSince, v.FormerId = b.Fork.CreatedIndex, b.Fork.CreatedIndex, ""
+	v.Owner = b.Owner
+	v.Writer = ""
+	v.AddedBy = ""
+	v.ByUndo = false
+	v.Acl = nil
+	v.VersionId = ""
+	v.AddedIndex = b.Fork.CreatedIndex
+	v.CurrentSince = b.Fork.CreatedIndex
+	v.FormerId = ""
 	v.SetLocks(nil)
 	if v.Meta != nil && b.Fork.Filter.GetNoTags() {
-		v.Meta.Tags, v.LabelChanges = nil, nil
+		v.Meta.Tags = nil
+		v.LabelChanges = nil
 	}
 	for _, change := range v.LabelChanges {
 		change.Before = &ompb.Labels{Tags: change.Before.GetTags()}
@@ -164,7 +174,8 @@ func (c *call) endFork(b *ompb.BucketInfo) {
 		c.putHistory(f.SourceId, h)
 	}
 	h := c.history(b)
-	h.Copying, b.Fork = false, nil
+	h.Copying = false
+	b.Fork = nil
 	c.putHistory(b.Id, h)
 }
 

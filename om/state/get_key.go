@@ -24,7 +24,9 @@ func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error
 		result.ReplicationStatus = c.replicationStatus(b, k)
 	}
 	if r.Brief && r.VersionId == "" {
-		k.Blocks, k.Parts, k.Layout = nil, nil, nil
+		k.Blocks = nil
+		k.Parts = nil
+		k.Layout = nil
 	}
 	result.Locations = c.locations(k.Blocks)
 	return &ompb.Response{Result: &ompb.Response_Key{Key: result}}, nil

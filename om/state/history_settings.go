@@ -75,7 +75,9 @@ func (c *call) setWindow(b *ompb.BucketInfo, ns int64, protect bool) error {
 	if ns > int64(MaxWindow) {
 		return ozerr.New(ozerr.InvalidArgument, "the undo window cannot be longer than 366 days")
 	}
-	all, h, to := c.clusterHistory(), c.history(b), &ompb.BucketHistory{}
+	all := c.clusterHistory()
+	h := c.history(b)
+	to := &ompb.BucketHistory{}
 	if ns >= 0 {
 		to.WindowNs = &ns
 	}
@@ -95,7 +97,8 @@ func BucketPath(b *ompb.BucketInfo) string {
 
 // historyInfo describes the history of a bucket for a response.
 func (c *call) historyInfo(b *ompb.BucketInfo) *ompb.HistoryInfo {
-	all, h := c.clusterHistory(), c.history(b)
+	all := c.clusterHistory()
+	h := c.history(b)
 	info := &ompb.HistoryInfo{
 		WindowNs: int64(Window(all, h)), DefaultWindow: h.WindowNs == nil,
 		Objects: h.Objects, Bytes: h.Bytes, Snapshots: h.Snapshots, Schedule: h.Schedule, ForkedFrom: h.ForkedFrom,
@@ -103,7 +106,8 @@ func (c *call) historyInfo(b *ompb.BucketInfo) *ompb.HistoryInfo {
 		OldestNs:  max(all.OldestNs, h.OldestNs, h.ThinnedNs),
 	}
 	if h.Deleted != nil {
-		info.DeletedNs, info.DeletedBy = h.DeletedNs, h.DeletedBy
+		info.DeletedNs = h.DeletedNs
+		info.DeletedBy = h.DeletedBy
 		info.EmptiedIndex = max(h.EmptiedIndex, h.OldestIndex)
 	}
 	return info

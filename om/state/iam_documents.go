@@ -80,7 +80,8 @@ func (c *call) checkIAM(documents []*ompb.IAMDocument) error {
 		return ozerr.New(ozerr.InvalidArgument, "%d IAM documents in one request, at most %d",
 			len(documents), maxIAMChanges)
 	}
-	changed, seen := map[string]bool{}, map[string]bool{}
+	changed := map[string]bool{}
+	seen := map[string]bool{}
 	for _, d := range documents {
 		kind, name, ok := strings.Cut(d.GetName(), "/")
 		switch {

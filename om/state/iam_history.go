@@ -58,7 +58,8 @@ func (c *call) listIAMChanges(r *ompb.ListIAMChanges) (*ompb.Response, error) {
 		return nil, ozerr.New(ozerr.NotSupported,
 			`the store records what a key opens only after "ozone admin om finalize"`)
 	}
-	page, size := &ompb.IAMHistory{KnownFromNs: c.clusterHistory().OldestNs}, 0
+	page := &ompb.IAMHistory{KnownFromNs: c.clusterHistory().OldestNs}
+	size := 0
 	for row, change := range table.SettingChanges.Scan(c.tx, iamHistoryRows(), r.From) {
 		if size > iamPage {
 			page.Next = bytes.Clone(row)

@@ -40,7 +40,8 @@ func (c *call) addLabelChange(v *ompb.KeyInfo, before *ompb.Labels, chosenBy *om
 	}
 	by := &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, DateNs: c.latest()}
 	if chosenBy != nil {
-		by.User, by.AccessKey = chosenBy.User, chosenBy.AccessKey
+		by.User = chosenBy.User
+		by.AccessKey = chosenBy.AccessKey
 	}
 	if len(v.LabelChanges) == maxLabelChanges {
 		if lastAuthor(v.LabelChanges[0]).DateNs >= c.earliest()-int64(Guarded) {
@@ -58,7 +59,8 @@ func mergeLabelChange(change *ompb.LabelChange, by *ompb.Author) {
 	others := slices.DeleteFunc(change.By, func(a *ompb.Author) bool {
 		return a.User == by.User && a.AccessKey == by.AccessKey
 	})
-	change.By, change.Merged = append(others[:min(len(others), maxLabelAuthors-1)], by), true
+	change.By = append(others[:min(len(others), maxLabelAuthors-1)], by)
+	change.Merged = true
 }
 
 func isSuspectChange(change *ompb.LabelChange, suspects ompb.Suspects) bool {

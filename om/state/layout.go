@@ -101,7 +101,8 @@ func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) 
 			break
 		}
 		if row != page.Resume.Row {
-			page.Resume.Row, page.Resume.Offset = row, offset
+			page.Resume.Row = row
+			page.Resume.Offset = offset
 		}
 		if offset += b.Length(); offset <= r.From {
 			page.Offset = offset
@@ -117,10 +118,12 @@ func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 	if err := c.checkLayout(r.Layout); err != nil {
 		return nil, err
 	}
-	page, limit := &ompb.PartPage{}, int(min(r.Limit, partsPerPage))
+	page := &ompb.PartPage{}
+	limit := int(min(r.Limit, partsPerPage))
 	var offset uint64
 	for p := range table.LayoutParts(c.tx, r.Layout, true) {
-		number, size := p.Number(), p.Size()
+		number := p.Number()
+		size := p.Size()
 		switch selected := r.Selects(number, offset, size); {
 		case selected && len(page.Parts) == limit:
 			page.Truncated = true

@@ -13,7 +13,8 @@ func (c *call) listKeys(b *ompb.BucketInfo, r *ompb.ListKeys) (*ompb.Response, e
 	if r.At != nil || b.Fork != nil {
 		return c.listKeysAt(b, r)
 	}
-	list, limit := &ompb.KeyList{}, newPageLimit(r.Limit)
+	list := &ompb.KeyList{}
+	limit := newPageLimit(r.Limit)
 	it := table.Keys.Iter(c.tx, table.ObjectKey(b.Id, r.Prefix))
 	defer it.Close()
 	seek := func(name string) bool { return it.Seek(table.ObjectKey(b.Id, name)) }

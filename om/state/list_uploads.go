@@ -11,7 +11,8 @@ import (
 // listUploads lists open uploads in order of keys, and uploads of the same key in order of
 // their initiation, like their ids.
 func (c *call) listUploads(b *ompb.BucketInfo, r *ompb.ListUploads) (*ompb.Response, error) {
-	list, limit := &ompb.UploadList{}, newPageLimit(r.Limit)
+	list := &ompb.UploadList{}
+	limit := newPageLimit(r.Limit)
 	it := table.Uploads.Iter(c.tx, table.NamePrefix(b.Id, r.Prefix))
 	defer it.Close()
 	for ok := it.Seek(firstUpload(b.Id, r)); ok; {
@@ -22,18 +23,21 @@ func (c *call) listUploads(b *ompb.BucketInfo, r *ompb.ListUploads) (*ompb.Respo
 		}
 		if common, is := commonPrefix(key, r.Prefix, r.Delimiter); is {
 			list.CommonPrefixes = append(list.CommonPrefixes, common)
-			list.NextKey, list.NextUploadId = common, ""
+			list.NextKey = common
+			list.NextUploadId = ""
 			ok = it.Seek(table.NamePrefix(b.Id, afterPrefix(common)))
 			continue
 		}
 		u := &upload{bucket: b, key: key, id: id, info: table.Uploads.Decode(it)}
 		list.Uploads = append(list.Uploads, u.full())
 		limit.count(u.info.Meta, u.info.Acl)
-		list.NextKey, list.NextUploadId = key, u.info.UploadId
+		list.NextKey = key
+		list.NextUploadId = u.info.UploadId
 		ok = it.Next()
 	}
 	if !list.Truncated {
-		list.NextKey, list.NextUploadId = "", ""
+		list.NextKey = ""
+		list.NextUploadId = ""
 	}
 	return &ompb.Response{Result: &ompb.Response_Uploads{Uploads: list}}, nil
 }

@@ -64,9 +64,13 @@ func (w *versionWalk) current() bool {
 
 // take returns the next version and advances.
 func (w *versionWalk) take() (v *ompb.KeyInfo) {
-	from, it, in := table.Keys, w.keys, &w.inKeys
+	from := table.Keys
+	it := w.keys
+	in := &w.inKeys
 	if !w.current() {
-		from, it, in = table.Versions, w.older, &w.inOlder
+		from = table.Versions
+		it = w.older
+		in = &w.inOlder
 	}
 	if w.metadata {
 		v = from.DecodeMeta(it)
@@ -93,7 +97,8 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 	} else if err := w.startInKey(r.AfterKey, r.AfterVersion); err != nil {
 		return nil, err
 	}
-	list, limit := &ompb.VersionList{}, newPageLimit(r.Limit)
+	list := &ompb.VersionList{}
+	limit := newPageLimit(r.Limit)
 	for key := w.key(); key != ""; key = w.key() {
 		if limit.reached(len(list.Versions) + len(list.CommonPrefixes)) {
 			list.Truncated = true
@@ -101,7 +106,8 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 		}
 		if common, is := commonPrefix(key, r.Prefix, r.Delimiter); is {
 			list.CommonPrefixes = append(list.CommonPrefixes, common)
-			list.NextKey, list.NextVersion = common, ""
+			list.NextKey = common
+			list.NextVersion = ""
 			w.seekKey(afterPrefix(common))
 			continue
 		}
@@ -111,7 +117,8 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 		list.NextKey, list.NextVersion = key, versionName(v)
 	}
 	if !list.Truncated {
-		list.NextKey, list.NextVersion = "", ""
+		list.NextKey = ""
+		list.NextVersion = ""
 	}
 	return &ompb.Response{Result: &ompb.Response_Versions{Versions: list}}, nil
 }

@@ -29,7 +29,8 @@ func forgetExtension(v *ompb.KeyInfo, user, accessKey string) {
 	for i := 1; i+1 < len(own); i++ {
 		gap := time.Duration(own[i+1].By.GetTimeNs() - own[i-1].By.GetTimeNs()).Abs()
 		if gap <= shortest && extends(own[i], own[i-1]) && extends(own[i+1], own[i]) {
-			forgotten, shortest = own[i], gap
+			forgotten = own[i]
+			shortest = gap
 		}
 	}
 	v.SetLocks(slices.DeleteFunc(v.LockChanges, func(change *ompb.LockChange) bool { return change == forgotten }))
@@ -37,6 +38,7 @@ func forgetExtension(v *ompb.KeyInfo, user, accessKey string) {
 
 // extends reports whether a client's change keeps the mode of an earlier retention, and does not shorten the retention.
 func extends(change, earlier *ompb.LockChange) bool {
-	from, to := earlier.Retention, change.Retention
+	from := earlier.Retention
+	to := change.Retention
 	return from != nil && len(change.DefaultAt) == 0 && to.GetMode() == from.Mode && to.GetUntilNs() >= from.UntilNs
 }

@@ -95,7 +95,8 @@ func (c *call) mendCounter(m *ompb.CounterMend) {
 		}
 	case *ompb.CounterMend_History:
 		if h := table.Histories.Get(c.tx, table.U64(row.History)); h != nil {
-			h.Objects, h.Bytes = h.Objects+uint64(m.Objects), h.Bytes+uint64(m.Bytes)
+			h.Objects = h.Objects + uint64(m.Objects)
+			h.Bytes = h.Bytes + uint64(m.Bytes)
 			c.putOrForget(row.History, h)
 		}
 	}

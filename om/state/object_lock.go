@@ -58,7 +58,8 @@ func (c *call) checkProtection(b *ompb.BucketInfo, acl *ompb.ACL, retention *omp
 func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockChange) {
 	change.By = c.newAuthor()
 	if by != nil {
-		change.By.User, change.By.AccessKey = by.User, by.AccessKey
+		change.By.User = by.User
+		change.By.AccessKey = by.AccessKey
 	}
 	v.AddLockChange(change, c.earliest()-int64(Guarded))
 }
@@ -66,7 +67,8 @@ func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockCha
 // noteFirstLocks records who set the initial locks of a new version. Locks restored by an undo keep their authors.
 // The absence of a default retention is recorded too, because an attacker may have removed the default.
 func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Author) {
-	retention, held := v.Retention, v.LegalHold
+	retention := v.Retention
+	held := v.LegalHold
 	first := b.ObjectLock != nil && !v.DeleteMarker && len(v.LockChanges) == 0
 	v.SetLocks(v.LockChanges)
 	if held != v.LegalHold {

@@ -32,7 +32,8 @@ func (c *call) isCreatedBy(b *ompb.BucketInfo, suspects ompb.Suspects) bool {
 
 // openingsOfBucket returns the first page of ListOpenings.
 func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
-	page, h := &ompb.Openings{Created: c.isCreatedBy(b, suspects), Next: []byte{uploadsTable}}, c.history(b)
+	page := &ompb.Openings{Created: c.isCreatedBy(b, suspects), Next: []byte{uploadsTable}}
+	h := c.history(b)
 	page.Expires = page.Created && h.ExpiresNs != 0 && h.Snapshots == h.ExpiringSnapshots
 	page.HasWrites = page.Created
 	page.HasPublicAcl = undoplan.IsPublicACL(b.Acl)

@@ -60,7 +60,8 @@ func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 // openUploads searches a page of the uploads. An upload gives its ACL, tags and locks to the object, whoever completes
 // that upload. from is the number of the table, followed by the end of a row key.
 func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []byte) *ompb.Openings {
-	page, searched := &ompb.Openings{Next: []byte{0}}, 0
+	page := &ompb.Openings{Next: []byte{0}}
+	searched := 0
 	for row, u := range table.Uploads.Scan(c.tx, table.U64(b.Id), append(table.U64(b.Id), from[1:]...)) {
 		if searched++; searched > maxSearchedVersions || len(page.Versions) == maxOpenVersions {
 			page.Next = slices.Concat(from[:1], row[8:])
@@ -84,7 +85,9 @@ func (c *call) openUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []by
 func (c *call) openVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
 	number := min(r.From[0], pastTable)
 	rows := []table.KeyTable{table.Keys, table.Versions, table.Past}[number]
-	page, searched, since := &ompb.Openings{}, 0, c.indexAt(r.SinceNs)
+	page := &ompb.Openings{}
+	searched := 0
+	since := c.indexAt(r.SinceNs)
 	it := rows.Iter(c.tx, table.U64(b.Id))
 	defer it.Close()
 	for ok := it.Seek(append(table.U64(b.Id), r.From[1:]...)); ok; ok = it.Next() {

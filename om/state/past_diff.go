@@ -17,7 +17,8 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		defer walks[i].close()
 		walks[i].seek(afterName(r.After))
 	}
-	diff, limit := &ompb.KeyDiff{}, page(r.Limit)
+	diff := &ompb.KeyDiff{}
+	limit := page(r.Limit)
 	for examined := 0; ; examined++ {
 		key := firstKey(walks[0].key(), walks[1].key())
 		if key == "" {
@@ -26,7 +27,8 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 		if key == "" || examined == maxExamined || len(diff.Changes) == limit {
 			return &ompb.Response{Result: &ompb.Response_Diff{Diff: diff}}, nil
 		}
-		from, to := walks[0].take(key), walks[1].take(key)
+		from := walks[0].take(key)
+		to := walks[1].take(key)
 		if from != to && !from.SameObject(to) {
 			diff.Changes = append(diff.Changes, &ompb.KeyChange{From: from, To: to})
 		}

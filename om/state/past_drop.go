@@ -38,11 +38,13 @@ func NextRemoval(tx *table.Txn, bucket uint64, from []byte) uint64 {
 // (om/history/undo_window.go). Pinned versions are skipped, and are revisited only after unpin. Thinning also skips
 // versions written before r.WrittenFrom, and relies on the leader to remember its progress.
 func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
-	out, h := &ompb.Dropped{}, table.Histories.Get(c.tx, table.U64(r.BucketId))
+	out := &ompb.Dropped{}
+	h := table.Histories.Get(c.tx, table.U64(r.BucketId))
 	if h == nil {
 		return droppedResponse(out), nil
 	}
-	thins, from := r.WrittenFrom > 0, h.SweptTo
+	thins := r.WrittenFrom > 0
+	from := h.SweptTo
 	if thins {
 		from = r.From
 	}
@@ -53,7 +55,8 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 		if thins {
 			v = table.Past.Head(c.tx, rm.row())
 		}
-		written, life := v.GetWrittenIndex(), rm.TimeNs-v.GetWrittenNs()
+		written := v.GetWrittenIndex()
+		life := rm.TimeNs - v.GetWrittenNs()
 		spared := written < r.WrittenFrom || (r.MaxLifeNs > 0 && life >= r.MaxLifeNs) || (r.KeepUndone && rm.Unlisted)
 		if !enough && (rm.pinned(h) || spared) {
 			out.Kept++
@@ -93,7 +96,8 @@ func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *
 	c.freeLayout(table.Past.Detach(c.tx, rm.row()))
 	table.Past.Put(c.tx, c.index, rm.row(), v)
 	h.Bytes -= whole.Size - v.Size
-	out.Bytes, out.FreedBytes = out.Bytes+whole.Size-v.Size, c.freed
+	out.Bytes = out.Bytes + whole.Size - v.Size
+	out.FreedBytes = c.freed
 	noteThinned(h, rm, from)
 	h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index) // anybody may have appended
 }
@@ -144,14 +148,16 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, h := &ompb.Dropped{}, c.history(b)
+	out := &ompb.Dropped{}
+	h := c.history(b)
 	if copyingForks(h) > 0 && r.Snapshots {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later", b.Name)
 	}
 	snapshots := Snapshots(c.tx, b.Id)
 	var firstBlocks []*commonpb.BlockID // of the dropped versions
 	for i, p := range c.pastVersions(b, r.Prefix, r.After) {
-		blocks, dropped := table.Past.Get(c.tx, p.row()).GetBlocks(), out.Objects
+		blocks := table.Past.Get(c.tx, p.row()).GetBlocks()
+		dropped := out.Objects
 		rm := removal{p, table.Removals.Get(c.tx, p.removalRow())}
 		showing := rm.shownBy(snapshots)
 		if i < dropPage && slices.ContainsFunc(showing, c.isLocked) {
@@ -244,8 +250,11 @@ func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) boo
 	c.removeReference(p.reference(), v.Blocks, nil)
 	c.freeLayout(table.Past.Detach(c.tx, p.row()))
 	table.Removals.Delete(c.tx, p.removalRow())
-	h.Objects, h.Bytes = h.Objects-1, h.Bytes-v.Size
-	out.Objects, out.Bytes, out.FreedBytes = out.Objects+1, out.Bytes+v.Size, c.freed
+	h.Objects = h.Objects - 1
+	h.Bytes = h.Bytes - v.Size
+	out.Objects = out.Objects + 1
+	out.Bytes = out.Bytes + v.Size
+	out.FreedBytes = c.freed
 	return true
 }
 

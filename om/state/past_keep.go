@@ -103,14 +103,16 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
 	defer it.Close()
 	for ok := it.Seek(table.PastKey(b.Id, v.Key, v.WrittenIndex, 0)); ok; ok = it.Next() {
-		head, removed := table.Past.DecodeHead(it), lastPosition(it.Key())
+		head := table.Past.DecodeHead(it)
+		removed := lastPosition(it.Key())
 		if head.SameVersion(v) {
 			p := table.Past.Brief(c.tx, it.Key())
 			before := labelsOf(p)
 			if !pinned(h, head.CurrentSince, removed.index) {
 				p.Meta = v.Meta
 			}
-			p.Acl, p.RelabelledIndex = v.Acl, v.RelabelledIndex
+			p.Acl = v.Acl
+			p.RelabelledIndex = v.RelabelledIndex
 			c.addLabelChange(p, before, nil)
 			p.SetLocks(v.LockChanges)
 			table.Past.Change(c.tx, it.Key(), p)
@@ -123,8 +125,11 @@ func (c *call) changeCopies(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 
 // becomesPast fills in r, updates the bucket's history, and reports whether v is to be kept as a past version.
 func (c *call) becomesPast(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo, r *ompb.Removal) bool {
-	r.Size, r.AddedIndex, r.Overwritten = v.Size, v.AddedIndex, next != nil && !next.DeleteMarker
-	r.Unlisted, r.ByUndo = v.DeleteMarker || !why.listed, why.undo
+	r.Size = v.Size
+	r.AddedIndex = v.AddedIndex
+	r.Overwritten = next != nil && !next.DeleteMarker
+	r.Unlisted = v.DeleteMarker || !why.listed
+	r.ByUndo = why.undo
 	if why.replicates || why.expires {
 		r.SentTo = c.targetsOfRemoval(b, v)
 	}
@@ -162,7 +167,8 @@ func (c *call) noteDeletion(h *ompb.BucketHistory) {
 
 // resendRemoval tells the targets of replication that a past version was removed.
 func (c *call) resendRemoval(b *ompb.BucketInfo, p pastVersion) {
-	v, r := table.Past.Head(c.tx, p.row()), table.Removals.Get(c.tx, p.removalRow())
+	v := table.Past.Head(c.tx, p.row())
+	r := table.Removals.Get(c.tx, p.removalRow())
 	if v == nil || r == nil {
 		return
 	}
@@ -179,7 +185,8 @@ func (c *call) addRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo, r *ompb.Removal) 
 	r.Key, r.TimeNs, r.User = v.Key, c.latest(), c.actor()
 	table.Removals.Put(c.tx, p.removalRow(), r)
 	h := c.history(b)
-	h.Objects, h.Bytes = h.Objects+1, h.Bytes+v.Size
+	h.Objects = h.Objects + 1
+	h.Bytes = h.Bytes + v.Size
 	c.putHistory(b.Id, h)
 	return p
 }

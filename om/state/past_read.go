@@ -196,7 +196,8 @@ func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo)
 	if v.Generation > w.at {
 		v = withoutAppends(rows.Decode(it), w.at)
 		if w.detail != withBlocks {
-			v.Blocks, v.Parts = nil, nil
+			v.Blocks = nil
+			v.Parts = nil
 		}
 	}
 	return v
@@ -205,7 +206,10 @@ func (w *keyWalk) visible(rows table.KeyTable, it *table.Iter) (v *ompb.KeyInfo)
 // listKeysAt is listKeys for the past, and for a fork that is being copied. A page ends after maxExamined
 // keys that the state does not have, so a truncated page can be short or empty.
 func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Response, err error) {
-	list, limit, at, d := &ompb.KeyList{}, newPageLimit(r.Limit), uint64(present), headOnly
+	list := &ompb.KeyList{}
+	limit := newPageLimit(r.Limit)
+	at := uint64(present)
+	d := headOnly
 	if r.At != nil {
 		if at, err = c.resolve(b, r.At); err != nil {
 			return nil, err
@@ -224,16 +228,19 @@ func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Respons
 			// A page that ended at a common prefix would make the next one skip all its keys.
 			skipped++
 			if skipped >= maxExamined && key != common {
-				list.Truncated, list.Next = true, key
+				list.Truncated = true
+				list.Next = key
 			}
 		case limit.reached(len(list.Keys) + len(list.CommonPrefixes)):
 			list.Truncated = true
 		case isCommon:
-			list.CommonPrefixes, list.Next = append(list.CommonPrefixes, common), common
+			list.CommonPrefixes = append(list.CommonPrefixes, common)
+			list.Next = common
 			w.seek(afterPrefix(common))
 		default:
 			limit.count(v.Meta, v.Acl)
-			list.Keys, list.Next = append(list.Keys, v), key
+			list.Keys = append(list.Keys, v)
+			list.Next = key
 		}
 	}
 	if !list.Truncated {

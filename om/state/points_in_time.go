@@ -27,11 +27,13 @@ func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) 
 // notePointInTime adds a moment if this raft entry is the first in its second. All requests of the entry had arrived when
 // the first request got its timestamp, so they all belong to that second.
 func (c *call) notePointInTime() {
-	all, second := c.clusterHistory(), seconds(c.latest())
+	all := c.clusterHistory()
+	second := seconds(c.latest())
 	if second == all.LastSecond {
 		return
 	}
-	all.LastSecond, all.LastIndex = second, c.index
+	all.LastSecond = second
+	all.LastIndex = c.index
 	table.ClusterHistory.Put(c.tx, nil, all)
 	table.PointsInTime.Put(c.tx, table.U64(uint64(second)), table.U64(c.index))
 }
@@ -74,7 +76,9 @@ func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
 // checkInWindow returns an error if the point in time at precedes the creation of the bucket or lies
 // outside its undo window. index is the raft index to which at resolves.
 func (c *call) checkInWindow(b *ompb.BucketInfo, at *ompb.At, index uint64) error {
-	h, ns, oldest := c.history(b), at.GetTimeNs(), c.clusterHistory().OldestNs
+	h := c.history(b)
+	ns := at.GetTimeNs()
+	oldest := c.clusterHistory().OldestNs
 	switch {
 	case ns != 0 && seconds(ns) <= seconds(b.CreatedNs):
 		return ozerr.New(ozerr.HistoryExpired, `bucket %s exists only since %s; if an earlier one had this name, `+
@@ -101,7 +105,9 @@ func isThinned(h *ompb.BucketHistory, index uint64) bool {
 // resolveWhatIsLeft returns the raft index of the state that at names, and whether versions of that state may have been
 // dropped. For a time before all moments, the result is the index of the oldest moment.
 func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64, incomplete bool, err error) {
-	all, h, index := c.clusterHistory(), c.history(b), c.newestIndex()
+	all := c.clusterHistory()
+	h := c.history(b)
+	index = c.newestIndex()
 	switch p := at.GetPoint().(type) {
 	case *ompb.At_Snapshot:
 		s, err := c.snapshot(b, p.Snapshot)

@@ -19,7 +19,8 @@ func (c *call) renameKey(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response,
 	if r.Token == "" {
 		return c.rename(b, r)
 	}
-	row, digest := c.tokenRow(b, r.Token), renameDigest(r)
+	row := c.tokenRow(b, r.Token)
+	digest := renameDigest(r)
 	if done := table.Completed.Get(c.tx, row); done != nil {
 		if !bytes.Equal(done.CompletedDigest, digest) {
 			return nil, ozerr.New(ozerr.TokenReused, "another request has used the client token")
@@ -55,7 +56,8 @@ func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, er
 		return nil, ozerr.New(ozerr.KeyAlreadyExists, "key %q already exists", r.To)
 	}
 	renamed := asNewVersion(proto.CloneOf(k))
-	renamed.Key, renamed.Origin = r.To, 0
+	renamed.Key = r.To
+	renamed.Origin = 0
 	renamed.SetLocks(nil)
 	renamed.Retention = b.ObjectLock.RetentionFrom(c.latest())
 	deletion := edit{old: k, event: notification.RemovedDelete}

@@ -38,7 +38,8 @@ func (c *call) putSession(client string, s session) {
 
 // firstResponse returns the first response if this request was executed before.
 func (c *call) firstResponse() (*ompb.Response, bool) {
-	client, seq := c.req.ClientId, c.req.Sequence
+	client := c.req.ClientId
+	seq := c.req.Sequence
 	if client == "" {
 		return nil, false
 	}
@@ -56,7 +57,8 @@ func (c *call) firstResponse() (*ompb.Response, bool) {
 // keepResponse stores the response until the client acknowledges it, and removes those it has
 // acknowledged. UNAVAILABLE is not stored, because the repetition must be executed.
 func (c *call) keepResponse(resp *ompb.Response) {
-	client, seq := c.req.ClientId, c.req.Sequence
+	client := c.req.ClientId
+	seq := c.req.Sequence
 	if client == "" || resp.GetError().GetCode() == string(ozerr.Unavailable) {
 		return
 	}

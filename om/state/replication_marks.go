@@ -131,7 +131,8 @@ func sentAs(t *ompb.ReplicationTarget, v *ompb.KeyInfo) string {
 
 // markExisting advances the target's scan of existing versions by one page, and marks those that its rules select.
 func (c *call) markExisting(t *ompb.ReplicationTarget) {
-	w, at := c.walkVersions(&ompb.BucketInfo{Id: t.BucketId}, ""), t.Scan
+	w := c.walkVersions(&ompb.BucketInfo{Id: t.BucketId}, "")
+	at := t.Scan
 	defer w.close()
 	w.metadata = true
 	w.seekOlder(at.Key, order{at.OrderNs, at.Serial})
@@ -140,17 +141,22 @@ func (c *call) markExisting(t *ompb.ReplicationTarget) {
 			t.Scan, t.ScanEndedNs, t.Resyncing = nil, c.now(), false
 			for _, r := range t.Rules {
 				if r.Scanning {
-					r.Since, r.Scanning = 0, false
+					r.Since = 0
+					r.Scanning = false
 				}
 			}
 			return
 		}
-		v, row := w.take(), &ompb.Unsent{Scanned: true, Resync: t.Resyncing}
+		v := w.take()
+		row := &ompb.Unsent{Scanned: true, Resync: t.Resyncing}
 		newest := v.Key != at.Key
 		if !newest {
 			row.DateNs = dateBefore(v, at.DateNs)
 		}
-		at.Key, at.OrderNs, at.Serial, at.DateNs = v.Key, v.OrderNs, v.Serial, cmp.Or(row.DateNs, v.ModifiedNs)
+		at.Key = v.Key
+		at.OrderNs = v.OrderNs
+		at.Serial = v.Serial
+		at.DateNs = cmp.Or(row.DateNs, v.ModifiedNs)
 		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), v.DeleteMarker)
 		existing := rule.GetScanning() && v.Generation <= rule.Since
 		if existing && v.Imported && v.Replicated && !t.Resyncing { // it may be stale, if it came from this target
@@ -177,7 +183,8 @@ func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
 		if failed > 0 {
 			return "FAILED"
 		}
-		pending, completed = pending || rows > 0, true
+		pending = pending || rows > 0
+		completed = true
 		unknown = unknown || v.Generation <= max(rule.Since, t.Unchecked)
 	}
 	switch {

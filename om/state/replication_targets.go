@@ -60,7 +60,8 @@ func targetWithID(all *ompb.ReplicationTargets, id uint64) *ompb.ReplicationTarg
 func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.Response, error) {
 	defer c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)()
 	all := proto.CloneOf(c.targets(b.Id)) // an error must change nothing
-	t, err := targetWithID(all, r.Target), checkCopied(b)
+	t := targetWithID(all, r.Target)
+	err := checkCopied(b)
 	switch {
 	case err != nil:
 	case r.GetRules() != nil:
@@ -72,11 +73,14 @@ func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.R
 	case r.GetAddress() != nil:
 		err = c.setAddress(t, r.GetAddress())
 	case r.GetRemove() && len(t.Rules) == 0:
-		t.Removed, t.Address.Secret, t.Address.SealedSecret = true, "", nil
+		t.Removed = true
+		t.Address.Secret = ""
+		t.Address.SealedSecret = nil
 	case r.GetRemove():
 		err = ozerr.New(ozerr.InvalidRequest, "a rule of bucket %s uses the target: remove the rule first", b.Name)
 	case r.GetResync() && t.Enabled():
-		t.Resyncing, t.Unchecked = true, 0
+		t.Resyncing = true
+		t.Unchecked = 0
 		c.scanFor(t, t.Rules...)
 	default:
 		err = ozerr.New(ozerr.InvalidRequest, "no enabled rule of bucket %s uses the target", b.Name)
@@ -155,7 +159,8 @@ func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *o
 
 func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.ReplicationRule) {
 	same := slices.EqualFunc(t.Rules, rules, func(old, r *ompb.ReplicationRule) bool {
-		r.Since, r.Scanning = old.Since, old.Scanning
+		r.Since = old.Since
+		r.Scanning = old.Scanning
 		return proto.Equal(old, r)
 	})
 	t.Rules = rules
@@ -171,7 +176,8 @@ func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.Replication
 
 // beginRule applies a rule to all future changes, and to existing versions too if the rule asks for that.
 func (c *call) beginRule(t *ompb.ReplicationTarget, r *ompb.ReplicationRule) {
-	r.Since, r.Scanning = c.index, false
+	r.Since = c.index
+	r.Scanning = false
 	if r.Existing && !r.Disabled {
 		c.scanFor(t, r)
 	} else if c.req.UndoesSetting && !r.Disabled { // no scan sends what was written while the rule was gone
@@ -182,7 +188,8 @@ func (c *call) beginRule(t *ompb.ReplicationTarget, r *ompb.ReplicationRule) {
 // scanFor begins to mark the existing versions that these rules select.
 func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule) {
 	for _, r := range rules {
-		r.Since, r.Scanning = c.index, true
+		r.Since = c.index
+		r.Scanning = true
 	}
 	t.Scan, t.ScanBeganNs, t.ScanEndedNs, t.Sent, t.SentBytes = &ompb.ScanPosition{}, c.now(), 0, 0, 0
 	t.LeftOut = 0
@@ -205,7 +212,11 @@ func (c *call) removeTargets(b *ompb.BucketInfo) {
 	}
 	defer c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)()
 	for _, t := range all.Targets {
-		t.Removed, t.Rules, t.Scan, t.Address.Secret, t.Address.SealedSecret = true, nil, nil, "", nil
+		t.Removed = true
+		t.Rules = nil
+		t.Scan = nil
+		t.Address.Secret = ""
+		t.Address.SealedSecret = nil
 	}
 	c.putTargets(b.Id, all)
 	c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument})
@@ -233,7 +244,8 @@ func (c *call) listTargets(r *ompb.ListTargets) (*ompb.Response, error) {
 
 func withoutSecret(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
 	t = proto.CloneOf(t)
-	t.Address.Secret, t.Address.SealedSecret = "", nil
+	t.Address.Secret = ""
+	t.Address.SealedSecret = nil
 	return t
 }
 

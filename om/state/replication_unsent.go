@@ -44,9 +44,11 @@ func (c *call) unsentCount(t *ompb.ReplicationTarget, key, id string) (rows, fai
 // countUnsent adds n, which is 1 or -1, to the row counts of the row's version and of the target.
 func (c *call) countUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent, n int) {
 	rows, failed := c.unsentCount(t, row.Key, row.VersionId)
-	rows, t.Waiting = rows+uint32(n), t.Waiting+uint64(n)
+	rows = rows + uint32(n)
+	t.Waiting = t.Waiting + uint64(n)
 	if row.Error != "" {
-		failed, t.Failed = failed+uint32(n), t.Failed+uint64(n)
+		failed = failed + uint32(n)
+		t.Failed = t.Failed + uint64(n)
 	}
 	if name := unsentCountRow(t, row.Key, row.VersionId); rows == 0 {
 		table.UnsentCount.Delete(c.tx, name)
@@ -91,7 +93,8 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 			row.Error = result.Error
 			c.putUnsent(t, row)
 		default:
-			t.Sent, t.SentBytes = t.Sent+1, t.SentBytes+result.Bytes
+			t.Sent = t.Sent + 1
+			t.SentBytes = t.SentBytes + result.Bytes
 		}
 	}
 	if t.Scan != nil && t.Waiting-t.Failed < scanBehind {
@@ -102,7 +105,8 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 }
 
 func (c *call) listUnsent(r *ompb.ListUnsent) (*ompb.Response, error) {
-	t, list := targetWithID(c.targets(r.BucketId), r.Target), &ompb.UnsentList{}
+	t := targetWithID(c.targets(r.BucketId), r.Target)
+	list := &ompb.UnsentList{}
 	list.Target = proto.CloneOf(t)
 	if t != nil {
 		list.Rows = c.firstUnsent(t, r.Failed, r.After[:min(len(r.After), positionSize)], page(r.Limit))

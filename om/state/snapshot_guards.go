@@ -71,7 +71,8 @@ func (c *call) lockSnapshot(b *ompb.BucketInfo, r *ompb.LockSnapshot) (*ompb.Res
 	case r.UntilNs < s.LockedUntilNs:
 		return nil, lockedError(s)
 	}
-	s.LockedUntilNs, s.Schedule = r.UntilNs, ""
+	s.LockedUntilNs = r.UntilNs
+	s.Schedule = ""
 	return c.putSnapshot(b, s, 0)
 }
 

@@ -66,7 +66,8 @@ func (c *call) predecessor(b *ompb.BucketInfo, id uint64) (*ompb.BucketInfo, err
 const maxDeletedPage = 100
 
 func (c *call) listDeletedBuckets(r *ompb.ListDeletedBuckets) (*ompb.Response, error) {
-	list, limit := &ompb.BucketList{}, min(page(r.Limit), maxDeletedPage)
+	list := &ompb.BucketList{}
+	limit := min(page(r.Limit), maxDeletedPage)
 	// A new user with the name of a deleted one must not get that user's data.
 	since := table.Users.Get(c.tx, []byte(r.Owner)).GetCreatedNs()
 	for _, h := range table.Histories.Scan(c.tx, nil, append(table.U64(r.AfterId), 0)) {
@@ -93,7 +94,8 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 		return nil, err
 	}
 	if r.Name != "" {
-		b.Name, b.Link = r.Name, ""
+		b.Name = r.Name
+		b.Link = ""
 	}
 	b.ModifiedNs = c.now()
 	create := &ompb.CreateBucket{Volume: b.Volume, Bucket: b.Name, S3: b.S3 && b.Link == ""}
@@ -111,7 +113,11 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 	c.addBucket(v, b)
 	b.History = c.historyInfo(b)
 	h := c.history(b)
-	h.Bucket, h.Deleted, h.DeletedNs, h.DeletedBy, h.LastDeletionNs = b.Name, nil, 0, "", 0
+	h.Bucket = b.Name
+	h.Deleted = nil
+	h.DeletedNs = 0
+	h.DeletedBy = ""
+	h.LastDeletionNs = 0
 	h.ExpiresNs = 0
 	c.putHistory(b.Id, h)
 	return bucketResponse(b), nil

@@ -26,7 +26,8 @@ func (c *call) returnID(b *ompb.BucketInfo, past *ompb.KeyInfo) error {
 	}
 	old := c.findByOrder(b, past.Key, orderOf(past))
 	v := proto.CloneOf(old)
-	v.VersionId, v.FormerId = past.VersionId, ""
+	v.VersionId = past.VersionId
+	v.FormerId = ""
 	return c.change(b, c.cause(), edit{old: old, new: v})
 }
 

@@ -18,7 +18,10 @@ type undoKey struct {
 
 func withoutBody(v *ompb.KeyInfo) *ompb.KeyInfo {
 	if v != nil {
-		v.Blocks, v.Parts, v.LockChanges, v.LabelChanges = nil, nil, nil, nil
+		v.Blocks = nil
+		v.Parts = nil
+		v.LockChanges = nil
+		v.LabelChanges = nil
 	}
 	return v
 }

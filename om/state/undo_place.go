@@ -49,7 +49,8 @@ func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
 // findChangeBy searches a page of a bucket's removals and versions for a change by a user. A page stays within one
 // table. from is the number of that table, and the row with which the page begins.
 func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoScope {
-	prefix, tables := table.U64(bucket), []table.KeyTable{table.Past, table.Keys, table.Versions}
+	prefix := table.U64(bucket)
+	tables := []table.KeyTable{table.Past, table.Keys, table.Versions}
 	if len(from) == 0 {
 		from = append([]byte{0}, prefix...)
 	}

@@ -64,7 +64,8 @@ func purposeOf(r *ompb.PlanUndo) undoplan.Purpose {
 
 // resolve finds the bucket and the raft indexes that the request names.
 func (u *undoPage) resolve() (err error) {
-	c, r := u.c, u.r
+	c := u.c
+	r := u.r
 	if r.Exact && r.DeletedId != 0 {
 		return ozerr.New(ozerr.NotSupported, "an undo from a deleted bucket cannot be exact: leave out --exact")
 	}
@@ -90,7 +91,8 @@ func (u *undoPage) resolve() (err error) {
 		return ozerr.New(ozerr.InvalidArgument, "the period of the undo ends before it begins")
 	}
 	h := c.history(u.source)
-	u.PastVersioned, u.Thinned = u.source.Versioning != "", h.ThinnedIndex
+	u.PastVersioned = u.source.Versioning != ""
+	u.Thinned = h.ThinnedIndex
 	u.DeletedBy = cmp.Or(h.DeletedBy, r.DeletedBy)
 	purged := !u.ToSnapshot && u.At < h.PurgedIndex // a purged key would seem to be a new one
 	// Undoing one user's changes also restores versions that other users wrote after u.At.
@@ -206,7 +208,8 @@ func (u *undoPage) addKey(key undoplan.Key, from undoplan.Cursor) {
 
 // endBefore ends the page with the token of the next one, which begins with a step of a key.
 func (u *undoPage) endBefore(key string, next undoplan.Cursor) {
-	copied, erased := order{next.Copy.Ns, next.Copy.Serial}, position{next.Erased.Index, next.Erased.Ordinal}
+	copied := order{next.Copy.Ns, next.Copy.Serial}
+	erased := position{next.Erased.Index, next.Erased.Ordinal}
 	u.plan.Next = slices.Concat(table.U64(u.Began), copied.bytes(), erased.bytes(), []byte(key))
 }
 
@@ -217,7 +220,8 @@ func (u *undoPage) resume(token []byte) (key string, from undoplan.Cursor) {
 		return "", from
 	}
 	u.Began = binary.BigEndian.Uint64(token)
-	copied, erased := decodeOrder(token[8:]), lastPosition(token[:n])
+	copied := decodeOrder(token[8:])
+	erased := lastPosition(token[:n])
 	return string(token[n:]), undoplan.Cursor{
 		Copy:   undoplan.Order{Ns: copied.ns, Serial: copied.serial},
 		Erased: undoplan.Position{Index: erased.index, Ordinal: erased.ordinal},

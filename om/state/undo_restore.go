@@ -51,7 +51,9 @@ func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
 		c.resendRemoval(b, pastVersion{b.Id, r.Key, position{r.RemovedIndex, r.RemovedOrdinal}})
 		return nil
 	}
-	why, v, cur := c.cause(), c.toRestore(b, r), c.current(b, r.Key)
+	why := c.cause()
+	v := c.toRestore(b, r)
+	cur := c.current(b, r.Key)
 	switch {
 	case v == nil && !r.Delete:
 		return ozerr.New(ozerr.HistoryExpired, "the soft-deleted object no longer exists")
@@ -150,12 +152,14 @@ func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []ed
 // restoredCopy turns a past version into a new version, dated now if renewed is set. A copy without a retention
 // gets the bucket's default, unless the default has changed since v was written: an attacker may have changed it.
 func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *ompb.KeyInfo {
-	imported, replicated := v.Imported, v.Replicated
+	imported := v.Imported
+	replicated := v.Replicated
 	v = asNewVersion(v)
 	if renewed {
 		v.ModifiedNs = c.now()
 	} else {
-		v.Imported, v.Replicated = imported, replicated
+		v.Imported = imported
+		v.Replicated = replicated
 	}
 	if !retains(v.Retention, c.latest()) {
 		v.Retention = c.defaultSince(b, v.WrittenIndex).RetentionFrom(c.latest())

@@ -134,7 +134,8 @@ func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error)
 }
 
 func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
-	list, limit := &ompb.PartList{Upload: u.full()}, page(r.Limit)
+	list := &ompb.PartList{Upload: u.full()}
+	limit := page(r.Limit)
 	for _, p := range table.Parts.Scan(c.tx, u.id, append(table.PartKey(u.id, r.After), 0)) {
 		if len(list.Parts) == limit {
 			list.Truncated = true

@@ -31,7 +31,10 @@ func userResponse(u *ompb.UserInfo) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_User{User: u}}
 }
 
-func hideSecret(u *ompb.UserInfo) { u.HasSecret, u.SealedSecret = len(u.SealedSecret) > 0, nil }
+func hideSecret(u *ompb.UserInfo) {
+	u.HasSecret = len(u.SealedSecret) > 0
+	u.SealedSecret = nil
+}
 
 func noUser(name string) error {
 	return ozerr.New(ozerr.UserNotFound, "user %s does not exist", name)
@@ -186,12 +189,14 @@ func (c *call) removeUser(u *ompb.UserInfo) {
 }
 
 func (c *call) findUser(r *ompb.FindUser) (*ompb.Response, error) {
-	name, wanted := r.Name, r.Name
+	name := r.Name
+	wanted := r.Name
 	if name == "" {
 		row := []byte(byCanonicalID + r.CanonicalId)
 		wanted = r.CanonicalId
 		if r.CanonicalId == "" {
-			row, wanted = emailRow(r.Email), r.Email
+			row = emailRow(r.Email)
+			wanted = r.Email
 		}
 		found, _ := table.UserNames.Get(c.tx, row)
 		name = string(found)
@@ -204,7 +209,8 @@ func (c *call) findUser(r *ompb.FindUser) (*ompb.Response, error) {
 }
 
 func (c *call) listUsers(r *ompb.ListUsers) (*ompb.Response, error) {
-	list, rows := &ompb.UserList{}, table.Users.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After)))
+	list := &ompb.UserList{}
+	rows := table.Users.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After)))
 	list.Users, list.Truncated = firstRows(rows, page(r.Limit))
 	for _, u := range list.Users {
 		hideSecret(u)

@@ -72,7 +72,8 @@ func (c *call) getVolume(r *ompb.GetVolume) (*ompb.Response, error) {
 }
 
 func (c *call) listVolumes(r *ompb.ListVolumes) (*ompb.Response, error) {
-	list, rows := &ompb.VolumeList{}, table.Volumes.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After)))
+	list := &ompb.VolumeList{}
+	rows := table.Volumes.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After)))
 	list.Volumes, list.Truncated = firstRows(rows, page(r.Limit))
 	for _, v := range list.Volumes {
 		v.Usage = c.usage(volumeUsage(v.Name))

@@ -36,7 +36,9 @@ func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error)
 		why = byClient
 	}
 	v.CreatedNs = cmp.Or(date, c.now())
-	v.ModifiedNs, v.Imported, v.Replicated = v.CreatedNs, v.Imported || date != 0, c.req.Replicated
+	v.ModifiedNs = v.CreatedNs
+	v.Imported = v.Imported || date != 0
+	v.Replicated = c.req.Replicated
 	v.ForeignEtag = v.ForeignEtag || (!v.DeleteMarker && (date != 0 || c.req.Replica))
 	if !v.DeleteMarker && v.Retention.GetMode() == "" {
 		v.Retention = b.ObjectLock.RetentionFrom(cmp.Or(date, c.latest()))
@@ -50,7 +52,8 @@ func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error)
 	if err != nil {
 		return nil, err
 	}
-	e.prepaid, e.lockedBy = w.prepaid, w.lockedBy
+	e.prepaid = w.prepaid
+	e.lockedBy = w.lockedBy
 	return c.changeKey(b, why, e)
 }
 
@@ -66,7 +69,8 @@ func (c *call) addNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string) edit
 // placeCopy adjusts the edit from addNewest if the version is a copy from another store and versioning is
 // enabled. The copy is then ordered by its date, and replaces any version with the same id.
 func (c *call) placeCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
-	id, date := w.original.id, w.original.modifiedNs
+	id := w.original.id
+	date := w.original.modifiedNs
 	if date < 0 || date > maxDate {
 		return e, ozerr.New(ozerr.InvalidArgument, "the date of a copy must be between the years 1970 and 2116")
 	}
@@ -77,7 +81,8 @@ func (c *call) placeCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
 	if id == "" {
 		return e, nil
 	}
-	e.old, e.getsID = c.find(b, e.key(), id), false
+	e.old = c.find(b, e.key(), id)
+	e.getsID = false
 	if id != nullVersion {
 		e.new.VersionId = id
 	}
@@ -115,6 +120,10 @@ func (c *call) newMarker(key string) *ompb.KeyInfo {
 // asNewVersion turns a stored version into a new one with the same content and age, and returns it. The new version
 // counts as written by a client, so no import may delete it.
 func asNewVersion(v *ompb.KeyInfo) *ompb.KeyInfo {
-	v.Serial, v.VersionId, v.FormerId, v.Imported, v.Replicated = 0, "", "", false, false
+	v.Serial = 0
+	v.VersionId = ""
+	v.FormerId = ""
+	v.Imported = false
+	v.Replicated = false
 	return v
 }

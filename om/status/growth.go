@@ -79,7 +79,8 @@ func (g *Growth) Rate() float64 {
 	if from < 0 {
 		return 0
 	}
-	first, last := g.samples[from], g.samples[len(g.samples)-1]
+	first := g.samples[from]
+	last := g.samples[len(g.samples)-1]
 	period := last.at.Sub(first.at)
 	step, took := largestRise(g.samples[from:], period/7)
 	if growthWait+period < growthMin || last.used <= first.used+step {

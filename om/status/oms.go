@@ -80,7 +80,9 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 
 func metadataCopies(f *Facts) *ompb.Problem {
 	var lacking []string
-	alive, late, small := 0, 0, 0
+	alive := 0
+	late := 0
+	small := 0
 	for _, n := range f.Datanodes {
 		if n.Health == fleet.Dead || f.OutOf[n.ID] {
 			continue

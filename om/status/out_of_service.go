@@ -33,7 +33,8 @@ func recommissionNote(kind, state string, nodes []fleet.Status) []*ompb.Note {
 	}
 	var hosts, ids []string
 	for _, n := range nodes {
-		hosts, ids = append(hosts, n.Node.GetHost()), append(ids, n.ID)
+		hosts = append(hosts, n.Node.GetHost())
+		ids = append(ids, n.ID)
 	}
 	slices.Sort(hosts)
 	text := fmt.Sprintf(`%s, and so getting no new data: %s on %s. `+

@@ -71,7 +71,9 @@ type remedy struct {
 
 // remedies returns the parts that are worth freeing, the largest first. Only with named do the actions name buckets.
 func (s Space) remedies(deletionsStopped, named bool) []remedy {
-	use, withUploads, withHistory := s.use(), "", "/s3v/BUCKET"
+	use := s.use()
+	withUploads := ""
+	withHistory := "/s3v/BUCKET"
 	if named && len(s.Buckets) > 0 {
 		withUploads = ", most of all in " + s.largest((*ompb.BucketSpace).GetUploads)[0].Path
 		b := s.largest((*ompb.BucketSpace).GetHistory)[0]

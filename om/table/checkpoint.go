@@ -73,7 +73,9 @@ func (db *DB) Barrier() (index, term uint64, err error) {
 		return 0, 0, db.failed
 	}
 	db.mu.Lock()
-	p, durable, write := db.applied, db.durable, db.behind
+	p := db.applied
+	durable := db.durable
+	write := db.behind
 	db.mu.Unlock()
 	if p == durable {
 		return p.index, p.term, nil

@@ -187,7 +187,9 @@ func (db *DB) View() *Txn {
 func (db *DB) Update() *Txn {
 	db.writer.Lock()
 	t := db.View()
-	t.writes, t.reads, t.decoded = make(map[string][]byte), make(map[string][]byte), make(map[decodedName]decodedRow)
+	t.writes = make(map[string][]byte)
+	t.reads = make(map[string][]byte)
+	t.decoded = make(map[decodedName]decodedRow)
 	return t
 }
 

@@ -78,13 +78,15 @@ func (db *DB) retryTable(path string, failures int, cause error, closed func() b
 	if err != nil || (!db.lacksRoom(size) && failures >= blindRetries) {
 		return errors.Join(cause, err)
 	}
-	commit, since := db.pending(), time.Now()
+	commit := db.pending()
+	since := time.Now()
 	for db.lacksRoom(size) {
 		switch current := db.pending(); {
 		case closed():
 			return errClosedWhileFull
 		case current == nil || current != commit:
-			commit, since = current, time.Now()
+			commit = current
+			since = time.Now()
 		case time.Since(since) > longestStall:
 			return db.fail(fmt.Errorf("write %s: %w", path, syscall.ENOSPC))
 		}

@@ -46,12 +46,14 @@ type gaps struct {
 
 // skip returns the range without rows around key in the state at an index. Both ends are key if none is known.
 func (g *gaps) skip(key []byte, index uint64) (from, to []byte) {
-	from, to = key, key
+	from = key
+	to = key
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	for _, e := range g.list {
 		if e.emptyAt != 0 && e.emptyAt <= index && e.from <= string(key) && e.to > string(to) {
-			from, to = []byte(e.from), []byte(e.to)
+			from = []byte(e.from)
+			to = []byte(e.to)
 		}
 	}
 	return from, to
@@ -118,7 +120,9 @@ func (i *Iter) passTombstones(start []byte) {
 	if !i.atTombstone() {
 		return
 	}
-	db, from, count := i.t.db, string(start), 0
+	db := i.t.db
+	from := string(start)
+	count := 0
 	for i.t.err == nil && i.atTombstone() {
 		i.passVersions()
 		if count++; count%db.walk.seek == 0 && i.atTombstone() {

@@ -116,7 +116,8 @@ func (i *Iter) settle() bool {
 	for i.t.intact() {
 		stored := i.it.ValidForPrefix(i.prefix)
 		if i.next == len(i.own) {
-			i.ok, i.value = stored, nil
+			i.ok = stored
+			i.value = nil
 			if stored {
 				i.current = i.it.Item().Key()
 			}
@@ -134,7 +135,9 @@ func (i *Iter) settle() bool {
 			}
 		}
 		if value, _ := i.t.unstored(own); value != nil {
-			i.ok, i.value, i.current = true, value, []byte(own)
+			i.ok = true
+			i.value = value
+			i.current = []byte(own)
 			return true
 		}
 		i.next++

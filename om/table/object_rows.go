@@ -44,7 +44,8 @@ func split(v []byte) (head []byte, b body, rest []byte, err error) {
 	if w <= 0 || uint64(len(v)-w) < n {
 		return nil, b, nil, errKeyRow
 	}
-	head, v = v[w:w+int(n)], v[w+int(n):]
+	head = v[w : w+int(n)]
+	v = v[w+int(n):]
 	if b.chunks, w = binary.Uvarint(v); w <= 0 {
 		return nil, b, nil, errKeyRow
 	}
@@ -156,7 +157,8 @@ func (k KeyTable) Extend(t *Txn, index uint64, row []byte, info, more *ompb.KeyI
 	if b.chunks > 0 {
 		b = b.extend(t, more)
 	} else {
-		info.Blocks, info.Parts = append(info.Blocks, more.Blocks...), append(info.Parts, more.Parts...)
+		info.Blocks = append(info.Blocks, more.Blocks...)
+		info.Parts = append(info.Parts, more.Parts...)
 		b = putBody(t, index, info)
 	}
 	k.put(t, row, info, b)
@@ -173,7 +175,8 @@ func (b body) extend(t *Txn, more *ompb.KeyInfo) body {
 	if len(last.Blocks)+len(last.Parts)+len(more.Blocks)+len(more.Parts) > InlinePieces {
 		return b.add(t, more)
 	}
-	last.Blocks, last.Parts = append(last.Blocks, more.Blocks...), append(last.Parts, more.Parts...)
+	last.Blocks = append(last.Blocks, more.Blocks...)
+	last.Parts = append(last.Parts, more.Parts...)
 	bodyRows.Put(t, row, last)
 	return b
 }
@@ -189,10 +192,12 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 	if t.pieces == nil {
 		t.pieces = new([2]ompb.KeyInfo)
 	}
-	h, rest := &t.pieces[0], &t.pieces[1]
+	h := &t.pieces[0]
+	rest := &t.pieces[1]
 	divide(info, h, rest)
 	if b.chunks > 0 {
-		rest.Blocks, rest.Parts = nil, nil
+		rest.Blocks = nil
+		rest.Parts = nil
 	}
 	v, err := join(h, b, rest)
 	if err != nil {
@@ -245,7 +250,8 @@ func take[T any](field *T) (value T) {
 // shallowCopy sets all fields of out to those of m, and returns out. It shares lists, maps and inner messages
 // with m. Protobuf's own reflection would take 2 % of the processor time of a small PUT.
 func shallowCopy[M any](out, m *M) *M {
-	from, to := reflect.ValueOf(m).Elem(), reflect.ValueOf(out).Elem()
+	from := reflect.ValueOf(m).Elem()
+	to := reflect.ValueOf(out).Elem()
 	for i := range to.NumField() {
 		if field := to.Field(i); field.CanSet() { // the others belong to protobuf
 			field.Set(from.Field(i))
@@ -325,7 +331,8 @@ func (k KeyTable) Name(it *Iter) string { return k.name(it.Key()) }
 
 // Decode returns the complete version in the current row of an Iter.
 func (k KeyTable) Decode(it *Iter) *ompb.KeyInfo {
-	info, b := &ompb.KeyInfo{}, body{}
+	info := &ompb.KeyInfo{}
+	b := body{}
 	it.Value(func(v []byte) (err error) { b, err = decodeRow(v, info); return err })
 	info.Key = k.Name(it)
 	b.read(it.t, info)
@@ -336,7 +343,11 @@ func (k KeyTable) Decode(it *Iter) *ompb.KeyInfo {
 func (k KeyTable) DecodeMeta(it *Iter) *ompb.KeyInfo {
 	info := &ompb.KeyInfo{}
 	it.Value(func(v []byte) error { _, err := decodeRow(v, info); return err })
-	info.Key, info.Blocks, info.Parts, info.LockChanges, info.LabelChanges = k.Name(it), nil, nil, nil, nil
+	info.Key = k.Name(it)
+	info.Blocks = nil
+	info.Parts = nil
+	info.LockChanges = nil
+	info.LabelChanges = nil
 	return info
 }
 

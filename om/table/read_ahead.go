@@ -34,6 +34,7 @@ const smallMap = 8
 // Expect makes room in a new Update transaction for the rows that it will probably read and write.
 func (t *Txn) Expect(reads, writes int) {
 	if len(t.reads) == 0 && len(t.writes) == 0 && writes > smallMap {
-		t.reads, t.writes = make(map[string][]byte, reads), make(map[string][]byte, writes)
+		t.reads = make(map[string][]byte, reads)
+		t.writes = make(map[string][]byte, writes)
 	}
 }

@@ -47,12 +47,15 @@ const maxRecentResults = 10_000
 // result of an earlier request, which is deleted unread soon after it was written. So DB.results remembers the Sums of
 // such rows.
 func (t *Txn) sumAfterWrites() Sum {
-	sum, results := t.db.sum, t.db.results
+	sum := t.db.sum
+	results := t.db.results
 	before := *t
 	before.writes = nil
 	for name, value := range t.writes {
-		key, isResult := []byte(name), name[0] == Results.prefix
-		old, known := Sum{}, false
+		key := []byte(name)
+		isResult := name[0] == Results.prefix
+		old := Sum{}
+		known := false
 		if isResult {
 			old, known = results[name]
 			delete(results, name)

@@ -52,7 +52,9 @@ type buffer struct {
 // wait for Update.
 func (t *Txn) Scratch() *Txn {
 	s := *t
-	s.writes, s.reads, s.decoded = map[string][]byte{}, map[string][]byte{}, map[decodedName]decodedRow{}
+	s.writes = map[string][]byte{}
+	s.reads = map[string][]byte{}
+	s.decoded = map[decodedName]decodedRow{}
 	s.done = true
 	return &s
 }

@@ -26,7 +26,9 @@ func (db *DB) VerifyStart() error {
 	db.barrier.Lock()
 	defer db.barrier.Unlock()
 	db.mu.Lock()
-	applied, durable, write := db.applied, db.durable, db.behind
+	applied := db.applied
+	durable := db.durable
+	write := db.behind
 	db.mu.Unlock()
 	if err := write.wait(); err != nil {
 		return err

@@ -50,7 +50,8 @@ func (db *DB) publish(rows buffer, p position) {
 	db.gaps.commit(rows.writes, p.index)
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	db.applied, db.behind = p, w
+	db.applied = p
+	db.behind = w
 	go func() {
 		defer close(w.done)
 		if err := db.store(db.b, rows.writes, p.index); err != nil {

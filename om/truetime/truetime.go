@@ -123,7 +123,8 @@ func (c *Clock) Now() Reading {
 	if v.starting && len(v.others) > 0 {
 		low = min(low, v.others[0])
 	}
-	earliest, latest := min(date, low, v.steady, v.past), max(date, high, v.steady)
+	earliest := min(date, low, v.steady, v.past)
+	latest := max(date, high, v.steady)
 	if !c.differ(earliest, date) {
 		earliest = date
 	}
@@ -194,7 +195,9 @@ func (c *Clock) Heard(id string, unixNano int64, elsewhere bool) {
 	if len(o.origins) == samples {
 		o.origins = o.origins[1:]
 	}
-	o.origins, o.heard, o.elsewhere = append(o.origins, unixNano-int64(elapsed)), elapsed, elsewhere
+	o.origins = append(o.origins, unixNano-int64(elapsed))
+	o.heard = elapsed
+	o.elsewhere = elsewhere
 }
 
 // Offset returns how far another clock is ahead of the date, negative if it is behind. It is 0 if they

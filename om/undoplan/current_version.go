@@ -152,7 +152,8 @@ func (p *planner) restoreStep(period Period, index uint64) *ompb.UndoStep {
 		return step
 	}
 	if first, user := p.appendAfter(period, index, ""); first != 0 && period.Removal == nil {
-		step.RemovedNs, step.RemovedBy = period.Version.ModifiedNs, user
+		step.RemovedNs = period.Version.ModifiedNs
+		step.RemovedBy = user
 	}
 	step.Restore.AtIndex, step.Version = index, p.Truncated(period.End, index)
 	return step

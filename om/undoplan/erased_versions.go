@@ -25,7 +25,9 @@ func (p *planner) putBackErased(current *ompb.UndoStep, from Cursor) iter.Seq2[C
 			}
 			planned[period.Version.Serial] = returns
 			step := p.restoreStep(period, present)
-			step.Restore.Noncurrent, step.Restore.Delete, step.Restore.Resend = true, !returns, !returns
+			step.Restore.Noncurrent = true
+			step.Restore.Delete = !returns
+			step.Restore.Resend = !returns
 			if !yield(Cursor{Erased: end}, p.withLongestCopy(step)) {
 				return
 			}
@@ -55,14 +57,17 @@ func (p *planner) fallback(current *ompb.UndoStep) *ompb.KeyToRestore {
 // withLongestCopy makes a step name the longest copy of its version. The history can have several copies of a null
 // version, which differ in their appends, and only one of the copies can be restored.
 func (p *planner) withLongestCopy(step *ompb.UndoStep) *ompb.UndoStep {
-	r, v := step.Restore, step.Version
+	r := step.Restore
+	v := step.Version
 	if !p.PastVersioned || v.VersionId != "" || v.DeleteMarker || r.RemovedIndex == 0 || r.Resend {
 		return step
 	}
 	size := v.Size
 	for _, end := range p.Removed {
 		if other := p.Period(end).Version; other.SameVersion(v) && other.Size > size {
-			r.RemovedIndex, r.RemovedOrdinal, size = end.Index, end.Ordinal, other.Size
+			r.RemovedIndex = end.Index
+			r.RemovedOrdinal = end.Ordinal
+			size = other.Size
 			r.AtIndex = cmp.Or(r.AtIndex, v.Generation)
 		}
 	}
@@ -158,7 +163,8 @@ func (p *planner) findVisible() *ompb.KeyInfo {
 // isUnsent reports whether an exact undo must send a version's removal to a replication target that has missed it.
 // Targets miss a removal if the rules were off at the time, or if the request claimed to come from another store.
 func (p *planner) isUnsent(period Period) bool {
-	v, r := period.Version, period.Removal
+	v := period.Version
+	r := period.Removal
 	gone := r.GetErased() || (!p.Versioned && !r.GetOverwritten() && !r.GetRetagged())
 	ofOtherStore := v.Replicated && !p.selects(r.GetUser())
 	return p.Purpose == MakeExact && gone && !ofOtherStore && r.GetSentTo() < p.TargetsOfRemoval(v)

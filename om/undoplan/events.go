@@ -24,7 +24,8 @@ type event struct {
 
 // events yields the events after the undo's point in time, the latest first.
 func (p *planner) events(yield func(event) bool) {
-	next, erased := Period{Version: p.Current}, Period{}
+	next := Period{Version: p.Current}
+	erased := Period{}
 	for _, end := range slices.Backward(p.Removed) {
 		period := p.Period(end)
 		if period.isEmpty() {
@@ -113,7 +114,8 @@ func (p *planner) findFirstChangeOfUser() {
 			p.firstChange = min(cmp.Or(p.firstChange, present), e.index)
 		case e.byUndo:
 		case p.wroteEvictedVersion(e): // the key returns to the last surviving version
-			p.firstChange, p.Incomplete = e.index, true
+			p.firstChange = e.index
+			p.Incomplete = true
 			return
 		default:
 			return

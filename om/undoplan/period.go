@@ -55,7 +55,8 @@ func BeforeLastLoss(key Key, user string) (index uint64) {
 	selection := Undo{By: user}
 	for _, end := range slices.Backward(key.Removed) {
 		period := key.Period(end)
-		v, r := period.Version, period.Removal
+		v := period.Version
+		r := period.Removal
 		switch {
 		case period.isEmpty(), period.isUnfilled(), r.GetRetagged(), !selection.selects(r.GetUser()):
 		case r.GetByUndo() && key.Current != nil: // a repeated undo must not bring the damage back

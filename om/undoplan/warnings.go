@@ -122,7 +122,8 @@ func (p *planner) isSelectedRemoval(e event) bool {
 // isShared reports whether both Undo.By and another user have changed the key, which then keeps the other user's
 // change. An attacker can cause that with a second identity. The creation of a new key does not count.
 func (p *planner) isShared() bool {
-	ofUser, ofOther := p.firstChange != 0, false
+	ofUser := p.firstChange != 0
+	ofOther := false
 	for e := range p.events {
 		if e.byUndo || e.index > p.Until || (e.kind == written && e.period.Version.ByUndo) || e.kind == appended {
 			continue
@@ -143,7 +144,8 @@ func (p *planner) hasExpired() bool {
 		return false
 	}
 	ofAll := p.Undo
-	ofAll.By, ofAll.Purpose = "", BringBack
+	ofAll.By = ""
+	ofAll.Purpose = BringBack
 	for _, step := range Plan(ofAll, p.Key, Cursor{}).Steps {
 		if step.RemovedBy == ompb.LifecycleActor && !step.Version.DeleteMarker {
 			return true

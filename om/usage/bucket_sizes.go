@@ -19,7 +19,8 @@ func BucketSizes(tx *table.Txn, ownBytes func(bucket, total uint64) uint64) (siz
 		}
 	}
 	for id, b := range state.AllBuckets(tx) {
-		history, used := table.Histories.Get(tx, table.U64(id)), state.BucketUsage(tx, b).Bytes
+		history := table.Histories.Get(tx, table.U64(id))
+		used := state.BucketUsage(tx, b).Bytes
 		if used+history.GetBytes() > 0 {
 			sizes = append(sizes, &ompb.BucketSpace{
 				Path:    "/" + bucketname.PathVolume(b.Volume, b.S3) + "/" + b.S3Name(),

@@ -31,7 +31,8 @@ type Collector struct {
 func (c *Collector) buckets(tx *table.Txn) (list []*ompb.BucketInfo) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	found, from := map[uint64]bool{}, c.next
+	found := map[uint64]bool{}
+	from := c.next
 	add := func(b *ompb.BucketInfo) {
 		if b != nil && !found[b.Id] {
 			found[b.Id], b.Usage, list = true, state.BucketUsage(tx, b), append(list, b)
@@ -51,7 +52,8 @@ func (c *Collector) buckets(tx *table.Txn) (list []*ompb.BucketInfo) {
 	}
 	list = slices.Concat(list[others:], list[:others]) // of equally large buckets, those with metrics keep them
 	slices.SortStableFunc(list, func(a, b *ompb.BucketInfo) int { return cmp.Compare(b.Usage.Bytes, a.Usage.Bytes) })
-	list, c.largest = list[:min(len(list), maxBuckets)], nil
+	list = list[:min(len(list), maxBuckets)]
+	c.largest = nil
 	for _, b := range list {
 		c.largest = append(c.largest, table.BucketKey(b.Volume, b.Name))
 	}

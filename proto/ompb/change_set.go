@@ -27,10 +27,14 @@ func (a *ChangeSet) Objects() uint64 { return a.Deleted + a.Overwritten }
 
 // Describe returns a sentence such as "alice deleted 48,112 objects (31 GiB) in holiday/".
 func (a *ChangeSet) Describe() string {
-	user, size := UserName(a.User), humanize.IBytes(a.Bytes)
-	verb, n, rest := "deleted", a.Deleted, ""
+	user := UserName(a.User)
+	size := humanize.IBytes(a.Bytes)
+	verb := "deleted"
+	n := a.Deleted
+	rest := ""
 	if n == 0 {
-		verb, n = "overwrote", a.Overwritten
+		verb = "overwrote"
+		n = a.Overwritten
 	} else if a.Overwritten > 0 {
 		rest = " and overwrote " + humanize.Comma(int64(a.Overwritten))
 	}

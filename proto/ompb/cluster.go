@@ -13,7 +13,8 @@ func MainCluster(responses []*GroupInfo) (id string, oms int) {
 	for cluster, n := range count {
 		switch {
 		case n > oms:
-			id, oms = cluster, n
+			id = cluster
+			oms = n
 		case n == oms:
 			id = ""
 		}

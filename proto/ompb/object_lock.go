@@ -18,7 +18,10 @@ func (l *ObjectLock) RetentionFrom(ns int64) *Retention {
 
 // SetLocks gives v these changes, and the retention and the legal hold that follow from them.
 func (v *KeyInfo) SetLocks(changes []*LockChange) {
-	v.LockChanges, v.Retention, v.LegalHold, v.LegalHoldOff = changes, nil, false, false
+	v.LockChanges = changes
+	v.Retention = nil
+	v.LegalHold = false
+	v.LegalHoldOff = false
 	for _, change := range changes {
 		if change.LegalHold != nil {
 			v.LegalHold, v.LegalHoldOff = *change.LegalHold, !*change.LegalHold
@@ -58,7 +61,8 @@ const (
 
 // HasTooManyLockChanges reports whether v exceeds one of the limits that apply to an access key of a user.
 func (v *KeyInfo) HasTooManyLockChanges(user, accessKey string) bool {
-	ofUser, ofKey := 0, 0
+	ofUser := 0
+	ofKey := 0
 	for _, change := range v.LockChanges {
 		if change.By.GetUser() != user {
 			continue
@@ -87,7 +91,8 @@ func (l *LockChange) Equal(other *LockChange) bool { return proto.Equal(l, other
 func (r *ReleasedLocks) Add(more *ReleasedLocks_Count) {
 	for _, n := range r.Counts {
 		if n.User == more.User && n.AccessKey == more.AccessKey {
-			n.Versions, n.Bytes = n.Versions+more.Versions, n.Bytes+more.Bytes
+			n.Versions = n.Versions + more.Versions
+			n.Bytes = n.Bytes + more.Bytes
 			n.PastVersions += more.PastVersions
 			return
 		}

@@ -44,7 +44,8 @@ var operations = sync.OnceValue(func() map[reflect.Type]*Operation {
 	m := make(map[reflect.Type]*Operation)
 	fields := (&Request{}).ProtoReflect().Descriptor().Oneofs().ByName("op").Fields()
 	for i := range fields.Len() {
-		field, req := fields.Get(i), &Request{}
+		field := fields.Get(i)
+		req := &Request{}
 		req.ProtoReflect().Set(field, req.ProtoReflect().NewField(field))
 		m[reflect.TypeOf(req.Op)] = operationOf(field)
 	}

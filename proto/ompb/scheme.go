@@ -69,7 +69,8 @@ func (s Scheme) Room(free []uint64) (room uint64) {
 	free = slices.Sorted(slices.Values(free))
 	for data := 1; data <= s.Data && data+s.Parity <= len(free); data++ {
 		// Each of the i largest disks takes one shard of every object. The rest share the other shards.
-		shard, rest := ^uint64(0), uint64(0)
+		shard := ^uint64(0)
+		rest := uint64(0)
 		for i, bytes := range free {
 			rest += bytes
 			if len(free)-1-i < data+s.Parity {

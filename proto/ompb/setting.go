@@ -11,7 +11,8 @@ func (all *ReplicationTargets) RulesSetting(document []byte) *Setting {
 	set := &ChangeTargets_Rules{Document: document}
 	for _, t := range proto.CloneOf(all).Targets {
 		for _, r := range t.Rules {
-			r.Since, r.Scanning = 0, false
+			r.Since = 0
+			r.Scanning = false
 		}
 		set.Rules = append(set.Rules, t.Rules...)
 	}

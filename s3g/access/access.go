@@ -62,7 +62,8 @@ func New(cfg Security, store storage.Store, guesses *guessing.Brake) (*Control, 
 	a.named = cache.NewUsers(func(ctx context.Context, name string) (client.User, error) {
 		return store.GetUser(ctx, client.UserQuery{Name: name})
 	}, time.Now)
-	a.signingKeys, a.Guesses = sigv4.NewKeyCache(), guesses
+	a.signingKeys = sigv4.NewKeyCache()
+	a.Guesses = guesses
 	var err error
 	a.IAM, err = iam.New(store, iam.Config{
 		RootAccessKey: cfg.RootAccessKey, RootSecretKey: cfg.RootSecretKey, SessionKey: cfg.AdminKey, Now: time.Now,

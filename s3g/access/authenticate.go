@@ -80,7 +80,9 @@ func (a *Control) Identify(r *request.Request, token string, verify func(secret 
 			a.Guesses.Judge(r.Client, r.Auth.AccessKey, err == nil)
 		}
 		if err == nil {
-			r.Caller, r.Secret, r.Token = caller, secret, token
+			r.Caller = caller
+			r.Secret = secret
+			r.Token = token
 		}
 		return err
 	}

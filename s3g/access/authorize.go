@@ -215,7 +215,8 @@ func (a *Control) AllowSource(r *request.Request, on *request.Resource, src clie
 	if err := a.Decide(r, on, read); err != nil || missing != nil || !tags || len(o.Meta.Tags) == 0 {
 		return err
 	}
-	read.Action, read.alias = "s3:GetObjectTagging", "s3:GetObject"
+	read.Action = "s3:GetObjectTagging"
+	read.alias = "s3:GetObject"
 	if err := a.Decide(r, on, read); err != nil {
 		return err
 	}
@@ -331,7 +332,8 @@ func AccessBucket(b client.Bucket) authz.Bucket {
 		Name: b.Name, Owner: b.Owner, Grants: grantsOf(b.ACL), Ownership: b.ObjectOwnership,
 	}
 	if p := b.PublicAccessBlock; p != nil {
-		q.IgnorePublicACLs, q.RestrictPublicBuckets = p.IgnorePublicACLs, p.RestrictPublicBuckets
+		q.IgnorePublicACLs = p.IgnorePublicACLs
+		q.RestrictPublicBuckets = p.RestrictPublicBuckets
 	}
 	return q
 }

@@ -31,10 +31,13 @@ func Explain(ctx context.Context, store Explainer, who, action, resource string)
 		if err != nil {
 			return authz.Decision{}, err
 		}
-		q.Caller, q.Principal, q.ConditionKeys = caller.Owner, caller.Principal, caller
+		q.Caller = caller.Owner
+		q.Principal = caller.Principal
+		q.ConditionKeys = caller
 	}
 	name, key, _ := strings.Cut(strings.TrimPrefix(resource, "arn:aws:s3:::"), "/")
-	q.Key, q.Bucket.Name = key, name
+	q.Key = key
+	q.Bucket.Name = name
 	if action == "s3:ListBucket" || action == "s3:ListBucketVersions" {
 		q.Key, q.ConditionKeys = "", authz.WithPrefix(q.ConditionKeys, key)
 	}

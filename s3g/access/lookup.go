@@ -36,7 +36,8 @@ func (a *Control) Lookup(r *request.Request, on *request.Resource) (client.Objec
 		o, err := a.store.GetObject(r.Context(), r.KeyRef(), r.ExpectedOwner(on))
 		on.Found = &request.Found{Object: o, Err: err}
 	}
-	o, err := on.Found.Object, on.Found.Err
+	o := on.Found.Object
+	err := on.Found.Err
 	r.NoteCORS(o.Bucket)
 	if err != nil && o.DeleteMarker {
 		return o, request.MarkerError(r, &o)

@@ -240,7 +240,9 @@ func headerLines(h http.Header, name string) []string {
 // document or its headers.
 func (k *ConditionKeys) newLock(name string) []string {
 	h := k.R.Header
-	mode, until, hold := h.Get(request.LockModeHeader), h.Get(request.LockUntilHeader), h.Get(request.LegalHoldHeader)
+	mode := h.Get(request.LockModeHeader)
+	until := h.Get(request.LockUntilHeader)
+	hold := h.Get(request.LegalHoldHeader)
 	if k.gives != nil && k.gives.Lock != nil {
 		mode, until, hold = lockValues(k.gives.Lock)
 	}

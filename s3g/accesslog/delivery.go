@@ -156,7 +156,8 @@ func (l *Log) deliver(ctx context.Context, all bool) {
 func (l *Log) due(all bool) map[batchID]batch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	due, now := map[batchID]batch{}, time.Now()
+	due := map[batchID]batch{}
+	now := time.Now()
 	for id, b := range l.batches {
 		if all || !now.Before(b.next) {
 			due[id] = *b
@@ -192,7 +193,8 @@ func (l *Log) store(ctx context.Context, id batchID, b batch, now bool) (int, er
 func (l *Log) settle(id batchID, seen batch, n int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b, now := l.batches[id], time.Now()
+	b := l.batches[id]
+	now := time.Now()
 	switch {
 	case err != nil && now.Sub(b.since) > maxAge+l.interval:
 		l.lost(float64(bytes.Count(b.lines, []byte("\n"))))

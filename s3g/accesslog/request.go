@@ -17,7 +17,8 @@ const maxLogHost = 255 // no host name is longer
 
 // AddRequest adds the request to the access log of its bucket, if there is one.
 func (s *Service) AddRequest(o *request.Outcome) {
-	r, w := o.Request, o.Response
+	r := o.Request
+	w := o.Response
 	if r.Op == "" || (r.Target.Level != request.Bucket && r.Target.Level != request.Object &&
 		r.Target.Level != request.Site) || !s.Wants(r.Bucket) {
 		return
@@ -55,11 +56,17 @@ func (s *Service) AddRequest(o *request.Outcome) {
 	s.Add(line)
 	for _, d := range o.Deletions { // a line for each key, without long headers: a small request could fill the log
 		one := *line
-		one.Operation, one.Key, one.VersionID = "BATCH.DELETE.OBJECT", d.Key, d.VersionID
-		one.Request, one.Referer, one.UserAgent = "", "", ""
-		one.Status, one.Sent = http.StatusNoContent, 0
+		one.Operation = "BATCH.DELETE.OBJECT"
+		one.Key = d.Key
+		one.VersionID = d.VersionID
+		one.Request = ""
+		one.Referer = ""
+		one.UserAgent = ""
+		one.Status = http.StatusNoContent
+		one.Sent = 0
 		if d.Err != nil {
-			one.Status, one.ErrorCode = d.Err.Status, d.Err.Code
+			one.Status = d.Err.Status
+			one.ErrorCode = d.Err.Code
 		}
 		s.Add(&one)
 	}

@@ -84,7 +84,8 @@ func (s *Service) CreateBucket(w http.ResponseWriter, r *request.Request, on *re
 	if o.ACL, o.Ownership, err = s.newBucketAccess(r, on); err != nil {
 		return err
 	}
-	o.Location, o.Documents = on.Gives.Location, on.Gives.Documents
+	o.Location = on.Gives.Location
+	o.Documents = on.Gives.Documents
 	if err := s.access.AllowNewBucket(r, &o); err != nil {
 		return err
 	}
@@ -246,7 +247,8 @@ func (s *Service) abortUploads(r *request.Request, on *request.Resource) error {
 		if !l.Truncated {
 			return nil
 		}
-		o.AfterKey, o.AfterUploadID = l.NextKey, l.NextUploadID
+		o.AfterKey = l.NextKey
+		o.AfterUploadID = l.NextUploadID
 	}
 }
 

@@ -86,7 +86,8 @@ func lifecycleRules(doc *s3xml.LifecycleConfiguration) (*expiration.Config, erro
 	if len(doc.Rules) == 0 || len(doc.Rules) > maxRules {
 		return nil, s3err.MalformedXML
 	}
-	c, ids := &expiration.Config{}, map[string]bool{}
+	c := &expiration.Config{}
+	ids := map[string]bool{}
 	for i := range doc.Rules {
 		r, err := lifecycleRule(&doc.Rules[i])
 		if err != nil {
@@ -148,7 +149,8 @@ func readFilter(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 		if len(*f.Prefix) > maxRulePrefix {
 			return s3err.InvalidRequest.With("The maximum size of a prefix is 1024.")
 		}
-		r.Prefix, r.HasFilterPrefix = *f.Prefix, !r.V1Prefix
+		r.Prefix = *f.Prefix
+		r.HasFilterPrefix = !r.V1Prefix
 	}
 	if len(f.Tags) > 0 {
 		if r.Tags, err = request.TagMap(f.Tags); err != nil {

@@ -57,7 +57,8 @@ func (s *Service) sendEvents(ctx context.Context, w http.ResponseWriter, r *requ
 	if err := out.Flush(); err != nil {
 		return err
 	}
-	sent, permitted := time.Now(), time.Now()
+	sent := time.Now()
+	permitted := time.Now()
 	for {
 		if time.Since(permitted) >= checkListener {
 			if err := s.allowAgain(r); err != nil {

@@ -40,7 +40,8 @@ func (k *Service) CheckDefault(ctx context.Context,
 	if rule.Default == nil {
 		return e, nil
 	}
-	e.Algorithm, e.KeyID = rule.Default.SSEAlgorithm, rule.Default.KMSMasterKeyID
+	e.Algorithm = rule.Default.SSEAlgorithm
+	e.KeyID = rule.Default.KMSMasterKeyID
 	if rule.BucketKey != nil {
 		e.BucketKey = *rule.BucketKey
 	}

@@ -36,7 +36,9 @@ func (k *Service) customerKey(r *request.Request, prefix string) (*CustomerKey, 
 	if !hasHeaderWith(r.Header, prefix) { // as in most requests, which need not build the three names
 		return nil, nil
 	}
-	algorithm, key, sum := r.Header.Get(prefix+"Algorithm"), r.Header.Get(prefix+"Key"), r.Header.Get(prefix+"Key-Md5")
+	algorithm := r.Header.Get(prefix + "Algorithm")
+	key := r.Header.Get(prefix + "Key")
+	sum := r.Header.Get(prefix + "Key-Md5")
 	bad := func(header, value, why string) error {
 		return s3err.Argument(strings.ToLower(prefix)+header, request.Text(value), why)
 	}

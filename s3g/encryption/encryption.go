@@ -123,7 +123,9 @@ func (k *Service) Wrap(ctx context.Context, key sse.DataKey, w Spec) (e client.E
 		if k.cfg.KMS != nil {
 			var wrapped sse.VaultWrapped
 			wrapped, err = k.cfg.KMS.Wrap(ctx, w.KeyID, w.context, key)
-			e.WrappedKey, e.KeyID, e.KeyChecksum = wrapped.Ciphertext, wrapped.KeyID, wrapped.KeyChecksum
+			e.WrappedKey = wrapped.Ciphertext
+			e.KeyID = wrapped.KeyID
+			e.KeyChecksum = wrapped.KeyChecksum
 			if err != nil && ctx.Err() == nil && (w.isDefault || k.cfg.KMS.NeedsOperator(e.KeyID, err)) {
 				k.failed.add(client.DataKey{KeyID: sse.VaultKeyName(e.KeyID), InVault: true}, Reason(err))
 			}

@@ -147,12 +147,14 @@ func (k *Service) watchVault(ctx context.Context) {
 
 // defaultKeys returns the gateway's default key in Vault, and those of the buckets as far as om lists them.
 func (k *Service) defaultKeys(ctx context.Context) []Spec {
-	specs, seen := []Spec{{Algorithm: request.AlgorithmKMS}}, map[string]bool{}
+	specs := []Spec{{Algorithm: request.AlgorithmKMS}}
+	seen := map[string]bool{}
 	for next := (client.ListBucketsOptions{Limit: 1000}); ; {
 		page, more, err := k.store.ListBuckets(ctx, next)
 		for _, b := range page {
 			if spec := DefaultEncryption(b); spec.Algorithm == request.AlgorithmKMS && !seen[spec.KeyID] {
-				specs, seen[spec.KeyID] = append(specs, spec), true
+				specs = append(specs, spec)
+				seen[spec.KeyID] = true
 			}
 			next.After = b.Name
 		}

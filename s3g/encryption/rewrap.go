@@ -73,6 +73,7 @@ func (m MasterKeys) rewrapInVault(ctx context.Context, old client.DataKey) (clie
 		return old, cmp.Or(err, errors.New("a data key has come back changed from Vault"))
 	}
 	key := old
-	key.Wrapped, key.KeyChecksum = wrapped.Ciphertext, wrapped.KeyChecksum
+	key.Wrapped = wrapped.Ciphertext
+	key.KeyChecksum = wrapped.KeyChecksum
 	return key, nil
 }

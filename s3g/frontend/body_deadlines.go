@@ -58,13 +58,15 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 // SetMemory makes Read call release before it first waits for the client, and reserve once FreeBytes or the whole body
 // have arrived. Read fails with the error of reserve.
 func (b *Body) SetMemory(release func(), reserve func(more bool) error) {
-	b.release, b.reserve = release, reserve
+	b.release = release
+	b.reserve = reserve
 }
 
 // SetCheck makes Read call check every few seconds, and fail with its error.
 func (b *Body) SetCheck(check func() error) {
 	if b != nil {
-		b.check, b.checked = check, time.Now()
+		b.check = check
+		b.checked = time.Now()
 	}
 }
 
@@ -165,6 +167,7 @@ func (b *Body) checkRate(n int, waited time.Duration) error {
 	if b.received < int64(b.waited.Seconds())*minRate {
 		return s3err.RequestTimeout
 	}
-	b.waited, b.received = 0, 0
+	b.waited = 0
+	b.received = 0
 	return nil
 }

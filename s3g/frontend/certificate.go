@@ -104,7 +104,8 @@ func (c *certificate) get() *tls.Certificate {
 			Msg("could not load the new TLS certificate, keeping the previous one")
 		return c.current
 	}
-	c.current, c.loaded = &pair, stamps
+	c.current = &pair
+	c.loaded = stamps
 	c.log.Info().Str("file", c.certFile).Msg("loaded the new TLS certificate")
 	return c.current
 }
@@ -126,7 +127,8 @@ func (c *certificate) expires() time.Time {
 
 // checkExpiry logs once that a certificate is about to expire, and once that it has expired.
 func (c *certificate) checkExpiry() {
-	end, warning := c.expires(), ""
+	end := c.expires()
+	warning := ""
 	switch left := end.Sub(c.now()); {
 	case left <= 0:
 		warning = "the TLS certificate has expired and clients reject it: replace the file"

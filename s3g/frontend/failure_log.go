@@ -46,5 +46,7 @@ func (f *FailureLog) Report(now time.Time, log zerolog.Logger) {
 	if f.omitted > 0 {
 		log.Warn().Int("omitted", f.omitted).Msg(f.Kind + " requests omitted from the log")
 	}
-	f.end, f.lines, f.omitted = now.Add(logPeriod), 0, 0
+	f.end = now.Add(logPeriod)
+	f.lines = 0
+	f.omitted = 0
 }

@@ -8,7 +8,8 @@ import (
 // writeHeaderAsAWS sends the headers with the spelling of AWS. HTTP says that case does not matter, but Fluent Bit and
 // others search for the bytes "ETag:". Afterwards the headers have Go's names again, under which the logs read them.
 func writeHeaderAsAWS(w http.ResponseWriter, status int) {
-	h, renamed := w.Header(), make([][2]string, 0, 16)
+	h := w.Header()
+	renamed := make([][2]string, 0, 16)
 	for name := range h {
 		if spelt := awsSpelling(name); spelt != name {
 			renamed = append(renamed, [2]string{name, spelt})

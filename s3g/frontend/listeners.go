@@ -184,7 +184,8 @@ func (s *Server) Connections() (open, idle int) { return s.connections.Counts() 
 func (s *Server) CertificateExpires() (file string, end time.Time) {
 	for _, c := range s.certificates {
 		if e := c.expires(); file == "" || e.Before(end) {
-			file, end = c.certFile, e
+			file = c.certFile
+			end = e
 		}
 	}
 	return file, end

@@ -31,7 +31,11 @@ const (
 func (f *framing) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.n, f.started, f.complete, f.length, f.encoding = 0, false, false, false, false
+	f.n = 0
+	f.started = false
+	f.complete = false
+	f.length = false
+	f.encoding = false
 	f.lines = 0
 	f.handled = false
 }
@@ -47,7 +51,8 @@ func (f *framing) scan(p []byte) {
 			return
 		}
 		f.endLine(f.line[:f.n])
-		f.n, p = 0, rest
+		f.n = 0
+		p = rest
 	}
 }
 

@@ -47,7 +47,8 @@ func (a *Admission) NewWriter(w http.ResponseWriter, r *http.Request, id string)
 	if needsManualContinue(r) {
 		w.WriteHeader(http.StatusContinue) // before any header is set, because it would be sent too
 	}
-	h, ids := w.Header(), []string{id}
+	h := w.Header()
+	ids := []string{id}
 	h["Server"] = serverHeader
 	h["X-Amz-Request-Id"] = ids
 	h["X-Amz-Id-2"] = ids
@@ -94,7 +95,8 @@ func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 // WriteHeader sends the status and the headers.
 func (w *Writer) WriteHeader(status int) {
 	if status >= 200 {
-		w.Status, w.Started = status, time.Now()
+		w.Status = status
+		w.Started = time.Now()
 		if w.Vary != nil {
 			w.Header()["Vary"] = w.Vary
 		}

@@ -111,7 +111,8 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 		case step.Refusal != nil:
 			c.Error = request.Translate(r, step.Refusal).Code
 		case !r.Query.Has("dry-run"):
-			allowed, results = append(allowed, step), append(results, c)
+			allowed = append(allowed, step)
+			results = append(results, c)
 		}
 	}
 	done, err := s.Store.Restore(r.Context(), r.BucketRef(), allowed, r.ExpectedOwner(on))
@@ -223,7 +224,10 @@ func putOf(r *request.Request, o *client.Object, replaces bool) *request.Request
 	}
 	put := *r
 	put.Request = r.WithContext(r.Context())
-	put.Header, put.Op, put.Key, put.Query = h, "PutObject", o.Key, nil
+	put.Header = h
+	put.Op = "PutObject"
+	put.Key = o.Key
+	put.Query = nil
 	return &put
 }
 

@@ -52,7 +52,8 @@ func createAccessKey(c *call) (fields, error) {
 		} else if u.plainKeys() >= maxKeys {
 			return limitExceeded("AccessKeysPerUser", maxKeys)
 		}
-		key.Created, user = tx.Now, u.Name
+		key.Created = tx.Now
+		user = u.Name
 		u.AccessKeys = append(u.AccessKeys, key)
 		return nil
 	})
@@ -115,7 +116,8 @@ func (s *Service) AddAccessKey(ctx context.Context, user string, k client.Access
 	return s.dir.Update(ctx, func(tx *Tx) error {
 		u, err := s.dir.Find(ctx, tx.State, User, user)
 		if s.IsRoot(user) && HasCode(err, "NoSuchEntity") {
-			u, err = s.rootUser(), nil
+			u = s.rootUser()
+			err = nil
 		}
 		if err != nil {
 			return err
@@ -125,7 +127,8 @@ func (s *Service) AddAccessKey(ctx context.Context, user string, k client.Access
 			return alreadyExists("Access key", k.ID)
 		}
 		k.Created = tx.Now
-		u.AccessKeys, u.AccessKeyDetails[k.ID] = append(u.AccessKeys, k), details
+		u.AccessKeys = append(u.AccessKeys, k)
+		u.AccessKeyDetails[k.ID] = details
 		tx.PutIdentity(u)
 		return nil
 	})
@@ -161,7 +164,8 @@ func (s *State) ExpiringAccessKeys(now time.Time) []ExpiringAccessKey {
 	var all []ExpiringAccessKey
 	for _, u := range s.identities {
 		for _, k := range u.AccessKeys {
-			end, used := u.AccessKeyDetails[k.ID].Expires, !k.Inactive && !u.Disabled
+			end := u.AccessKeyDetails[k.ID].Expires
+			used := !k.Inactive && !u.Disabled
 			if used && !end.IsZero() && end.Sub(now).Abs() < expiresSoon && end.Sub(k.Created) >= lasting {
 				all = append(all, ExpiringAccessKey{k.ID, u.Name, end})
 			}

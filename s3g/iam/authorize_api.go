@@ -77,7 +77,9 @@ func aboutCaller(action string) bool {
 
 // decided records a decision for the audit log, and returns an error if the action is denied.
 func (c *call) decided(q *authz.Question, d authz.Decision) error {
-	c.Action, c.Resource, c.Decision = q.Action, q.ARN, d
+	c.Action = q.Action
+	c.Resource = q.ARN
+	c.Decision = d
 	if d.Allowed {
 		c.granted = append(c.granted, q)
 		return nil
@@ -172,7 +174,8 @@ func simulatePrincipalPolicy(c *call) (fields, error) {
 		return nil, invalid("An action name can have %d characters, and a resource ARN %d.", maxAction, maxResource)
 	}
 	return c.pageOf("EvaluationResults", len(actions)*len(resources), func(i int) fields {
-		action, arn := actions[i/len(resources)], resources[i%len(resources)]
+		action := actions[i/len(resources)]
+		arn := resources[i%len(resources)]
 		q := authz.Question{
 			Caller: caller.Owner, Principal: caller.Principal, Action: action, ARN: arn,
 			ConditionKeys: simulated{caller, context}, Object: &authz.Object{}, Budget: &c.budget,

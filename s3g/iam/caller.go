@@ -93,7 +93,8 @@ func (s *State) withKey(c client.Credential, accessKey string, now time.Time) *C
 	case accessKey == c.User:
 		return s.caller(u)
 	}
-	k, details := u.key(accessKey), u.AccessKeyDetails[accessKey]
+	k := u.key(accessKey)
+	details := u.AccessKeyDetails[accessKey]
 	switch {
 	case k == nil, k.Inactive, details.expired(now):
 		return nil
@@ -268,8 +269,12 @@ func (s *State) session(base *Caller, t *token) *Caller {
 		base = base.limited(s.limitOf(t))
 	}
 	c, p := *base, *base.principal()
-	c.Principal, c.Temporary, c.WebIdentity = &p, true, t.WebIdentity
-	c.actor, c.firstKey, c.keyProof = cmp.Or(s.actorOf(t.WebIdentity), base.String()), t.FirstKey, t.Proof
+	c.Principal = &p
+	c.Temporary = true
+	c.WebIdentity = t.WebIdentity
+	c.actor = cmp.Or(s.actorOf(t.WebIdentity), base.String())
+	c.firstKey = t.FirstKey
+	c.keyProof = t.Proof
 	c.ConditionKeys = base.copyKeys()
 	c.ConditionKeys["aws:tokenissuetime"] = []string{time.Unix(t.Issued, 0).UTC().Format(time.RFC3339)}
 	c.ConditionKeys["aws:multifactorauthpresent"] = []string{strconv.FormatBool(false)}
@@ -278,14 +283,18 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	}
 	switch t.Kind {
 	case roleSession:
-		c.ID, c.ARN, c.User = base.ID+":"+t.Session, stsPrefix+"assumed-role/"+t.Name+"/"+t.Session, ""
+		c.ID = base.ID + ":" + t.Session
+		c.ARN = stsPrefix + "assumed-role/" + t.Name + "/" + t.Session
+		c.User = ""
 		c.ConditionKeys["aws:principaltype"] = []string{"AssumedRole"}
 		c.accessKey.Expires = t.KeyExpires
 		if t.Provider != "" {
 			c.ConditionKeys["aws:federatedprovider"] = []string{t.Provider}
 		}
 	case federatedSession:
-		c.ID, c.ARN, c.User = identity.AccountID+":"+t.Session, stsPrefix+"federated-user/"+t.Session, ""
+		c.ID = identity.AccountID + ":" + t.Session
+		c.ARN = stsPrefix + "federated-user/" + t.Session
+		c.User = ""
 		c.ConditionKeys["aws:principaltype"] = []string{"FederatedUser"}
 		c.ConditionKeys["aws:principalarn"] = []string{c.ARN}
 		delete(c.ConditionKeys, "aws:username")
@@ -294,7 +303,8 @@ func (s *State) session(base *Caller, t *token) *Caller {
 	}
 	c.ConditionKeys["aws:userid"] = []string{c.ID}
 	p.Parents = append(slices.Clone(p.Parents), p.Entities...)
-	p.Entities, p.Name = []authz.Entity{entityOf(c.ARN), {Kind: authz.ID, Name: c.ID}}, c.ARN
+	p.Entities = []authz.Entity{entityOf(c.ARN), {Kind: authz.ID, Name: c.ID}}
+	p.Name = c.ARN
 	return &c
 }
 

@@ -49,7 +49,8 @@ func confirmSender(ctx context.Context) error {
 	}
 	c.Caller = caller
 	for _, q := range c.granted {
-		q.Principal, q.Budget = caller.Principal, new(authz.Budget)
+		q.Principal = caller.Principal
+		q.Budget = new(authz.Budget)
 		if d := q.Decide(); !d.Allowed {
 			return c.decided(q, d)
 		}

@@ -60,7 +60,9 @@ func NewDirectory(store Store, now func() time.Time) *Directory {
 
 // State returns a state that is at most a few seconds old, and not older than the version atLeast.
 func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
-	s, failure, arrived := d.state.Load(), d.failure.Load(), d.now()
+	s := d.state.Load()
+	failure := d.failure.Load()
+	arrived := d.now()
 	age := arrived.Sub(s.read)
 	if age < refreshAfter && s.version >= atLeast {
 		return s, nil

@@ -152,8 +152,11 @@ func (p *Policy) Document() string {
 // edit returns a copy that may be changed.
 func (i *Identity) edit() *Identity {
 	c := *i
-	c.Tags, c.Attached = slices.Clone(i.Tags), slices.Clone(i.Attached)
-	c.Groups, c.AccessKeys, c.LastUsed = slices.Clone(i.Groups), slices.Clone(i.AccessKeys), maps.Clone(i.LastUsed)
+	c.Tags = slices.Clone(i.Tags)
+	c.Attached = slices.Clone(i.Attached)
+	c.Groups = slices.Clone(i.Groups)
+	c.AccessKeys = slices.Clone(i.AccessKeys)
+	c.LastUsed = maps.Clone(i.LastUsed)
 	if c.LastUsed == nil {
 		c.LastUsed = map[string]time.Time{}
 	}
@@ -195,13 +198,16 @@ func (i *Identity) key(id string) *client.AccessKey {
 
 func (p *Policy) edit() *Policy {
 	c := *p
-	c.Tags, c.Versions = slices.Clone(p.Tags), slices.Clone(p.Versions)
+	c.Tags = slices.Clone(p.Tags)
+	c.Versions = slices.Clone(p.Versions)
 	return &c
 }
 
 func (p *Provider) edit() *Provider {
 	c := *p
-	c.Tags, c.ClientIDs, c.Thumbprints = slices.Clone(p.Tags), slices.Clone(p.ClientIDs), slices.Clone(p.Thumbprints)
+	c.Tags = slices.Clone(p.Tags)
+	c.ClientIDs = slices.Clone(p.ClientIDs)
+	c.Thumbprints = slices.Clone(p.Thumbprints)
 	return &c
 }
 

@@ -157,7 +157,8 @@ func (tx *Tx) create(i *Identity) error {
 	if i.Boundary != "" && tx.Policy(i.Boundary) == nil {
 		return noSuchPolicy(i.Boundary)
 	}
-	i.ID, i.Created = newID(idPrefixes[i.Kind], idLength), tx.Now
+	i.ID = newID(idPrefixes[i.Kind], idLength)
+	i.Created = tx.Now
 	tx.PutIdentity(i)
 	return nil
 }

@@ -113,7 +113,9 @@ func (tx *Tx) deletePolicy(p *Policy) error {
 // add adds a version.
 func (p *Policy) add(document string, tx *Tx, asDefault bool) Version {
 	v := Version{Number: p.Next, Document: document, Created: tx.Now}
-	p.Versions, p.Next, p.Updated = append(p.Versions, v), p.Next+1, tx.Now
+	p.Versions = append(p.Versions, v)
+	p.Next = p.Next + 1
+	p.Updated = tx.Now
 	if asDefault {
 		p.Default = v.Number
 	}
@@ -124,7 +126,8 @@ func versionName(n int) string { return "v" + strconv.Itoa(n) }
 
 // shown returns the fields of a policy for a response.
 func (p *Policy) shown(s *State, complete bool) fields {
-	attached, boundaries := 0, 0
+	attached := 0
+	boundaries := 0
 	for _, i := range s.identities {
 		if slices.Contains(i.Attached, p.ARN()) {
 			attached++
@@ -185,7 +188,10 @@ func createPolicy(c *call) (fields, error) {
 					"A policy called %s already exists. Duplicate names are not allowed.", name)
 			}
 		}
-		p.ID, p.Created, p.Versions, p.Next = newID(idPrefixes[policyKind], idLength), tx.Now, nil, 1
+		p.ID = newID(idPrefixes[policyKind], idLength)
+		p.Created = tx.Now
+		p.Versions = nil
+		p.Next = 1
 		p.add(document, tx, true)
 		tx.PutPolicy(p)
 		return nil
@@ -254,7 +260,8 @@ func listPolicies(c *call) (fields, error) {
 		found = slices.AppendSeq(found, maps.Values(awsPolicies()))
 	}
 	slices.SortFunc(found, func(a, b *Policy) int { return cmp.Compare(a.ARN(), b.ARN()) })
-	items, onlyUsed := list{}, c.Form.Get("OnlyAttached") == "true"
+	items := list{}
+	onlyUsed := c.Form.Get("OnlyAttached") == "true"
 	for _, p := range found {
 		if strings.HasPrefix(p.Path, c.Form.Get("PathPrefix")) && (!onlyUsed || c.state.used(p.ARN())) {
 			items = append(items, p.shown(c.state, false))
@@ -355,13 +362,15 @@ func setDefaultPolicyVersion(c *call) (fields, error) {
 		if err != nil {
 			return err
 		}
-		p.Default, p.Updated = v.Number, tx.Now
+		p.Default = v.Number
+		p.Updated = tx.Now
 		return nil
 	})
 }
 
 func listEntitiesForPolicy(c *call, p *Policy) (fields, error) {
-	result, usage := fields{}, c.Form.Get("PolicyUsageFilter")
+	result := fields{}
+	usage := c.Form.Get("PolicyUsageFilter")
 	for _, kind := range kinds {
 		title := kind.title()
 		items := list{}

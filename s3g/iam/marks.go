@@ -91,7 +91,8 @@ func (s *Service) recordRootPassword(tx *Tx) {
 		return
 	}
 	stored, exists := tx.marks[RootMark]
-	mark, firstUse := Mark{Time: s.now(), FirstUses: map[string]time.Time{}}, time.Time{}
+	mark := Mark{Time: s.now(), FirstUses: map[string]time.Time{}}
+	firstUse := time.Time{}
 	if exists {
 		mark.Time, firstUse = stored.Time, s.now()
 		maps.Copy(mark.FirstUses, stored.FirstUses)

@@ -131,7 +131,8 @@ func (s *Service) Redeem(ctx context.Context, r *Request, sender netip.Addr, cod
 	if err != nil {
 		return nil, err
 	}
-	r.Action, r.Form = "sts:AssumeRoleWithWebIdentity", url.Values{}
+	r.Action = "sts:AssumeRoleWithWebIdentity"
+	r.Form = url.Values{}
 	c := &call{Request: r, Service: s, ctx: ctx, state: state}
 	if err = c.withWebIdentity(p, raw); err != nil {
 		return nil, err
@@ -181,7 +182,8 @@ func (v *verifier) redeem(ctx context.Context, p *Provider, sender netip.Addr, c
 	config := oauth2.Config{ClientID: id, Endpoint: provider.Endpoint(), RedirectURL: code.Redirect}
 	config.Endpoint.AuthStyle = oauth2.AuthStyleInParams // the verifier takes the place of a secret
 	if p.signOn != nil && p.signOn.ClientSecret != "" {
-		config.ClientSecret, config.Endpoint.AuthStyle = p.signOn.ClientSecret, oauth2.AuthStyleAutoDetect
+		config.ClientSecret = p.signOn.ClientSecret
+		config.Endpoint.AuthStyle = oauth2.AuthStyleAutoDetect
 	}
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client := &http.Client{Transport: v.direct, Timeout: fetchTimeout, CheckRedirect: stay}

@@ -283,7 +283,8 @@ func fetch(r *http.Request, next http.RoundTripper, now time.Time, earlier *resp
 	a := &response{got: now}
 	resp, err := next.RoundTrip(r.WithContext(ctx))
 	if err == nil {
-		a.status, a.header = resp.StatusCode, resp.Header
+		a.status = resp.StatusCode
+		a.header = resp.Header
 		a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxFetched))
 		_ = resp.Body.Close() // everything needed has been read
 	}

@@ -48,7 +48,8 @@ func (t *providerTrouble) noteExchange(err error, now time.Time) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.refusal, t.refused = err, now
+	t.refusal = err
+	t.refused = now
 }
 
 func (t *providerTrouble) checkIsDue(now time.Time) bool {

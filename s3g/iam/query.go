@@ -154,7 +154,8 @@ func (c *call) correctNames() {
 
 // WriteError writes the response for an error.
 func WriteError(w http.ResponseWriter, id, version string, err error) {
-	e, namespace := errorOf(err), iamNamespace
+	e := errorOf(err)
+	namespace := iamNamespace
 	if strings.HasPrefix(version, "2011") {
 		namespace = stsNamespace
 	}
@@ -227,7 +228,8 @@ func (c *call) page(name string, items list) (fields, error) {
 
 // pageOf is page for a list of n items, of which it only computes those that it returns.
 func (c *call) pageOf(name string, n int, item func(i int) fields) (fields, error) {
-	start, limit := 0, 100
+	start := 0
+	limit := 100
 	var err error
 	if v := c.Form.Get("Marker"); v != "" {
 		if start, err = strconv.Atoi(v); err != nil || start < 1 || start > n {
@@ -240,7 +242,8 @@ func (c *call) pageOf(name string, n int, item func(i int) fields) (fields, erro
 		}
 	}
 	end := min(start+limit, n)
-	items, marker := list{}, ""
+	items := list{}
+	marker := ""
 	for i := start; i < end; i++ {
 		items = append(items, item(i))
 	}

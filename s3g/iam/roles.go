@@ -94,5 +94,9 @@ func updateAssumeRolePolicy(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, c.change(Role, func(_ *Tx, i *Identity) error { i.Trust, i.Trusted = document, trusted; return nil })
+	return nil, c.change(Role, func(_ *Tx, i *Identity) error {
+		i.Trust = document
+		i.Trusted = trusted
+		return nil
+	})
 }

@@ -71,7 +71,8 @@ func (r *rootCredentials) stamp(i *Identity) {
 	case i.Kind == User && i.Name == r.name:
 		i.OfRoot, i.RootProof = true, r.proofFor(i)
 	case i.OfRoot && !i.Disabled: // the user is enabled again, as an ordinary user
-		i.OfRoot, i.RootProof = false, ""
+		i.OfRoot = false
+		i.RootProof = ""
 		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return arn == AdministratorAccess })
 	}
 }

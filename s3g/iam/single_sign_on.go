@@ -272,7 +272,8 @@ func (c *Caller) isSignOn() bool { return strings.HasPrefix(c.ARN, signOnPrefix)
 
 // adapt applies the settings to the description of the provider's page.
 func (s *SingleSignOn) adapt(page *SignInPage) {
-	page.Provider, page.Redirect = signOnID, cmp.Or(s.RedirectURI, CallbackPath)
+	page.Provider = signOnID
+	page.Redirect = cmp.Or(s.RedirectURI, CallbackPath)
 	page.Scope = cmp.Or(strings.Join(s.Scopes, " "), page.Scope)
 	if !slices.Contains(strings.Fields(page.Scope), "openid") {
 		page.Scope = "openid " + page.Scope

@@ -51,7 +51,9 @@ func (s *State) with(c client.IAMChanges) *State {
 		return &same
 	}
 	next := newState()
-	next.version, next.recovery, next.root = c.Version, c.Recovery, s.root
+	next.version = c.Version
+	next.recovery = c.Recovery
+	next.root = s.root
 	if !c.Complete {
 		maps.Copy(next.identities, s.identities)
 		maps.Copy(next.policies, s.policies)

@@ -107,7 +107,8 @@ func (c *call) issue(t *token, normal, most int) (fields, error) {
 	}
 	t.Key, t.Issued, t.Expires = newID("ASIA", keyLength), c.now().Unix(), expires.Unix()
 	if c.Caller.WebIdentity == "" {
-		t.FirstKey, t.Proof = c.Caller.PermanentKey(c.AccessKey), c.Caller.keyProof
+		t.FirstKey = c.Caller.PermanentKey(c.AccessKey)
+		t.Proof = c.Caller.keyProof
 		if !c.Caller.Temporary {
 			t.Proof = c.sealer.proof(c.Secret)
 		}
@@ -260,7 +261,8 @@ func (c *call) roleSession(q *authz.Question, most int, t *token) (fields, error
 			Action:        "sts:TagSession",
 		}
 		if allowed := tag.DecideTrust(role.trust); !allowed.Allowed {
-			q, d = &tag, allowed
+			q = &tag
+			d = allowed
 		}
 	}
 	if err := c.decided(q, d); err != nil && !c.Open {

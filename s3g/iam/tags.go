@@ -13,7 +13,8 @@ func (c *call) tags() []Tag {
 	if c.web != nil {
 		return c.web.tags
 	}
-	keys, values := c.members("Tags", ".Key"), c.members("Tags", ".Value")
+	keys := c.members("Tags", ".Key")
+	values := c.members("Tags", ".Value")
 	tags := make([]Tag, len(keys))
 	for i := range keys {
 		tags[i].Key = keys[i]

@@ -24,7 +24,8 @@ const (
 // CreateUser creates a user without permissions. The error is an *Error with EntityAlreadyExists
 // if there is a user with that name.
 func (d *Directory) CreateUser(ctx context.Context, u Identity) (*Identity, error) {
-	u.Kind, u.Path = User, cmp.Or(u.Path, "/")
+	u.Kind = User
+	u.Path = cmp.Or(u.Path, "/")
 	if err := d.unused(ctx, u.Name); err != nil {
 		return nil, err
 	}

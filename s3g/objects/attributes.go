@@ -108,7 +108,8 @@ func (p partPage) of(ctx context.Context, o *client.Object) (*s3xml.ObjectParts,
 	if err != nil {
 		return nil, err
 	}
-	last, more := p.after, false
+	last := p.after
+	more := false
 	for _, part := range found.Parts {
 		if more = len(doc.Parts) == p.limit; more {
 			break
@@ -119,6 +120,9 @@ func (p partPage) of(ctx context.Context, o *client.Object) (*s3xml.ObjectParts,
 		doc.Parts = append(doc.Parts, entry)
 		last = part.Number
 	}
-	doc.IsTruncated, doc.MaxParts, doc.PartNumberMarker, doc.NextPartNumberMarker = &more, &p.limit, &p.after, &last
+	doc.IsTruncated = &more
+	doc.MaxParts = &p.limit
+	doc.PartNumberMarker = &p.after
+	doc.NextPartNumberMarker = &last
 	return doc, nil
 }

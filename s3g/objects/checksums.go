@@ -15,7 +15,8 @@ import (
 // uploadChecksum reads the checksum algorithm and type of an upload. Only CRCs support
 // FULL_OBJECT, and CRC64NVME supports nothing else.
 func uploadChecksum(h http.Header) (algorithm, kind string, err error) {
-	name, kind := h.Get("X-Amz-Checksum-Algorithm"), strings.ToUpper(h.Get("X-Amz-Checksum-Type"))
+	name := h.Get("X-Amz-Checksum-Algorithm")
+	kind = strings.ToUpper(h.Get("X-Amz-Checksum-Type"))
 	if algorithm = payload.Algorithm(name); algorithm == "" && name != "" {
 		return "", "", payload.UnknownAlgorithm()
 	}

@@ -165,7 +165,8 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, src clie
 		return client.Object{}, err
 	}
 	if !o.ReplaceTags { // the tags of from were authorized, not those that the source may have got since
-		o.ReplaceTags, o.Meta.Tags = true, from.Meta.Tags
+		o.ReplaceTags = true
+		o.Meta.Tags = from.Meta.Tags
 	}
 	replaceRedirect(&o, from.Meta)
 	customer, err := s.Encryption.ReaderKey(r, request.SourcePrefix, from)
@@ -223,7 +224,9 @@ func replaceRedirect(o *client.CopyOptions, from client.Meta) {
 	if to == "" {
 		delete(headers, request.RedirectHeader)
 	}
-	o.ReplaceMetadata, o.Meta.Metadata, o.Meta.Headers = true, from.Metadata, headers
+	o.ReplaceMetadata = true
+	o.Meta.Metadata = from.Metadata
+	o.Meta.Headers = headers
 }
 
 // sharable reports whether a copy with the encryption spec can share the blocks of from. Either
@@ -295,7 +298,9 @@ func (s *Service) rewrapped(r *request.Request, e *client.Encryption, customer *
 		return nil, err
 	}
 	out, err := s.Encryption.Wrap(r.Context(), key, spec)
-	out.Chunk, out.Overhead, out.Salt = e.Chunk, e.Overhead, e.Salt
+	out.Chunk = e.Chunk
+	out.Overhead = e.Overhead
+	out.Salt = e.Salt
 	return &out, err
 }
 
@@ -312,7 +317,8 @@ func (s *Service) copyBytes(r *request.Request, from *client.Object, customer *e
 	}
 	defer done()
 	if !o.ReplaceMetadata { // as om does in CopyObject
-		o.Meta.Metadata, o.Meta.Headers = from.Meta.Metadata, from.Meta.Headers
+		o.Meta.Metadata = from.Meta.Metadata
+		o.Meta.Headers = from.Meta.Headers
 	}
 	obj, err := s.Store.PutObject(r.Context(), r.KeyRef(), encrypter.Reader(body), client.PutOptions{
 		Meta: o.Meta, Protection: o.Protection, Condition: o.Condition, ExpectedOwner: o.ExpectedOwner,

@@ -16,7 +16,8 @@ import (
 // withDefaultChecksum returns an upload with the algorithm that applies to it. The zero Upload stays as it is.
 func withDefaultChecksum(up client.Upload) client.Upload {
 	if up.ID != "" && up.ChecksumAlgorithm == "" {
-		up.ChecksumAlgorithm, up.ChecksumType = request.DefaultChecksum, request.FullObject
+		up.ChecksumAlgorithm = request.DefaultChecksum
+		up.ChecksumType = request.FullObject
 	}
 	return up
 }
@@ -39,7 +40,8 @@ func (s *Service) addDefaultChecksum(ctx context.Context, ref client.UploadRef, 
 		}
 		for _, p := range page.Parts {
 			if len(listed) > 0 && listed[0].Number == p.Number && listed[0].ETag == p.ETag {
-				parts, listed = append(parts, p), listed[1:]
+				parts = append(parts, p)
+				listed = listed[1:]
 			}
 			after = p.Number
 		}

@@ -60,7 +60,8 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 		}
 		deletions[i] = request.Deletion{Deleted: s3xml.Deleted{Key: *o.Key, VersionID: key.VersionID}, Err: err}
 		if err == nil {
-			keys, at = append(keys, key), append(at, i)
+			keys = append(keys, key)
+			at = append(at, i)
 		}
 	}
 	results, err := s.deleteKeys(r, on, keys)
@@ -72,7 +73,8 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 		case res.Err != nil:
 			o.Err = request.Translate(r, res.Err)
 		case res.DeleteMarker:
-			o.DeleteMarker, o.DeleteMarkerVersionID = true, res.VersionID
+			o.DeleteMarker = true
+			o.DeleteMarkerVersionID = res.VersionID
 		}
 	}
 	r.Record.Deleted(deletions)

@@ -147,7 +147,8 @@ func (s *Service) ListObjectsV2(w http.ResponseWriter, r *request.Request, on *r
 		return err
 	}
 	startAfter := r.Query.Get("start-after")
-	l.After, l.EmptyAfter = startAfter, emptyPageAfter
+	l.After = startAfter
+	l.EmptyAfter = emptyPageAfter
 	var token *string // an empty one has no effect, but the response repeats it
 	if v, ok := r.Query["continuation-token"]; ok {
 		token = &v[0]

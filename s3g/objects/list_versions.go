@@ -33,7 +33,8 @@ func (s *Service) ListObjectVersions(w http.ResponseWriter, r *request.Request, 
 		CommonPrefixes: commonPrefixes(page.CommonPrefixes, l.encode),
 	}
 	if page.Truncated {
-		doc.NextKeyMarker, doc.NextVersionIDMarker = l.encode(page.NextKey), page.NextVersion
+		doc.NextKeyMarker = l.encode(page.NextKey)
+		doc.NextVersionIDMarker = page.NextVersion
 	}
 	for i := range page.Versions {
 		e := l.entry(&page.Versions[i])

@@ -65,7 +65,8 @@ func ReadRetention(r *request.Request) (*request.Gives, error) {
 	until, err := time.Parse(time.RFC3339, doc.RetainUntilDate)
 	switch {
 	case doc.Mode == "" && doc.RetainUntilDate == "":
-		change.Retention, err = new(client.Retention), nil
+		change.Retention = new(client.Retention)
+		err = nil
 	case err != nil || !request.RetentionMode(doc.Mode):
 		err = s3err.MalformedXML
 	case !until.After(r.Start):

@@ -31,7 +31,8 @@ func (s *Service) ListParts(w http.ResponseWriter, r *request.Request, on *reque
 		return err
 	}
 	if limit == 0 {
-		page.Parts, page.Truncated = nil, false
+		page.Parts = nil
+		page.Truncated = false
 	}
 	s.Buckets.SetAbortDate(w.Header(), r, &page.Upload)
 	owners := s.Access.Owners(r)
@@ -82,7 +83,8 @@ func (s *Service) ListMultipartUploads(w http.ResponseWriter, r *request.Request
 		MaxUploads: limit, IsTruncated: page.Truncated, CommonPrefixes: commonPrefixes(page.CommonPrefixes, encode),
 	}
 	if page.Truncated {
-		doc.NextKeyMarker, doc.NextUploadIDMarker = encode(page.NextKey), page.NextUploadID
+		doc.NextKeyMarker = encode(page.NextKey)
+		doc.NextUploadIDMarker = page.NextUploadID
 	}
 	owners := s.Access.Owners(r)
 	for _, u := range page.Uploads {

@@ -144,7 +144,8 @@ func (s *Service) sharablePart(src *client.Object, first client.PartRange, want 
 	if src.Encryption != nil || up.Encryption != nil || !s.Classes.suits(src, &up.Bucket, up.Meta.StorageClass) {
 		return client.Part{}, false
 	}
-	parts, at := first.Parts, first.Offset
+	parts := first.Parts
+	at := first.Offset
 	if src.Parts.Len() == 0 && !src.ForeignETag && !strings.Contains(src.ETag, "-") { // else the ETag may not be an MD5
 		parts = []client.Part{{Size: src.Size, ETag: src.ETag, Checksums: src.Checksums}}
 	}

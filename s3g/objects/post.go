@@ -41,7 +41,8 @@ func (s *Service) PostObject(w http.ResponseWriter, r *request.Request, on *requ
 		if err := policy.Check(f, r.Bucket, r.Start); err != nil {
 			return err
 		}
-		limits.MinSize, limits.MaxSize = policy.MinSize, min(limits.MaxSize, policy.MaxSize)
+		limits.MinSize = policy.MinSize
+		limits.MaxSize = min(limits.MaxSize, policy.MaxSize)
 	}
 	put, err := formRequest(r, f)
 	if err != nil {

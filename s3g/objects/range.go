@@ -38,7 +38,8 @@ func parseRange(header string, size int64) (s span, ok bool, err error) {
 		}
 		return span{size - n, n}, true, nil
 	}
-	from, to := request.Number(first), size-1
+	from := request.Number(first)
+	to := size - 1
 	if last != "" {
 		if to = request.Number(last); to < from {
 			return span{}, false, nil
@@ -81,7 +82,8 @@ func copyRange(v string, size int64) (span, error) {
 			"The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the "+
 				"zero-based offsets of the first and last bytes to copy")
 	}
-	from, to := request.Number(first), request.Number(last)
+	from := request.Number(first)
+	to := request.Number(last)
 	if to >= size {
 		return span{}, s3err.Argument("x-amz-copy-source-range", request.Text(v),
 			"Range specified is not valid for source object of size: "+strconv.FormatInt(size, 10))

@@ -104,7 +104,8 @@ func (s *Service) allowRename(r *request.Request, on *request.Resource, src clie
 // renameSource parses x-amz-rename-source, an escaped key. Some clients send /bucket/key, as for a
 // copy, and some bucket/key, which could also be a key.
 func (s *Service) renameSource(r *request.Request, on *request.Resource) (client.KeyRef, error) {
-	raw, src := r.Header.Get(renameSourceHeader), r.CurrentRef()
+	raw := r.Header.Get(renameSourceHeader)
+	src := r.CurrentRef()
 	key, err := url.PathUnescape(raw)
 	if err != nil || key == "" || !request.ValidText(key) {
 		return src, s3err.Argument("x-amz-rename-source", request.Text(raw),

@@ -65,10 +65,12 @@ func (c *claims) readSHA256(r *http.Request) error {
 	case v == "", v == unsignedPayload:
 		return nil
 	case v == streamingUnsigned:
-		c.chunked, c.trailing = true, true
+		c.chunked = true
+		c.trailing = true
 		return nil
 	case mode == streamingHMAC, mode == streamingECDSA:
-		c.chunked, c.signed = true, true
+		c.chunked = true
+		c.signed = true
 		c.asymmetric = mode == streamingECDSA
 		c.trailing = mode != v
 		return nil
@@ -169,7 +171,8 @@ func (c *claims) readTrailer(r *http.Request) error {
 	case a == nil, !c.trailing:
 		return s3err.InvalidRequest.With("The value specified in the x-amz-trailer header is not supported")
 	}
-	c.algorithm, c.trailer = a, a
+	c.algorithm = a
+	c.trailer = a
 	return nil
 }
 

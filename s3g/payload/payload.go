@@ -98,7 +98,8 @@ func Open(r *http.Request, o Options) (*Body, error) {
 		c.algorithm = wanted
 	}
 	b := newBody(r.Body, c, o.MaxSize)
-	b.minSize, b.confirm = o.MinSize, o.Confirm
+	b.minSize = o.MinSize
+	b.confirm = o.Confirm
 	if o.Always && wanted != nil && wanted != c.algorithm {
 		b.added = wanted
 		b.digests.add(wanted)

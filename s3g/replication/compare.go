@@ -89,7 +89,8 @@ func (v *version) compareContent(ctx context.Context, remote s3client.Version) e
 	} else if v.Size == 0 {
 		return nil
 	}
-	ours, theirs := sha256.New(), sha256.New()
+	ours := sha256.New()
+	theirs := sha256.New()
 	err := v.read(ctx, 0, v.Size, func(content io.Reader) error {
 		_, err := io.Copy(ours, content)
 		return err

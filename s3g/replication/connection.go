@@ -80,7 +80,8 @@ func (s *sender) follow(t *client.Target) (err error) {
 	case s.remote == nil:
 		s.large = make(chan struct{}, maxLarge)
 		if s.remote, err = connect(t.TargetAddress, s.Authorities, s.Transport); err == nil {
-			s.remote.Replicates, s.remote.Guard = true, s.lease.Err
+			s.remote.Replicates = true
+			s.remote.Guard = s.lease.Err
 		}
 	}
 	s.target.Store(t)

@@ -85,10 +85,13 @@ func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ clie
 		}
 		m.Stats[ARN(t)] = minio.TargetMetrics{ReplicatedCount: t.Sent, ReplicatedSize: t.SentBytes,
 			PendingCount: t.Waiting, FailedCount: t.Failed, Failed: failures(t.Failed)}
-		m.ReplicatedCount, m.ReplicatedSize = m.ReplicatedCount+int64(t.Sent), m.ReplicatedSize+t.SentBytes
-		m.PendingCount, m.FailedCount = m.PendingCount+t.Waiting, m.FailedCount+t.Failed
+		m.ReplicatedCount = m.ReplicatedCount + int64(t.Sent)
+		m.ReplicatedSize = m.ReplicatedSize + t.SentBytes
+		m.PendingCount = m.PendingCount + t.Waiting
+		m.FailedCount = m.FailedCount + t.Failed
 	}
-	m.Errors, m.QStats.Curr.Count = failures(m.FailedCount), float64(m.PendingCount)
+	m.Errors = failures(m.FailedCount)
+	m.QStats.Curr.Count = float64(m.PendingCount)
 	if r.Query.Get("replication-metrics") == "2" {
 		return request.WriteJSON(w, minio.MetricsV2{CurrentStats: m})
 	}

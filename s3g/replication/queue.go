@@ -143,7 +143,8 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, row := range rows {
-		from.after, from.held = row.Position, from.held+1
+		from.after = row.Position
+		from.held = from.held + 1
 		if _, started := q.byKey[row.Key]; !started {
 			q.byKey[row.Key] = &keyChanges{byVersion: map[string][]client.Unsent{}}
 			q.workers.Go(func() { q.sendKey(ctx, row.Key) })
@@ -177,7 +178,8 @@ func (q *queue) take(key string) (rows []client.Unsent) {
 	defer q.mu.Unlock()
 	k := q.byKey[key]
 	id := k.turns[0]
-	rows, k.turns = k.byVersion[id], k.turns[1:]
+	rows = k.byVersion[id]
+	k.turns = k.turns[1:]
 	delete(k.byVersion, id)
 	return rows
 }
@@ -186,8 +188,10 @@ func (q *queue) take(key string) (rows []client.Unsent) {
 func merge(rows []client.Unsent) client.Unsent {
 	all := rows[0]
 	for _, row := range rows[1:] {
-		all.Written, all.Removed = all.Written || row.Written, all.Removed || row.Removed
-		all.Scanned, all.Resync = all.Scanned && row.Scanned, all.Resync || row.Resync
+		all.Written = all.Written || row.Written
+		all.Removed = all.Removed || row.Removed
+		all.Scanned = all.Scanned && row.Scanned
+		all.Resync = all.Resync || row.Resync
 		if !row.Date.IsZero() {
 			all.Date = row.Date
 		}
@@ -206,7 +210,8 @@ func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) 
 			from = &q.failed
 		}
 		row.Error = describe(err)
-		q.results, q.done = append(q.results, row), append(q.done, from)
+		q.results = append(q.results, row)
+		q.done = append(q.done, from)
 	}
 	if more = len(q.byKey[rows[0].Key].turns) > 0; !more {
 		delete(q.byKey, rows[0].Key)

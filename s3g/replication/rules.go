@@ -125,7 +125,9 @@ func parseRules(doc []byte, targets []client.Target) (rules []client.Replication
 }
 
 func (r *rule) check() error {
-	d, s, f := r.Destination, cmp.Or(r.Selection, &selection{}), cmp.Or(r.Filter, &filter{})
+	d := r.Destination
+	s := cmp.Or(r.Selection, &selection{})
+	f := cmp.Or(r.Filter, &filter{})
 	toggles := []*toggle{{r.Status}, r.Markers, r.Deletes, r.Existing, s.ReplicaChanges, s.Encrypted}
 	for _, t := range toggles {
 		if t != nil && t.Status != "" && t.Status != enabled && t.Status != disabled {

@@ -73,7 +73,8 @@ const errOtherKey = refusal("the target takes this key for another one")
 // checkKey returns errOtherKey if the target silently changes the key, because a request would then replace
 // or delete a different object. MinIO drops a leading slash, and treats the suffix __XLDIR__ as a slash.
 func (v *version) checkKey(ctx context.Context) error {
-	slash, mark := strings.HasPrefix(v.Key, "/"), strings.HasSuffix(v.Key, "__XLDIR__")
+	slash := strings.HasPrefix(v.Key, "/")
+	mark := strings.HasSuffix(v.Key, "__XLDIR__")
 	if !slash && !mark {
 		return nil
 	}

@@ -77,7 +77,8 @@ func (v *verifier) walkSource(ctx context.Context) error {
 		if err != nil || !list.Truncated {
 			return err
 		}
-		next.AfterKey, next.AfterVersion = list.NextKey, list.NextVersion
+		next.AfterKey = list.NextKey
+		next.AfterVersion = list.NextVersion
 	}
 }
 

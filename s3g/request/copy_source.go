@@ -23,9 +23,11 @@ const versionMark = "?versionId="
 // leave such files behind when it renames them.
 func CopySource(h http.Header) (client.KeyRef, error) {
 	raw := h.Get("X-Amz-Copy-Source")
-	source, version := raw, ""
+	source := raw
+	version := ""
 	if i := strings.LastIndex(raw, versionMark); i >= 0 {
-		source, version = raw[:i], raw[i+len(versionMark):]
+		source = raw[:i]
+		version = raw[i+len(versionMark):]
 		if err := CheckVersion(version); err != nil {
 			return client.KeyRef{}, err
 		}

@@ -37,7 +37,8 @@ const (
 // HeaderLock reads the x-amz-object-lock-* headers into p. om decides whether the bucket supports
 // locks.
 func HeaderLock(r *Request, p *client.Protection) error {
-	mode, until := r.Header.Get(LockModeHeader), r.Header.Get(LockUntilHeader)
+	mode := r.Header.Get(LockModeHeader)
+	until := r.Header.Get(LockUntilHeader)
 	if mode != "" || until != "" {
 		var err error
 		if p.Retention, err = headerRetention(mode, until, r.Start); err != nil {

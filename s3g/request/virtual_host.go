@@ -18,7 +18,8 @@ func VirtualBucket(ctx context.Context, host string, domains []string) string {
 		return localBucket(host)
 	}
 	host = strings.ToLower(Hostname(host))
-	best, bucket := -1, ""
+	best := -1
+	bucket := ""
 	for _, d := range domains {
 		if rest, ok := strings.CutSuffix(host, d); ok && len(d) > best && (rest == "" || strings.HasSuffix(rest, ".")) {
 			best, bucket = len(d), strings.TrimSuffix(rest, ".")

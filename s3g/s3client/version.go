@@ -136,7 +136,8 @@ func (s *Client) Head(ctx context.Context, v Version) (Version, error) {
 	h, err := s.Send(ctx, r)
 	found := v.DescribedBy(h)
 	if v.ID != "" && Status(err) == http.StatusMethodNotAllowed {
-		found.Marker, err = true, nil
+		found.Marker = true
+		err = nil
 	}
 	return found, err
 }

@@ -40,7 +40,8 @@ type Body struct {
 }
 
 func (b Body) addTo(r *Request) {
-	r.Body, r.Size = b.Reader, b.Size
+	r.Body = b.Reader
+	r.Size = b.Size
 	if sum, err := hex.DecodeString(b.MD5); err == nil && len(sum) == md5.Size {
 		r.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum))
 	}
@@ -172,7 +173,8 @@ func (s *Client) SetRetention(ctx context.Context, v Version, to Retention, bypa
 	type Retention struct {
 		Mode, RetainUntilDate string `xml:",omitempty"`
 	}
-	doc, r := Retention{Mode: to.Mode}, s.change(v, http.MethodPut, "retention")
+	doc := Retention{Mode: to.Mode}
+	r := s.change(v, http.MethodPut, "retention")
 	if to.Mode != "" {
 		doc.RetainUntilDate = to.Until.UTC().Format(time.RFC3339Nano)
 	}

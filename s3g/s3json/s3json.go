@@ -15,7 +15,8 @@ const (
 
 // Check returns an error if a document has too many values for its size. It does not check the syntax.
 func Check(text []byte) error {
-	values, quoted := 0, false
+	values := 0
+	quoted := false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\':

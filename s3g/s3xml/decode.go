@@ -183,6 +183,8 @@ func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
 	if g.room -= s.size; g.room < 0 {
 		return nil, errors.New("too many empty elements")
 	}
-	g.root, g.path, t.Name.Space = true, append(g.path, element{schema: s}), Namespace
+	g.root = true
+	g.path = append(g.path, element{schema: s})
+	t.Name.Space = Namespace
 	return t, nil
 }

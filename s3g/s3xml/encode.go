@@ -114,15 +114,18 @@ func (p *plan) add(i int, f reflect.StructField) {
 	case f.Name == "XMLName":
 		space, local, ok := strings.Cut(name, " ")
 		if !ok {
-			space, local = "", name
+			space = ""
+			local = name
 		}
-		p.space, p.root = space, local
+		p.space = space
+		p.root = local
 	case f.Anonymous:
 		p.fields = append(p.fields, field{index: i, embedded: planOf(f.Type)})
 	default:
 		outer, inner, ok := strings.Cut(name, ">")
 		if !ok {
-			outer, inner = "", name
+			outer = ""
+			inner = name
 		}
 		p.fields = append(p.fields, field{
 			index: i, outer: outer, name: inner,

@@ -61,7 +61,8 @@ func numericZone(v string) string {
 	}
 	sign := "+"
 	if hours < 0 {
-		sign, hours = "-", -hours
+		sign = "-"
+		hours = -hours
 	}
 	return v[:i+1] + sign + "0" + strconv.Itoa(hours) + "00"
 }

@@ -139,7 +139,8 @@ func parseHeader(r *http.Request, header string, now time.Time, a Auth) (Auth, e
 	}
 	switch scheme {
 	case algorithm, algorithmECDSA:
-		a.Kind, a.Asymmetric = HeaderV4, scheme == algorithmECDSA
+		a.Kind = HeaderV4
+		a.Asymmetric = scheme == algorithmECDSA
 		return parseHeaderV4(r, rest, a, now)
 	case "AWS":
 		return parseHeaderV2(r, header, rest)
@@ -221,7 +222,8 @@ func (a *Auth) parseCredential(credential string, bad func(string, ...any) error
 	if len(fields) < want {
 		return bad(`the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`)
 	}
-	head, tail := fields[:len(fields)-want+1], fields[len(fields)-want+1:]
+	head := fields[:len(fields)-want+1]
+	tail := fields[len(fields)-want+1:]
 	a.AccessKey = strings.Join(head, "/")
 	a.Scope.Date = tail[0]
 	if !a.Asymmetric {

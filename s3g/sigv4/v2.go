@@ -17,7 +17,8 @@ import (
 // parseHeaderV2 parses `AWS AKID:signature`.
 func parseHeaderV2(r *http.Request, header, rest string) (Auth, error) {
 	colon := strings.LastIndexByte(rest, ':') // the access key may have one too
-	key, signature := rest[:max(colon, 0)], rest[colon+1:]
+	key := rest[:max(colon, 0)]
+	signature := rest[colon+1:]
 	switch {
 	case colon < 0 || signature == "" || strings.ContainsAny(rest, " \t"):
 		return Auth{}, s3err.Argument("Authorization", header,

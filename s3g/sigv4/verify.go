@@ -49,7 +49,8 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 			return nil
 		}
 		if firstString == "" {
-			firstString, firstRequest = s, request
+			firstString = s
+			firstRequest = request
 		}
 		for _, other := range []string{a.canonicalRequest(r, path, false, false),
 			a.canonicalRequest(r, path, true, true)} {

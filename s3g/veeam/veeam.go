@@ -42,7 +42,10 @@ func (s *Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner 
 		return o, err
 	}
 	o = client.Object{Bucket: b, Generation: storage.NoGeneration}
-	o.Key, o.Owner, o.Modified, o.ETag = ref.Key, b.Owner, time.Now(), etagPrefix
+	o.Key = ref.Key
+	o.Owner = b.Owner
+	o.Modified = time.Now()
+	o.ETag = etagPrefix
 	o.Meta.Headers = map[string]string{"Content-Type": "application/xml"}
 	if ref.Key == capacityKey {
 		c, err := s.capacity(ctx, b)
@@ -90,7 +93,8 @@ func (s *Store) capacity(ctx context.Context, b client.Bucket) (c capacityInfo, 
 	}
 	used := total - min(free, total)
 	if quota := b.Usage.QuotaBytes; quota > 0 && quota < total {
-		total, used = quota, b.Usage.Bytes
+		total = quota
+		used = b.Usage.Bytes
 		free = min(free, quota-min(used, quota))
 	}
 	return capacityInfo{Capacity: int64(total), Available: int64(free), Used: int64(used)}, nil

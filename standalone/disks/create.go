@@ -59,14 +59,16 @@ func HasOnlyBegunToGrow(dir string) bool {
 func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 	now := state{Store: newID()}
 	for _, d := range disks { // an interrupted attempt may have written a label
-		now.Store, now.Cluster = cmp.Or(d.label.Store, now.Store), cmp.Or(now.Cluster, d.cluster)
+		now.Store = cmp.Or(d.label.Store, now.Store)
+		now.Cluster = cmp.Or(now.Cluster, d.cluster)
 		s.auth.meet(d.label)
 	}
 	for _, d := range disks {
 		d.label = label{Disk: newID(), Reserved: d.label.Reserved, state: state{Store: now.Store}}
 		now.Members = append(now.Members, s.describe(d, Member{ID: d.label.Disk}))
 	}
-	s.auth.state, s.auth.open = now, true
+	s.auth.state = now
+	s.auth.open = true
 	if err := s.prepare(ctx, disks); err != nil {
 		return err
 	}
@@ -170,7 +172,8 @@ func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error
 	for rest := slices.Clone(disks); len(s.journal.current) < wanted; {
 		d := roomiest(rest)
 		rest = slices.DeleteFunc(rest, func(o *Disk) bool { return o == d })
-		s.auth.state.Journal, s.journal.current[d] = append(s.auth.state.Journal, d.ID()), true
+		s.auth.state.Journal = append(s.auth.state.Journal, d.ID())
+		s.journal.current[d] = true
 	}
 	if dir != "" {
 		if err := raftnode.MoveToJournal(ctx, dir, firstBase{s.Journal(ctx)}); err != nil {
@@ -222,7 +225,8 @@ func CheckNoNewerBackup(folders []string, dir string) error {
 		path := filepath.Join(disk, firstDir, "om-backup")
 		_, h, _, err := ombackup.Find(path)
 		if err == nil && cmp.Or(cmp.Compare(h.Recovery, newest.Recovery), cmp.Compare(h.Index, newest.Index)) > 0 {
-			newest, folder = h, path
+			newest = h
+			folder = path
 		}
 	}
 	if _, lacks := raftnode.OriginLacks(dir, newest.Recovery, newest.Index); !lacks {

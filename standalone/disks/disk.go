@@ -186,7 +186,8 @@ func writeSynced(f *os.File, data []byte, offset int64) error {
 
 // replaceFile writes a file atomically and durably, and creates its folder if necessary.
 func replaceFile(root *os.Root, name string, data []byte) error {
-	dir, temporary := filepath.Dir(name), name+".tmp"
+	dir := filepath.Dir(name)
+	temporary := name + ".tmp"
 	if err := root.Mkdir(dir, 0o750); err == nil {
 		if err := syncFile(root, "."); err != nil {
 			return err

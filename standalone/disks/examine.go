@@ -197,7 +197,8 @@ func (d *Disk) measure() {
 	if u, err := d.fileSystem().Usage(d.Path); err == nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.capacity, d.free = u.Capacity, u.Free
+		d.capacity = u.Capacity
+		d.free = u.Free
 	}
 }
 
@@ -205,7 +206,10 @@ func (d *Disk) measure() {
 // The kernel answers from its caches, so a disk that sleeps does not wake up.
 func (d *Disk) watch() {
 	d.mu.Lock()
-	examined, before, inUse, wasUsed := d.examined, d.place, d.id != "" && d.ended == nil, d.id != ""
+	examined := d.examined
+	before := d.place
+	inUse := d.id != "" && d.ended == nil
+	wasUsed := d.id != ""
 	d.mu.Unlock()
 	if !examined || !d.watching.CompareAndSwap(false, true) {
 		return

@@ -55,7 +55,8 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 // searchPatterns returns the glob patterns that checkNoneAdded searches: paths that resemble the store's folders
 // (/mnt/*/data for /mnt/a/data and /mnt/b/data), all mount points, and the folders directly below mount points.
 func (s *Set) searchPatterns() []string {
-	like, other := strings.Split(s.o.Paths[0], "/"), strings.Split(s.o.Paths[len(s.o.Paths)-1], "/")
+	like := strings.Split(s.o.Paths[0], "/")
+	other := strings.Split(s.o.Paths[len(s.o.Paths)-1], "/")
 	for i := range like {
 		if i >= len(other) || like[i] != other[i] {
 			like[i] = "*"

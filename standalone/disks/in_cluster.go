@@ -48,10 +48,12 @@ func Survey(ctx context.Context, o Options) (found Findings, err error) {
 	if err != nil {
 		return found, err
 	}
-	found.Role, found.Cluster = s.auth.state.Role, s.auth.state.Cluster
+	found.Role = s.auth.state.Role
+	found.Cluster = s.auth.state.Cluster
 	used := slices.DeleteFunc(s.answering(), (*Disk).blank)
 	for _, d := range used {
-		found.WithData, found.Cluster = append(found.WithData, d.Path), cmp.Or(found.Cluster, d.cluster)
+		found.WithData = append(found.WithData, d.Path)
+		found.Cluster = cmp.Or(found.Cluster, d.cluster)
 	}
 	found.SSEKey, _, _ = chooseKey(SSEKey, s.auth.state.Keys[SSEKey], used) // Open deals with a damaged key
 	found.Absent, found.RunsAlone = s.absent(labelled), s.folderThatRunsAlone()
@@ -107,7 +109,11 @@ func (s *Set) JoinCluster(ctx context.Context, role *machines.Role) error {
 
 // leaveJournal commits the state that was found, which completes an interrupted first change, and makes the second.
 func (s *Set) leaveJournal(ctx context.Context) error {
-	return s.change(ctx, func(next *state) { next.Role, next.Journal, next.Tables = s.o.Role, nil, "" })
+	return s.change(ctx, func(next *state) {
+		next.Role = s.o.Role
+		next.Journal = nil
+		next.Tables = ""
+	})
 }
 
 // EraseJournal deletes what a disk has of the journal from before the cluster.

@@ -91,7 +91,8 @@ func (s *Set) onCopies(ctx context.Context, copies []*Disk, f func(*Disk) error)
 // Bounds implements raftnode.Journal.
 func (j Journal) Bounds() (base, last uint64, err error) {
 	err = j.durably(func(files *journal) error {
-		base, last = files.base(), files.last
+		base = files.base()
+		last = files.last
 		files.startEnds = last + entriesOfAStart
 		return nil
 	})
@@ -106,7 +107,8 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 		}
 		if len(files.content) >= fileBytes {
 			files.files[files.tail] = int64(len(files.content))
-			files.tail, files.content = logName(files.last+1), nil
+			files.tail = logName(files.last + 1)
+			files.content = nil
 			base, log := files.sizes()
 			if baseDue = log-files.asked >= max(minLog, base/logShare); baseDue {
 				files.asked = log
@@ -115,8 +117,10 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 		if j.set.damagedAt.Load() > 0 && files.listed == files.last { // once in each round of keepCopies
 			baseDue = true
 		}
-		name, offset := files.tail, len(files.content)
-		files.content, files.last = appendRecord(files.content, name, last, record), last
+		name := files.tail
+		offset := len(files.content)
+		files.content = appendRecord(files.content, name, last, record)
+		files.last = last
 		added := files.content[offset:]
 		starting, copies := last <= files.startEnds, j.set.copies()
 		calls := j.set.beginAppends(copies)
@@ -231,7 +235,8 @@ func (j Journal) AddBasePart(index uint64, n int, part []byte, last bool) error 
 }
 
 func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte, last bool) error {
-	files, name := &s.journal, partName(index, n)
+	files := &s.journal
+	name := partName(index, n)
 	if last {
 		name += lastPart
 	}
@@ -246,7 +251,8 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 			return errNoRoom
 		}
 	}
-	content, copies := appendRecord(nil, name, index, part), s.copies()
+	content := appendRecord(nil, name, index, part)
+	copies := s.copies()
 	if len(copies) < len(s.auth.state.Journal) { // the absent disk could return and still count as current
 		return errors.New("a disk with the metadata has just dropped out")
 	}

@@ -68,7 +68,8 @@ func (s *Set) readCopies(ctx context.Context, disks []*Disk, name string) (all [
 // openJournal determines the contents of the journal at startup. The copies may differ in a final write that was never
 // acknowledged. That write is kept if any copy has it.
 func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
-	files, unequal := map[string]int64{}, map[string]bool{}
+	files := map[string]int64{}
+	unequal := map[string]bool{}
 	for _, o := range each(ctx, s.o.patience, false, copies, (*Disk).listJournal) {
 		for name, size := range o.value {
 			if _, ok := indexOf(name); ok {
@@ -257,7 +258,9 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 		if err := s.writing.LockContext(ctx); err != nil {
 			return err
 		}
-		to, sources, files := s.nextCopy(leaving), s.withoutSlow(s.copies(), 2), maps.Clone(s.journal.files)
+		to := s.nextCopy(leaving)
+		sources := s.withoutSlow(s.copies(), 2)
+		files := maps.Clone(s.journal.files)
 		s.journalBytes.Store(s.journal.totalSize() + uint64(len(s.journal.content)))
 		if to == nil {
 			s.writing.Unlock()
@@ -316,10 +319,12 @@ func (s *Set) nextCopy(leaving string) (to *Disk) {
 
 // roomiest returns the first of the disks with the most free space.
 func roomiest(disks []*Disk) *Disk {
-	best, most := disks[0], uint64(0)
+	best := disks[0]
+	most := uint64(0)
 	for _, d := range disks {
 		if _, free := d.Space(); free > most {
-			best, most = d, free
+			best = d
+			most = free
 		}
 	}
 	return best

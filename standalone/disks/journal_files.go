@@ -115,8 +115,10 @@ func merge(name string, copies [][]byte) (m merged, damaged bool) {
 		more = false
 		for _, file := range copies {
 			if record := recordAt(file, name, len(m.content)); record != nil {
-				m.content, m.data = append(m.content, record...), append(m.data, record[recordHead:])
-				m.last, more = binary.BigEndian.Uint64(record[12:]), true
+				m.content = append(m.content, record...)
+				m.data = append(m.data, record[recordHead:])
+				m.last = binary.BigEndian.Uint64(record[12:])
+				more = true
 				break
 			}
 		}
@@ -195,13 +197,17 @@ func (j *journal) trim() { j.files = j.filesFrom(cmp.Or(j.previousBase(), j.base
 
 // dropPrevious forgets everything that the newest complete base replaces. The parts of a newer base stay.
 func (j *journal) dropPrevious() {
-	first, newest := j.logWith(j.base()+1), basePrefix(j.base())
+	first := j.logWith(j.base() + 1)
+	newest := basePrefix(j.base())
 	maps.DeleteFunc(j.files, func(name string, _ int64) bool { return name < newest || (isLog(name) && name < first) })
 }
 
 // filesFrom returns the files of a base, of the log after it, and of the newest complete base.
 func (j *journal) filesFrom(base uint64) map[string]int64 {
-	files, first, oldest, newest := maps.Clone(j.files), j.logWith(base+1), basePrefix(base), basePrefix(j.base())
+	files := maps.Clone(j.files)
+	first := j.logWith(base + 1)
+	oldest := basePrefix(base)
+	newest := basePrefix(j.base())
 	maps.DeleteFunc(files, func(name string, _ int64) bool {
 		if isLog(name) {
 			return name < first

@@ -26,7 +26,8 @@ func (s *Set) nodesOf(d *Disk) []string {
 
 // beginAppends begins to measure an append on each of the disks, except those that may have to spin up first.
 func (s *Set) beginAppends(disks []*Disk) map[*Disk]outlier.Call {
-	w, calls := s.pace.Load(), map[*Disk]outlier.Call{}
+	w := s.pace.Load()
+	calls := map[*Disk]outlier.Call{}
 	for _, d := range disks {
 		if nodes := s.nodesOf(d); w != nil && len(nodes) > 0 && !s.Asleep(d) {
 			calls[d] = w.Begin(outlier.Source{Member: nodes[0], Kind: outlier.Journal})

@@ -67,7 +67,8 @@ func (s *Set) isGiven(name string) bool { return s.o.Role != nil && name == Admi
 // checkKeysUnchanged returns an error if furnish would overwrite a key that an operator has put on a returning disk.
 func (s *Set) checkKeysUnchanged(d *Disk) error {
 	for name, inUse := range s.keys {
-		own, recorded := d.keys[name], d.label.Keys[name]
+		own := d.keys[name]
+		recorded := d.label.Keys[name]
 		ranAlone := d.label.hasLeftJournal() && len(common(d.label.InUse, s.committed().InUse)) == 0 // see ranApart
 		mayBeNewer := recorded != "" && (checksum(own) != recorded || ranAlone)
 		if mayBeNewer && isOtherKey(name, own, inUse) && !s.isGiven(name) {

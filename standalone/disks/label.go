@@ -84,8 +84,11 @@ type Former struct {
 }
 
 func (s state) clone() state {
-	s.Members, s.Before, s.Journal = slices.Clone(s.Members), slices.Clone(s.Before), slices.Clone(s.Journal)
-	s.Keys, s.Former = maps.Clone(s.Keys), slices.Clone(s.Former)
+	s.Members = slices.Clone(s.Members)
+	s.Before = slices.Clone(s.Before)
+	s.Journal = slices.Clone(s.Journal)
+	s.Keys = maps.Clone(s.Keys)
+	s.Former = slices.Clone(s.Former)
 	return s
 }
 
@@ -151,7 +154,8 @@ func (l label) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	line, padded := crc32c.FormatLine(labelPrefix()+string(text)), make([]byte, labelBytes)
+	line := crc32c.FormatLine(labelPrefix() + string(text))
+	padded := make([]byte, labelBytes)
 	if copy(padded, line) < len(line) {
 		return nil, fmt.Errorf("a label of %d bytes is too large; use shorter paths", len(line))
 	}

@@ -244,7 +244,8 @@ func (s *Set) join(ctx context.Context, d *Disk, old string) error {
 	if now := s.committed(); old == "" && len(now.Members) >= Most {
 		return ozerr.New(ozerr.InvalidRequest, "a store has at most %d disks", Most)
 	}
-	id, was := newID(), *cmp.Or(s.committed().former(&d.contents), &Former{})
+	id := newID()
+	was := *cmp.Or(s.committed().former(&d.contents), &Former{})
 	d.label = label{Disk: id, state: state{Store: s.committed().Store}}
 	if err := s.equip(ctx, d, id); err != nil {
 		return err
@@ -284,7 +285,8 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 		return err
 	}
 	defer s.admitMu.Unlock()
-	before, d := s.at(path), &Disk{Path: path, fs: s.o.Files, pause: shortestPause}
+	before := s.at(path)
+	d := &Disk{Path: path, fs: s.o.Files, pause: shortestPause}
 	if before != nil && before.ID() != "" && before.Ended() == nil {
 		return nil
 	} else if before != nil { // wait for its lock

@@ -144,7 +144,8 @@ func (s *Set) change(ctx context.Context, edit func(*state)) error {
 // next start.
 func (s *Set) settle(ctx context.Context, edit func(*state)) error {
 	for edited := false; !edited || !s.auth.settled(); {
-		next, editing := s.auth.draft(), !edited && s.auth.settled()
+		next := s.auth.draft()
+		editing := !edited && s.auth.settled()
 		if editing && edit != nil {
 			edit(&next)
 		}

@@ -36,7 +36,8 @@ type outcome[T any] struct {
 // for p.limit gets errNoAnswer. If hurry is set, p.silence applies instead to the disks that are awake, once another
 // disk has succeeded. After errNoAnswer f may still be running, so it must not use memory that the caller changes.
 func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f func(*Disk) (T, error)) []outcome[T] {
-	answers, waiting := make(chan outcome[T], len(disks)), make(map[*Disk]bool, len(disks))
+	answers := make(chan outcome[T], len(disks))
+	waiting := make(map[*Disk]bool, len(disks))
 	for _, d := range disks {
 		waiting[d] = d.asleep(p)
 		d.start(func() {
@@ -44,7 +45,9 @@ func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f f
 			answers <- outcome[T]{d, value, err}
 		})
 	}
-	all, began, succeeded := make([]outcome[T], 0, len(disks)), time.Now(), time.Time{}
+	all := make([]outcome[T], 0, len(disks))
+	began := time.Now()
+	succeeded := time.Time{}
 	look := time.NewTicker(min(noticeable, p.silence, p.limit))
 	defer look.Stop()
 	for len(waiting) > 0 {

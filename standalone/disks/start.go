@@ -278,9 +278,11 @@ func (s *Set) explain(err error) error {
 // explainPermission returns the remedy if a start has failed with err, and a file could not be opened for lack of
 // permission. Otherwise it returns nil.
 func (s *Set) explainPermission(err error) error {
-	causes, folders := []error{err}, []string{}
+	causes := []error{err}
+	folders := []string{}
 	for _, d := range s.all() {
-		causes, folders = append(causes, d.Trouble()), append(folders, d.Path)
+		causes = append(causes, d.Trouble())
+		folders = append(folders, d.Path)
 	}
 	i := slices.IndexFunc(causes, func(cause error) bool { return errors.Is(cause, fs.ErrPermission) })
 	if err == nil || i < 0 {
@@ -326,7 +328,9 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 			now.Members[i].Lost = new(now.version)
 		}
 	}
-	now.Recovery, now.Before, now.Tables = max(now.Recovery+1, uint64(time.Now().UnixMicro())), nil, ""
+	now.Recovery = max(now.Recovery+1, uint64(time.Now().UnixMicro()))
+	now.Before = nil
+	now.Tables = ""
 	s.auth.state = now
 	if metadata == "" {
 		return lost, s.explain(s.resumeJournal(ctx))

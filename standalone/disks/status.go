@@ -49,7 +49,8 @@ func (s *Set) Status() Status {
 	st.JournalBytes = s.journalBytes.Load() * uint64(len(now.Journal))
 	inUse := s.InUse()
 	copies := wantedCopies(len(now.Members), s.o.Parity)
-	st.FewCopies, st.Bearable = len(now.Journal) < min(len(inUse), copies), copies-1
+	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
+	st.Bearable = copies - 1
 	for _, m := range now.Members {
 		if m.Added && m.Path != m.Mount && filepath.Dir(m.Path) != m.Mount {
 			st.Unnamed = append(st.Unnamed, m.Path)

@@ -63,13 +63,18 @@ func (a *authority) propose(next *state) bool {
 		return false
 	}
 	a.reserved++
-	a.steady, a.open, next.Generation = common(a.steady, next.InUse), true, a.reserved
+	a.steady = common(a.steady, next.InUse)
+	a.open = true
+	next.Generation = a.reserved
 	return true
 }
 
 // commit records that all disks in use have a proposed state.
 func (a *authority) commit(next state) {
-	a.state, a.found, a.steady, a.open = next, nil, next.InUse, false
+	a.state = next
+	a.found = nil
+	a.steady = next.InUse
+	a.open = false
 }
 
 // agree reports whether enough of the voters are in use.

@@ -64,7 +64,8 @@ func checkMasterKeys(own Greeting, answers []answer) error {
 }
 
 func hasOutvotedCredentials(own Greeting, answers []answer) bool {
-	agreeing, differing := 1, 0
+	agreeing := 1
+	differing := 0
 	for _, a := range answers {
 		switch {
 		case a.err != nil || a.Role == nil || a.Cluster != own.Cluster:

@@ -87,7 +87,8 @@ func (g *Greeter) Meet(ctx context.Context, notice func(why string)) (Decision, 
 			return decision, cmp.Or(ctx.Err(), err)
 		}
 		if decision.waitsFor != said || time.Since(saidAt) > noticeInterval {
-			said, saidAt = decision.waitsFor, time.Now()
+			said = decision.waitsFor
+			saidAt = time.Now()
 			notice(said)
 		}
 		ticks.Sleep(ctx, greetingPause)

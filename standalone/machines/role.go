@@ -51,7 +51,8 @@ func (r *Role) Settings(line Line) map[string]string {
 	settings := map[string]string{"ozone.om.service.ids": service, "ozone.om.internal.service.id": service}
 	var ids []string
 	for _, om := range r.OMs {
-		m, suffix := line.Find(om.Host), "."+service+"."+om.ID
+		m := line.Find(om.Host)
+		suffix := "." + service + "." + om.ID
 		settings["ozone.om.address"+suffix] = m.Address(OMPort)
 		settings["ozone.om.ratis.port"+suffix] = strconv.Itoa(m.Port + RaftPort)
 		ids = append(ids, om.ID)

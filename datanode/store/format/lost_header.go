@@ -26,7 +26,8 @@ func ReadFileHeader(f io.ReaderAt) (FileHeader, error) {
 
 // isOtherFormat reports whether an invalid header was written as it is, for example by a newer program.
 func isOtherFormat(b []byte) bool {
-	first, preamble := b[:fileHeaderLen], logPreamble
+	first := b[:fileHeaderLen]
+	preamble := logPreamble
 	preamble.Version = binary.LittleEndian.Uint32(first[8:])
 	return preamble.Check(first) == nil
 }

@@ -32,7 +32,9 @@ func NewData(local, blockOffset uint64, length int, crc uint32, sums []uint32) R
 // NewWhole returns the record of a block that consists of one chunk.
 func NewWhole(local uint64, length int, crc uint32, sums []uint32) Record {
 	r := NewData(local, 0, length, crc, sums)
-	r.Type, r.BlockLength, r.BlockCRC = Whole, uint64(length), crc
+	r.Type = Whole
+	r.BlockLength = uint64(length)
+	r.BlockCRC = crc
 	return r
 }
 

@@ -79,7 +79,8 @@ func ParseFileHeader(b []byte) (FileHeader, error) {
 
 // DamagedHeaderCopy returns the good copy in a file header and the offset of the other one, if only one is valid.
 func DamagedHeaderCopy(b []byte) (good []byte, damaged int64) {
-	first, second := b[:fileHeaderLen], b[headerCopy:headerCopy+fileHeaderLen]
+	first := b[:fileHeaderLen]
+	second := b[headerCopy : headerCopy+fileHeaderLen]
 	_, errFirst := parseHeaderCopy(first)
 	_, errSecond := parseHeaderCopy(second)
 	switch {
@@ -140,7 +141,8 @@ func (r *Record) Append(dst []byte, salt uint64, off int64) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, RecordHeaderSize)...)
 	dst = append(dst, r.Table...)
-	b, le := dst[at:], binary.LittleEndian
+	b := dst[at:]
+	le := binary.LittleEndian
 	le.PutUint32(b, recordMagic)
 	b[8] = byte(r.Type)
 	le.PutUint32(b[12:], uint32(len(r.Table)))

@@ -138,7 +138,8 @@ func (s *scanner) finish(from int64) (Result, error) {
 		return res, err
 	}
 	if f, ok := s.f.(interface{ FoundBadSector() bool }); ok && f.FoundBadSector() && cut < s.size {
-		res.Corrupt, cut = append(res.Corrupt, Gap{cut, s.size}), s.size
+		res.Corrupt = append(res.Corrupt, Gap{cut, s.size})
+		cut = s.size
 	}
 	for _, r := range s.tail {
 		if r.Off < cut {
@@ -244,7 +245,8 @@ func (s *scanner) fill(off int64, n int) error {
 	if cap(s.buf) < n {
 		s.buf = make([]byte, n, max(n, 4096))
 	}
-	s.buf, s.bufAt = s.buf[:n], off
+	s.buf = s.buf[:n]
+	s.bufAt = off
 	return ReadFull(s.f, s.buf, off)
 }
 

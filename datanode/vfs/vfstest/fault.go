@@ -233,7 +233,8 @@ func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
 	after := f.fs.after
 	f.fs.mu.Unlock()
 	if after != nil {
-		op.Data, op.Len = p[:n], 0
+		op.Data = p[:n]
+		op.Len = 0
 		after(op)
 	}
 	return n, err

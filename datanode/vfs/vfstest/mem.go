@@ -86,7 +86,8 @@ func (m *Mem) clone(rng *rand.Rand) *Mem {
 		return out
 	}
 	for _, name := range sortedNames(m.live, m.durable) { // parents before children
-		n, old := m.live[name], m.durable[name]
+		n := m.live[name]
+		old := m.durable[name]
 		if n != old && rng.IntN(2) == 0 {
 			n = old
 		}
@@ -131,7 +132,8 @@ func (n *memNode) survivors(rng *rand.Rand) []byte {
 	}
 	out := make([]byte, size)
 	copy(out, n.synced)
-	lo, hi := n.lo/vfs.PageSize*vfs.PageSize, min(n.hi, size, int64(len(n.data)))
+	lo := n.lo / vfs.PageSize * vfs.PageSize
+	hi := min(n.hi, size, int64(len(n.data)))
 	for page := lo; page < hi; page += vfs.PageSize {
 		mode := rng.IntN(5) // 0: old, 1: torn, else new
 		for at := page; at < min(page+vfs.PageSize, hi); at += sector {

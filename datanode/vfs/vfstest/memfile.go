@@ -72,7 +72,8 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	defer n.mu.Unlock()
 	full := false
 	if grow := off + int64(len(p)) - int64(len(n.data)); grow > room {
-		p, full = p[:max(0, int64(len(p))-(grow-room))], true
+		p = p[:max(0, int64(len(p))-(grow-room))]
+		full = true
 	}
 	if end := off + int64(len(p)); end > int64(len(n.data)) && len(p) > 0 {
 		n.resize(end)
@@ -106,10 +107,12 @@ func (n *memNode) touch(lo, hi int64) {
 		return
 	}
 	if n.lo == n.hi {
-		n.lo, n.hi = lo, hi
+		n.lo = lo
+		n.hi = hi
 		return
 	}
-	n.lo, n.hi = min(n.lo, lo), max(n.hi, hi)
+	n.lo = min(n.lo, lo)
+	n.hi = max(n.hi, hi)
 }
 
 func (f *memFile) Sync() error {
@@ -129,7 +132,8 @@ func (f *memFile) Sync() error {
 	if hi := min(n.hi, int64(size)); n.lo < hi {
 		copy(n.synced[n.lo:hi], n.data[n.lo:hi])
 	}
-	n.lo, n.hi = 0, 0
+	n.lo = 0
+	n.hi = 0
 	return nil
 }
 

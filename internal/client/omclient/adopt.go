@@ -17,7 +17,8 @@ import (
 func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*ompb.Adoption, error) {
 	var leader *rpc.Client
 	var refusal error
-	latest, code := uint64(0), ozerr.NotLeader
+	latest := uint64(0)
+	code := ozerr.NotLeader
 	for _, o := range c.given {
 		asking, cancel := context.WithTimeout(ctx, c.opts.AttemptTimeout)
 		info, err := askGroup(asking, o.beats.Call)
@@ -30,7 +31,8 @@ func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*
 		}
 		isCandidate := info.GetRecovery() > latest || (op.WithoutDatanodes && leader == nil)
 		if err == nil && isCandidate && info.Leader == info.Id {
-			leader, latest = o.beats, info.Recovery
+			leader = o.beats
+			latest = info.Recovery
 		}
 	}
 	if leader == nil {

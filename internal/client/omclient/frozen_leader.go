@@ -95,10 +95,13 @@ func (c *Client) leaderBeside(ctx context.Context, o *OM) string {
 			continue
 		}
 		if addr := addressOf(info); addr != "" {
-			term, leader = info.Term, addr
+			term = info.Term
+			leader = addr
 		}
 	}
-	c.answered.of, c.answered.at, c.answered.leader = o, time.Now(), leader
+	c.answered.of = o
+	c.answered.at = time.Now()
+	c.answered.leader = leader
 	return leader
 }
 

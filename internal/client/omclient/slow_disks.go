@@ -68,7 +68,9 @@ func (c *Client) progressBehind(ctx context.Context, o *OM) time.Time {
 	defer p.asking.Unlock()
 	if p.of != o || time.Since(p.at) >= c.opts.SuspectAfter {
 		last := c.askForProgress(o)
-		p.of, p.at, p.result = o, time.Now(), last
+		p.of = o
+		p.at = time.Now()
+		p.result = last
 		c.noteProgress(last)
 	}
 	return p.result

@@ -83,7 +83,8 @@ func (f Folder) Narrow(key string) Folder {
 // Key returns what ref, a key in f, stands for: the real key at the moment of f.
 func (f Folder) Key(ref client.KeyRef) client.KeyRef {
 	if f.Prefix != "" && ref.Key != f.Prefix { // no object has the empty key
-		ref.Key, ref.At = strings.TrimPrefix(ref.Key, f.Prefix), f.At
+		ref.Key = strings.TrimPrefix(ref.Key, f.Prefix)
+		ref.At = f.At
 	}
 	return ref
 }
@@ -102,7 +103,8 @@ func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
 	if !inside {
 		o.After = ""
 	}
-	o.Prefix, o.At = strings.TrimPrefix(o.Prefix, f.Prefix), f.At
+	o.Prefix = strings.TrimPrefix(o.Prefix, f.Prefix)
+	o.At = f.At
 	page, err := s.ListObjects(ctx, bucket, o)
 	for i := range page.Objects {
 		page.Objects[i].Key = f.Prefix + page.Objects[i].Key

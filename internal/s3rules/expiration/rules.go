@@ -181,7 +181,8 @@ func VersionPrefix(c *Config) (prefix string, some bool) {
 			continue
 		}
 		if !some {
-			prefix, some = r.Prefix, true
+			prefix = r.Prefix
+			some = true
 		}
 		for !strings.HasPrefix(r.Prefix, prefix) {
 			prefix = prefix[:len(prefix)-1]
@@ -205,7 +206,8 @@ func AbortDue(c *Config, key string, begun time.Time, cal Calendar) (due time.Ti
 			continue
 		}
 		if d := cal.After(begun, r.AbortUploadDays); due.IsZero() || d.Before(due) {
-			due, rule = d, r.Id
+			due = d
+			rule = r.Id
 		}
 	}
 	return due, rule

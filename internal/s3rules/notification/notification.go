@@ -103,7 +103,8 @@ func Known(event, arn string) bool {
 	kind, rest, grouped := strings.Cut(name, ":")
 	names, ok := events[kind]
 	if ofMinIO(arn) && minioEvents[kind] != nil {
-		names, ok = slices.Concat(names, minioEvents[kind]), true
+		names = slices.Concat(names, minioEvents[kind])
+		ok = true
 	}
 	if !ok || grouped != (len(names) > 0) {
 		return false

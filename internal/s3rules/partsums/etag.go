@@ -21,7 +21,8 @@ func ExtendETag(a *ompb.Appends, parts ...*ompb.Part) (string, error) {
 	}
 	for _, p := range parts {
 		h.Write(rawETag(p.Etag))
-		a.Parts, a.Last = a.Parts+1, p.Number
+		a.Parts = a.Parts + 1
+		a.Last = p.Number
 	}
 	var err error
 	a.EtagHash, err = h.(encoding.BinaryMarshaler).MarshalBinary()

@@ -101,7 +101,8 @@ func (k *Keys) open(token []byte) (*dnpb.BlockToken, error) {
 	case len(token) > maxToken || len(token) <= 1+sha256.Size || token[0] != version:
 		return nil, refused("it is none that this version knows")
 	}
-	said, mac := token[:len(token)-sha256.Size], token[len(token)-sha256.Size:]
+	said := token[:len(token)-sha256.Size]
+	mac := token[len(token)-sha256.Size:]
 	var t dnpb.BlockToken
 	if proto.Unmarshal(said[1:], &t) != nil {
 		return nil, refused("it is damaged")

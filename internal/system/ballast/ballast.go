@@ -49,7 +49,8 @@ func KeepIn(root *os.Root) {
 	if unix.Fstatfs(int(f.Fd()), &disk) != nil {
 		return
 	}
-	capacity, free := int64(disk.Blocks)*int64(disk.Bsize), int64(disk.Bavail)*int64(disk.Bsize)
+	capacity := int64(disk.Blocks) * int64(disk.Bsize)
+	free := int64(disk.Bavail) * int64(disk.Bsize)
 	wanted := sizeFor(capacity)
 	if allocated(f) < wanted && free > 4*wanted && f.Truncate(0) == nil {
 		allocate(f, wanted)

@@ -107,7 +107,8 @@ func (l *Lock) Watch(lost func(error)) { l.stop = Watch(l.file, lost) }
 // happens if a disk is mounted over its directory after the start. What the process then writes damages the data on
 // that disk, so lost must be End, or a replacement in tests.
 func Watch(file *os.File, lost func(error)) (stop func()) {
-	stopped, watching := make(chan struct{}), sync.WaitGroup{}
+	stopped := make(chan struct{})
+	watching := sync.WaitGroup{}
 	watching.Go(func() {
 		for {
 			select {

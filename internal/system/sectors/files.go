@@ -53,7 +53,8 @@ func hasBadSector(path string) bool {
 		return false
 	}
 	defer f.Close()
-	r, buffer := NewReader(OSFile{f}), make([]byte, 1<<20)
+	r := NewReader(OSFile{f})
+	buffer := make([]byte, 1<<20)
 	for off := int64(0); err == nil && !r.FoundBadSector(); off += int64(len(buffer)) {
 		_, err = r.ReadAt(buffer, off)
 	}

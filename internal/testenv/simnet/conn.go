@@ -53,7 +53,8 @@ func (p *pipe) take(b []byte, now time.Time) (n int) {
 		copied := copy(b[n:], first.data)
 		n += copied
 		if first.data = first.data[copied:]; len(first.data) == 0 {
-			first.data, p.queue = nil, p.queue[1:]
+			first.data = nil
+			p.queue = p.queue[1:]
 		}
 	}
 	return n
@@ -69,7 +70,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
 	for p := c.in; ; {
-		now, wake := time.Now(), p.deadline
+		now := time.Now()
+		wake := p.deadline
 		switch {
 		case p.readerClosed:
 			return 0, net.ErrClosed
@@ -102,7 +104,8 @@ func (c *conn) Write(b []byte) (written int, err error) {
 }
 
 func (c *conn) send(b []byte) (int, error) {
-	n, p := c.network, c.out
+	n := c.network
+	p := c.out
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
@@ -120,7 +123,9 @@ func (c *conn) send(b []byte) (int, error) {
 func (c *conn) Close() error {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
-	c.in.readerClosed, c.in.queue, c.out.writerClosed = true, nil, true
+	c.in.readerClosed = true
+	c.in.queue = nil
+	c.out.writerClosed = true
 	delete(c.network.pipes, c.in)
 	c.in.changed.Broadcast()
 	c.out.changed.Broadcast()

@@ -189,7 +189,8 @@ func (p *Process) connect(address string) (net.Conn, error) {
 	case p.killed || l == nil || l.owner.killed || n.rejected[link{p.machine, machine}] || len(l.queue) == cap(l.queue):
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: addr(address), Err: syscall.ECONNREFUSED}
 	}
-	out, in := n.newPipe(p, l.owner), n.newPipe(l.owner, p)
+	out := n.newPipe(p, l.owner)
+	in := n.newPipe(l.owner, p)
 	l.queue <- &conn{network: n, in: out, out: in}
 	return &conn{network: n, in: in, out: out}, nil
 }

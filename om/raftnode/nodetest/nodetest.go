@@ -21,7 +21,8 @@ func OpenWithClock(t testing.TB, clock func() truetime.Reading) *raftnode.Node {
 	c.Clock = clock
 	c.ID, c.Dir, c.Bootstrap = "om1", t.TempDir(), true
 	c.Peers = []raftnode.Peer{{ID: c.ID}}
-	c.SegmentBytes, c.MemTableSize = 4<<20, 4<<20
+	c.SegmentBytes = 4 << 20
+	c.MemTableSize = 4 << 20
 	c.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
 	node, err := raftnode.Open(c)
 	if err != nil {

@@ -99,7 +99,8 @@ func Evaluate(c Container) Verdict {
 func (j *evaluator) do(a Action) { j.Actions = append(j.Actions, a) }
 
 func (j *evaluator) countReplicas() {
-	agree, compared := true, 0
+	agree := true
+	compared := 0
 	var first *dnpb.ContainerReport
 	all := j.Replicas
 	if j.Info.Encoding != nil {
@@ -126,7 +127,8 @@ func (j *evaluator) countReplicas() {
 			agree = agree && r.Report.Content == first.Content && r.Report.Blocks == first.Blocks
 		}
 	}
-	j.same, j.alone = agree && compared > 1, compared == 1
+	j.same = agree && compared > 1
+	j.alone = compared == 1
 	for _, r := range j.members {
 		j.count(r)
 	}
@@ -164,7 +166,8 @@ func (j *evaluator) repairable(r Replica) bool {
 // evaluateOpen closes an open container if a member has lost it, because only closed containers can be repaired.
 // Package blocks handles containers that are closing.
 func (j *evaluator) evaluateOpen() {
-	lost, away := j.Incomplete, 0
+	lost := j.Incomplete
+	away := 0
 	for _, r := range j.members {
 		switch r.condition() {
 		case lacking:
@@ -193,7 +196,8 @@ func (j *evaluator) evaluateOpen() {
 // container is never fenced, so an administrator's word is enough there. Its replicas are never deleted.
 func (j *evaluator) evaluateEmpty() {
 	j.Actions = nil
-	kept, awaitsFence := 0, !j.Info.Fenced && !j.Info.Preserved
+	kept := 0
+	awaitsFence := !j.Info.Fenced && !j.Info.Preserved
 	var going []string
 	for _, r := range j.members {
 		switch {

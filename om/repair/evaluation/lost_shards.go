@@ -80,7 +80,8 @@ func (j *evaluator) evaluateEncoded() {
 	})
 	switch {
 	case j.distinct(func(sh Shard) bool { return sh.readable() || sh.counts() }) < need:
-		j.Health, j.Degraded = Missing, true
+		j.Health = Missing
+		j.Degraded = true
 	case j.distinct(Shard.counts) < need:
 		j.Health = Unhealthy
 	case len(j.misfits()) > 0:
@@ -171,7 +172,8 @@ func (j *evaluator) rebuild(sh Shard) {
 	if stray >= 0 {
 		a.Node = j.Strays[stray].Node.ID
 	} else if !sh.counts() && sh.TakesShard() && !sh.RepairFailed && sh.Node.Free >= j.RebuildBytes() {
-		a.Node, a.Replaces = sh.Node.ID, ""
+		a.Node = sh.Node.ID
+		a.Replaces = ""
 	}
 	j.do(a)
 }

@@ -70,15 +70,18 @@ func (j *evaluator) surplus() string {
 	var domains []fleet.FailureDomain
 	for _, r := range j.members {
 		if r.Node.inService() && j.isSound(r) {
-			list, domains = append(list, r), append(domains, r.Node.Domain)
+			list = append(list, r)
+			domains = append(domains, r.Node.Domain)
 		}
 	}
-	best, least := 0, 0
+	best := 0
+	least := 0
 	for i, r := range list {
 		others := fleet.Exposure(slices.Delete(slices.Clone(domains), i, i+1))
 		fuller := cmp.Or(cmp.Compare(r.Node.Free, list[best].Node.Free), cmp.Compare(r.Node.ID, list[best].Node.ID)) < 0
 		if i == 0 || others < least || (others == least && fuller) {
-			best, least = i, others
+			best = i
+			least = others
 		}
 	}
 	return list[best].Node.ID

@@ -103,10 +103,12 @@ func (j *evaluator) copies(n int) {
 	for range n {
 		a := Action{Kind: Copy}
 		if len(returned) > 0 {
-			a.Node, returned = returned[0], returned[1:]
+			a.Node = returned[0]
+			returned = returned[1:]
 		}
 		if len(going) > 0 {
-			a.Replaces, going = going[0], going[1:]
+			a.Replaces = going[0]
+			going = going[1:]
 		}
 		j.do(a)
 	}

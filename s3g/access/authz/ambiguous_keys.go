@@ -72,8 +72,10 @@ func namesOneFolder(value string) bool { return value != "" && !strings.Contains
 
 // matchesReadings reports whether an Allow matches with each reading of ambiguousKeys[n], or a Deny with one.
 func (s *statement) matchesReadings(q *Question, n int, readings [][]string) bool {
-	one, rest := *q, *s
-	one.Budget, rest.ambiguousKeys = q.budget(), s.ambiguousKeys[n+1:]
+	one := *q
+	rest := *s
+	one.Budget = q.budget()
+	rest.ambiguousKeys = s.ambiguousKeys[n+1:]
 	for _, values := range readings {
 		one.ConditionKeys = changedKeys{q.ConditionKeys, s.ambiguousKeys[n].name, values}
 		if ok, _ := rest.matches(&one); ok != s.allow {

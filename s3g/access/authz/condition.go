@@ -104,13 +104,16 @@ func parseConditions(n *node, l language, variables bool) ([]condition, error) {
 
 func parseOperator(name string) (c condition, ok bool) {
 	if rest, found := strings.CutPrefix(name, "ForAllValues:"); found {
-		name, c.forAll = rest, true
+		name = rest
+		c.forAll = true
 	} else if rest, found := strings.CutPrefix(name, "ForAnyValue:"); found {
-		name, c.forAny = rest, true
+		name = rest
+		c.forAny = true
 	}
 	name, c.ifExists = strings.CutSuffix(name, "IfExists")
 	if positive, found := negations[name]; found {
-		name, c.negated = positive, true
+		name = positive
+		c.negated = true
 	}
 	c.op, ok = operators[name]
 	return c, ok && !(c.op.null && (c.ifExists || c.forAll || c.forAny))
@@ -259,7 +262,8 @@ func inNetwork(policy, request string) bool {
 // matchARN compares the six parts of two ARNs separately: a * matches no colon before the last
 // part.
 func matchARN(p, v string) bool {
-	ps, vs := strings.SplitN(p, ":", 6), strings.SplitN(v, ":", 6)
+	ps := strings.SplitN(p, ":", 6)
+	vs := strings.SplitN(v, ":", 6)
 	if len(ps) != 6 || len(vs) != 6 {
 		return len(ps) == 1 && p == star
 	}

@@ -31,7 +31,9 @@ func (q *Question) decidePast() Decision {
 		return deny("anonymous callers cannot read the history of a bucket")
 	}
 	present := *q
-	present.Past, present.private, present.Bucket.IgnorePublicACLs = nil, true, true
+	present.Past = nil
+	present.private = true
+	present.Bucket.IgnorePublicACLs = true
 	if q.Object != nil {
 		owners := []string{identity.CanonicalID(q.Object.Owner), identity.CanonicalID(q.Bucket.Owner)}
 		present.Object = &Object{Owner: q.Object.Owner, Grants: slices.DeleteFunc(slices.Clone(q.Object.Grants),
@@ -92,11 +94,15 @@ func (q Question) decideWithHistory() Decision {
 func (q Question) ofVersions() *Question {
 	action := WithVersion(q.Action)
 	if q.Object == nil {
-		action, q.Key = "s3:ListBucketVersions", ""
+		action = "s3:ListBucketVersions"
+		q.Key = ""
 	} else if action == q.Action {
 		action = "s3:GetObjectVersion"
 	}
-	q.Action, q.Alias, q.action, q.arn = action, action, "", ""
+	q.Action = action
+	q.Alias = action
+	q.action = ""
+	q.arn = ""
 	return &q
 }
 
@@ -106,7 +112,8 @@ func (q Question) deniedIn(folder string) bool {
 		q.ConditionKeys = WithPrefix(q.ConditionKeys, folder+prefix[0])
 	}
 	spelled := q
-	spelled.Key, spelled.arn = folder+q.Key, ""
+	spelled.Key = folder + q.Key
+	spelled.arn = ""
 	return q.Denied() || spelled.Denied()
 }
 

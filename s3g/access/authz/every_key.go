@@ -38,7 +38,8 @@ func (s statement) forEveryKey() *statement {
 	if s.allow && (len(conditions) < len(s.conditions) || len(resources) < len(s.resources)) {
 		return nil
 	}
-	s.conditions, s.resources = conditions, resources
+	s.conditions = conditions
+	s.resources = resources
 	return &s
 }
 

@@ -110,7 +110,8 @@ func (q *Question) Possible() bool {
 	}
 	return slices.ContainsFunc(q.Principal.Policies, func(a Attached) bool {
 		return slices.ContainsFunc(a.statements, func(s statement) bool {
-			s.resources, s.conditions = nil, nil
+			s.resources = nil
+			s.conditions = nil
 			matches, _ := s.matches(q)
 			return s.allow && matches
 		})

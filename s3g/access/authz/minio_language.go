@@ -170,7 +170,8 @@ func (c *condition) asOnMinIO(operator, key string) error {
 	}
 	switch stem(c.key) {
 	case "aws:userid", "aws:username":
-		c.key, c.neverAbsent = "aws:username", true
+		c.key = "aws:username"
+		c.neverAbsent = true
 	case "aws:referer", "aws:useragent", "s3:authtype", "s3:signatureversion":
 		c.neverAbsent = true
 	case "s3:prefix", "s3:delimiter", "s3:signatureage", "s3:x-amz-copy-source":
@@ -182,7 +183,9 @@ func (c *condition) asOnMinIO(operator, key string) error {
 		"s3:object-lock-retain-until-date", "s3:object-lock-remaining-retention-days", "s3:x-amz-storage-class",
 		"s3:x-amz-server-side-encryption", "s3:x-amz-server-side-encryption-aws-kms-key-id",
 		"s3:x-amz-server-side-encryption-customer-algorithm", "s3:x-amz-metadata-directive":
-		c.minioKey, c.realKey, c.neverAbsent = MinIOKey+c.key, c.key, c.key == "s3:versionid"
+		c.minioKey = MinIOKey + c.key
+		c.realKey = c.key
+		c.neverAbsent = c.key == "s3:versionid"
 	}
 	return variablesOnMinIO(c.values)
 }

@@ -128,7 +128,8 @@ func parseStatement(n *node, l language, variables bool) (statement, error) {
 	}
 	for _, names := range [][2]string{{"Effect"}, {"Principal", "NotPrincipal"}, {"Action", "NotAction"},
 		{"Resource", "NotResource"}} {
-		one, other := n.get(names[0]), n.get(names[1])
+		one := n.get(names[0])
+		other := n.get(names[1])
 		switch {
 		case names[0] == "Principal" && !l.principals, names[0] == "Resource" && !l.resources:
 			if one != nil || other != nil {

@@ -159,7 +159,8 @@ func (p *Policy) find(q *Question) (allow *statement, how naming) {
 		case !s.allow:
 			return s, by
 		case by > how:
-			allow, how = s, by
+			allow = s
+			how = by
 		}
 	}
 	return allow, how

@@ -11,9 +11,11 @@ import (
 // Invariant: the answer is false only if every such request is denied, apart from the ACLs of single objects. So an
 // Allow counts if it may apply to one request, and a Deny counts only if it certainly applies to all of them.
 func (q Question) MayBeAllowed(prefix string) bool {
-	q.someRequest, q.prefix = true, prefix
+	q.someRequest = true
+	q.prefix = prefix
 	if slices.Contains(objectActions, q.Action) {
-		q.Key, q.Object = prefix+AnyKey, &Object{}
+		q.Key = prefix + AnyKey
+		q.Object = &Object{}
 	}
 	return q.Decide().Allowed || q.budget().usedUp()
 }

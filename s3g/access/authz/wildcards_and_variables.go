@@ -32,7 +32,8 @@ type variable struct {
 // newPattern parses source. If wild is set, * and ? are wildcards. Version 2008-10-17 of the policy
 // language has no variables. ${*}, ${?} and ${$} are these characters.
 func newPattern(source string, wild, variables bool) pattern {
-	p, text := pattern{source: source}, strings.Builder{}
+	p := pattern{source: source}
+	text := strings.Builder{}
 	write := func(s string) {
 		if wild {
 			s = wildcards.Replace(s)
@@ -130,7 +131,8 @@ func cutStart(s, part string) (string, bool) {
 		if !ok || (mark && after == "") {
 			return s, false
 		}
-		s, part = after, rest
+		s = after
+		part = rest
 		if mark {
 			_, n := utf8.DecodeRuneInString(s)
 			s = s[n:]
@@ -167,7 +169,8 @@ func cutThrough(s, part string) (string, bool) {
 		at := cmp.Or(places[part[:n]], new(big.Int))
 		places[part[:n]], part = at.SetBit(at, length, 1), part[n:]
 	}
-	anywhere, found := places[question], new(big.Int)
+	anywhere := places[question]
+	found := new(big.Int)
 	for _, at := range places {
 		at.Or(at, anywhere)
 	}

@@ -103,7 +103,8 @@ func (b *Brake) countWrong(s sender) int {
 		g = new(guesses)
 		b.guessers.Add(s.detached(), g)
 	}
-	g.wrong, g.last = g.wrong+1, time.Now()
+	g.wrong = g.wrong + 1
+	g.last = time.Now()
 	if g.wrong < logFrom || time.Since(g.logged) < logEvery {
 		return 0
 	}

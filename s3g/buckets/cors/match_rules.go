@@ -32,11 +32,13 @@ func (rs Rules) Answer(q Request, h http.Header) bool {
 func allows(r *s3xml.CORSRule, q Request) (origin string, ok bool) {
 	for _, o := range r.AllowedOrigins {
 		if o == "*" {
-			origin, ok = "*", true
+			origin = "*"
+			ok = true
 			break
 		}
 		if match(o, q.Origin) {
-			origin, ok = q.Origin, true
+			origin = q.Origin
+			ok = true
 			break
 		}
 	}

@@ -35,7 +35,8 @@ func (c *Service) GetPublicAccess(w http.ResponseWriter, r *request.Request, sto
 	if err != nil {
 		return err
 	}
-	prefix, withoutPolicy := r.Query.Get("prefix"), b
+	prefix := r.Query.Get("prefix")
+	withoutPolicy := b
 	withoutPolicy.Policy = nil
 	response := PublicAccess{
 		PublicAccess: b.PublicAccess(prefix, r.Budget), Folders: b.PublicFolders(prefix, r.Budget),

@@ -109,7 +109,8 @@ func (c *Service) planArchive(r *request.Request, on *request.Resource, form url
 
 // writeArchive sends the objects. The caller decides how long that takes, and may lose its rights meanwhile.
 func (c *Service) writeArchive(w io.Writer, r *request.Request, on *request.Resource, a *archive) error {
-	out, confirmed := zip.NewWriter(w), r.Start
+	out := zip.NewWriter(w)
+	confirmed := r.Start
 	for i, key := range a.keys {
 		a.keys[i] = "" // the directory gets a copy, and only one of the two is charged
 		if r.Confirm != nil && time.Since(confirmed) >= request.ConfirmAfter {

@@ -193,7 +193,8 @@ func (t times) quantile(q float64) uint64 {
 	if len(t) == 0 || t[len(t)-1].count == 0 {
 		return 0
 	}
-	rank, below := q*float64(t[len(t)-1].count), bucket{}
+	rank := q * float64(t[len(t)-1].count)
+	below := bucket{}
 	for _, b := range t {
 		if float64(b.count) >= rank {
 			part := (rank - float64(below.count)) / float64(b.count-below.count)

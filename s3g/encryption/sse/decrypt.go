@@ -49,7 +49,9 @@ func Decrypt(open func(off, n int64) io.ReadCloser, key DataKey, chunk int64, pa
 		base += StoredSize(parts[0].Size, chunk)
 		parts = parts[1:]
 	}
-	d.parts, d.index, d.skip = parts, off/chunk, off%chunk
+	d.parts = parts
+	d.index = off / chunk
+	d.skip = off % chunk
 	end, ok := storedEnd(parts, chunk, off+n)
 	if !ok {
 		d.err = errRange
@@ -87,7 +89,9 @@ func (d *Decrypter) advance() {
 // next reads and decrypts a chunk.
 func (d *Decrypter) next() ([]byte, error) {
 	for d.index*d.chunk >= d.parts[0].Size { // a part may be empty
-		d.parts, d.index, d.stream = d.parts[1:], 0, nil
+		d.parts = d.parts[1:]
+		d.index = 0
+		d.stream = nil
 	}
 	p := d.parts[0]
 	if d.stream == nil {
@@ -110,7 +114,8 @@ func (d *Decrypter) next() ([]byte, error) {
 	}
 	plain = plain[d.skip:]
 	plain = plain[:min(int64(len(plain)), d.left)]
-	d.index, d.skip = d.index+1, 0
+	d.index = d.index + 1
+	d.skip = 0
 	d.left -= int64(len(plain))
 	return plain, nil
 }

@@ -33,7 +33,8 @@ func (v *Vault) KeepToken(ctx context.Context) {
 	var due time.Time
 	for running := true; running; running = ticks.Sleep(ctx, readTokenEvery) {
 		if token, _ := v.readToken(); token != known { // the renewal has the same error
-			known, state = token, tokenState{}
+			known = token
+			state = tokenState{}
 		} else if time.Now().Before(due) {
 			continue
 		}

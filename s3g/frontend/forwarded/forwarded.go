@@ -36,7 +36,8 @@ func Parse(list []string, family string) (Proxies, error) {
 		prefix, err := netip.ParsePrefix(s)
 		if address, single := netip.ParseAddr(s); single == nil {
 			address = address.Unmap()
-			prefix, err = netip.PrefixFrom(address, address.BitLen()), nil
+			prefix = netip.PrefixFrom(address, address.BitLen())
+			err = nil
 		}
 		if err != nil {
 			return p, fmt.Errorf("%q is neither an IP address nor a CIDR range such as 10.0.0.0/8", s)
@@ -74,7 +75,9 @@ func (p Proxies) Client(r *http.Request) Client {
 	c.Proxied = true
 	hops, proto, host := p.read(r.Header)
 	for _, hop := range slices.Backward(hops) {
-		c.Addr, proto, host = address(hop.from), cmp.Or(hop.proto, proto), cmp.Or(hop.host, host)
+		c.Addr = address(hop.from)
+		proto = cmp.Or(hop.proto, proto)
+		host = cmp.Or(hop.host, host)
 		if !p.trust(c.Addr) {
 			break
 		}
@@ -135,7 +138,8 @@ func parseHop(element string) (h hop) {
 func elements(values []string, separator byte) []string {
 	var out []string
 	for _, v := range slices.Backward(values) {
-		end, quoted := len(v), false
+		end := len(v)
+		quoted := false
 		for i := len(v) - 1; i >= -1; i-- {
 			switch {
 			case i < 0 || (v[i] == separator && !quoted):

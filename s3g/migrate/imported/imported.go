@@ -44,7 +44,8 @@ type originalKey struct{}
 // a date in the past can make lifecycle rules delete the object, or end its default retention.
 func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-		from, err := new(original), error(nil)
+		from := new(original)
+		err := error(nil)
 		if IsImport(r.Header) {
 			if err := s.allowImport(r, on, action); err != nil {
 				return err

@@ -21,7 +21,9 @@ func originalOf(ctx context.Context) *original {
 func (s *Store) PutObject(ctx context.Context, ref client.KeyRef, body io.Reader,
 	o client.PutOptions) (client.Object, error) {
 	if from := originalOf(ctx); from != nil {
-		o.Modified, o.VersionID, o.Condition.KeepVersions = from.modified, from.version, from.keeps
+		o.Modified = from.modified
+		o.VersionID = from.version
+		o.Condition.KeepVersions = from.keeps
 		finish := o.Finish
 		o.Finish = func(n int64) (client.Digests, error) {
 			digests, err := finish(n)
@@ -44,7 +46,9 @@ func (s *Store) CreateUpload(ctx context.Context, ref client.KeyRef, o client.Up
 func (s *Store) CompleteUpload(ctx context.Context, ref client.UploadRef, parts []client.Part,
 	o client.CompleteOptions) (client.Object, error) {
 	if from := originalOf(ctx); from != nil {
-		o.Modified, o.ETag, o.Condition.KeepVersions = from.modified, from.etag, from.keeps
+		o.Modified = from.modified
+		o.ETag = from.etag
+		o.Condition.KeepVersions = from.keeps
 	}
 	return s.Store.CompleteUpload(ctx, ref, parts, o)
 }

@@ -53,7 +53,8 @@ func (b *bucketImport) keepFork(ctx context.Context) (bool, error) {
 	d := b.difference(Kept)
 	d.Reason = "it is a fork"
 	if !b.gone {
-		d.Kind, d.Reason = Missing, "a fork has its name here; delete the fork"
+		d.Kind = Missing
+		d.Reason = "a fork has its name here; delete the fork"
 	}
 	return true, b.found(ctx, d, nil)
 }
@@ -82,7 +83,8 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	} else if err == nil && b.Restore && !b.checking {
 		return b.refuseExisting()
 	}
-	b.versioning, b.locked = versioningStatus(versioning), lock != nil
+	b.versioning = versioningStatus(versioning)
+	b.locked = lock != nil
 	b.versioned = b.versioning != ""
 	if err == nil && b.exists && !b.checking {
 		err = b.enableProtection(ctx)
@@ -98,7 +100,8 @@ func (b *bucketImport) create(ctx context.Context) error {
 	if err := b.to.Core.MakeBucket(ctx, b.name, minio.MakeBucketOptions{}); err != nil {
 		return err
 	}
-	b.exists, b.created = true, append(b.created, b)
+	b.exists = true
+	b.created = append(b.created, b)
 	return b.ignoreACLs(ctx)
 }
 

@@ -85,7 +85,8 @@ func (o *objectImport) compare(ctx context.Context) error {
 		v := o.source[(n+len(o.source)-1)%len(o.source)]
 		i, found := places[destinationID(v.ID)]
 		if !o.versioned {
-			i, found = 0, len(others) > 0
+			i = 0
+			found = len(others) > 0
 		}
 		var err error
 		if found {
@@ -125,7 +126,8 @@ func (o *objectImport) compareHistory(ctx context.Context, older []version) erro
 // misplaced returns the seconds, in Unix time, within which the destination has versions in another order than the
 // source. places are the indexes of the destination's versions by their ids.
 func (o *objectImport) misplaced(places map[string]int) map[int64]bool {
-	wrong, last := map[int64]bool{}, map[int64]int{}
+	wrong := map[int64]bool{}
+	last := map[int64]int{}
 	for _, v := range o.source {
 		if i, found := places[destinationID(v.ID)]; found {
 			at := second(v.Date).Unix()
@@ -199,7 +201,10 @@ func (o *objectImport) readBoth(ctx context.Context, v, here version, all bool) 
 
 // changeable names the differences that can be removed without writing a version again, with the requests for it.
 func (o *objectImport) changeable(ctx context.Context, want, have version) (names []string, fixes []func() error) {
-	add := func(name string, fix func() error) { names, fixes = append(names, name), append(fixes, fix) }
+	add := func(name string, fix func() error) {
+		names = append(names, name)
+		fixes = append(fixes, fix)
+	}
 	if want.Held() != have.Held() {
 		add("legal hold", func() error { return o.to.SetLegalHold(ctx, have, cmp.Or(want.LegalHold, "OFF")) })
 	}

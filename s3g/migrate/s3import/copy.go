@@ -79,7 +79,9 @@ type copied struct {
 
 // atDestination returns v with the id, the date and the ETag of the copy.
 func (c copied) atDestination(v version) version {
-	v.ID, v.Date, v.ETag = c.newID, c.Date, c.ETag
+	v.ID = c.newID
+	v.Date = c.Date
+	v.ETag = c.ETag
 	return v
 }
 

@@ -62,7 +62,8 @@ func (im *importer) withRoot(zipped []byte) ([]byte, error) {
 
 // sendUsers lets the destination compare its users with an export. Unless this is the check, it also imports them.
 func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
-	operation, query := "import-iam-v2", url.Values{"overwrite": {strconv.FormatBool(im.Overwrite)}}
+	operation := "import-iam-v2"
+	query := url.Values{"overwrite": {strconv.FormatBool(im.Overwrite)}}
 	if im.checking {
 		operation = "import-iam-dry-run"
 	}

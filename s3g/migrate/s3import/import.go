@@ -95,7 +95,8 @@ type importer struct {
 
 // newImporter returns an importer without a source. The caller closes its destination.
 func newImporter(o Options, p *Progress) (*importer, error) {
-	o.Threads, o.To.Region = max(o.Threads, 1), cmp.Or(o.To.Region, "us-east-1")
+	o.Threads = max(o.Threads, 1)
+	o.To.Region = cmp.Or(o.To.Region, "us-east-1")
 	to, err := newStore(o.To, minio.BucketLookupPath, o.Threads)
 	return &importer{
 		Options: o, to: to, slots: semaphore.NewWeighted(int64(o.Threads)),

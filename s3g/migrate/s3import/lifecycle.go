@@ -42,7 +42,8 @@ func usableRules(doc []byte) (usable []byte, unusable []string, err error) {
 		acts := false
 		var kept strings.Builder
 		for _, e := range r.Elements {
-			name, content := e.XMLName.Local, e.Content
+			name := e.XMLName.Local
+			content := e.Content
 			action, known := ruleElements[name]
 			if !known || strings.Contains(content, "<ExpiredObjectAllVersions>true") || keepsTooMany(content) {
 				unusable = append(unusable, fmt.Sprintf("%s of the lifecycle rule %q", name, r.ID))

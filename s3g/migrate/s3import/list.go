@@ -153,6 +153,8 @@ func (f *finder) advance() error {
 		f.passed(f.current.key)
 	}
 	o, err, more := f.next()
-	f.current, f.taken, f.ended = o, !more, !more
+	f.current = o
+	f.taken = !more
+	f.ended = !more
 	return err
 }

@@ -55,7 +55,8 @@ func Unzipped(ctx context.Context, zipped []byte, files map[string][]byte, o Opt
 		return err
 	}
 	defer im.to.Close()
-	im.settings, im.minio = exported(files), true
+	im.settings = exported(files)
+	im.minio = true
 	if err := im.reachable(ctx); err != nil {
 		return err
 	}

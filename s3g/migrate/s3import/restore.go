@@ -35,7 +35,8 @@ func (b *bucketImport) restoresSetting(d Difference, doc []byte) bool {
 		return true
 	}
 	if b.checking {
-		d.Kind, d.Subject = Note, "on "+d.Subject
+		d.Kind = Note
+		d.Subject = "on " + d.Subject
 		b.report(d)
 	}
 	return false
@@ -61,7 +62,8 @@ func (b *bucketImport) restorePolicy(ctx context.Context) error {
 		return err
 	}
 	d := b.settingDifference("policy")
-	d.Kind, d.Subject = Note, "on "+d.Subject
+	d.Kind = Note
+	d.Subject = "on " + d.Subject
 	d.Reason = "check that you still want the access that the restore point grants: " + string(want)
 	b.report(d)
 	if have, err := b.to.setting(ctx, b.name, "policy"); err != nil {

@@ -21,7 +21,8 @@ func (p patience) retry(ctx context.Context, f func() error) error {
 	end := time.Now().Add(time.Duration(p))
 	backoff := ticks.Backoff{First: 100 * time.Millisecond, Longest: time.Duration(p)}
 	for {
-		err, pause := f(), backoff.Next()
+		err := f()
+		pause := backoff.Next()
 		if err == nil || ctx.Err() != nil || !temporary(err) || time.Now().Add(pause).After(end) ||
 			!ticks.Sleep(ctx, pause) {
 			return err

@@ -80,7 +80,8 @@ func addKey(c *call) (task, error) {
 	c.needs = c.needsFor(in.TargetUser)
 	return func() (any, error) {
 		k := iam.NewAccessKey()
-		k.ID, k.Secret = cmp.Or(in.AccessKey, k.ID), cmp.Or(in.SecretKey, k.Secret)
+		k.ID = cmp.Or(in.AccessKey, k.ID)
+		k.Secret = cmp.Or(in.SecretKey, k.Secret)
 		c.Name("AccessKeyId", k.ID)
 		policy, err := keyPolicy(in.Policy)
 		if err != nil {
@@ -167,7 +168,8 @@ type keyUpdate struct {
 
 // apply changes the access key of u with the index n.
 func (in *keyUpdate) apply(u *iam.Identity, n int) error {
-	k, details := &u.AccessKeys[n], u.AccessKeyDetails[u.AccessKeys[n].ID]
+	k := &u.AccessKeys[n]
+	details := u.AccessKeyDetails[u.AccessKeys[n].ID]
 	k.Secret = in.NewSecretKey
 	if in.NewStatus != "" {
 		k.Inactive = in.NewStatus == api.Off || in.NewStatus == api.Disabled // some clients send that of users
@@ -175,7 +177,8 @@ func (in *keyUpdate) apply(u *iam.Identity, n int) error {
 			return err
 		}
 	}
-	details.Name, details.Description = cmp.Or(in.NewName, details.Name), cmp.Or(in.NewDescription, details.Description)
+	details.Name = cmp.Or(in.NewName, details.Name)
+	details.Description = cmp.Or(in.NewDescription, details.Description)
 	if in.NewExpiration != nil {
 		details.Expires = expiry(*in.NewExpiration)
 	}
@@ -262,7 +265,8 @@ func listKeys(c *call) (task, error) {
 		if err != nil {
 			return nil, err
 		}
-		keys, never := keysOf(u), time.Unix(0, 0).UTC()
+		keys := keysOf(u)
+		never := time.Unix(0, 0).UTC()
 		for i := range keys { // "mc" crashes without an expiry
 			keys[i].Expiration = cmp.Or(keys[i].Expiration, never)
 		}

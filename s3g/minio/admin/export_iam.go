@@ -198,7 +198,8 @@ func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
 		k.Status = api.Off
 	}
 	if off && !e.own {
-		k.SecretKey, e.omitted = e.unknownSecret(id), true
+		k.SecretKey = e.unknownSecret(id)
+		e.omitted = true
 	}
 	e.IAM.Keys[id] = k
 	return nil

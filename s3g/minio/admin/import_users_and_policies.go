@@ -66,7 +66,9 @@ func importIAM(version2, dryRun bool) func(c *call) (task, error) {
 				return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)
 			}
 			i := &importer{call: c, IAM: exported, overwrite: c.Query.Get("overwrite") == "true", dryRun: dryRun}
-			i.policies, i.groups, i.users = map[string]rights{}, map[string]rights{}, map[string]bool{}
+			i.policies = map[string]rights{}
+			i.groups = map[string]rights{}
+			i.users = map[string]bool{}
 			if err := i.run(); err != nil {
 				return nil, err
 			}
@@ -233,9 +235,11 @@ func (i *importer) addPolicy(name string, document json.RawMessage) error {
 // reconcilePolicy is reconcile for a policy. If a built-in one has another document, the copy takes over its name.
 func (i *importer) reconcilePolicy(name, text string) (arn string, ok bool, err error) {
 	var differs map[string]bool
-	p, old := &iam.Policy{Name: name, Path: "/"}, i.state.PolicyNamed(name)
+	p := &iam.Policy{Name: name, Path: "/"}
+	old := i.state.PolicyNamed(name)
 	if old != nil && (!old.BuiltIn() || old.Document() == text) {
-		differs, p = map[string]bool{"document": old.Document() != text}, old
+		differs = map[string]bool{"document": old.Document() != text}
+		p = old
 	}
 	ok, err = i.reconcile(api.PolicyEntity, p.Name, differs, func() error {
 		return i.iam.Directory().Update(i.ctx, func(tx *iam.Tx) error { tx.SetPolicyDocument(name, text); return nil })
@@ -303,7 +307,8 @@ func (i *importer) addUser(name string, u api.User) error {
 	wanted := iam.Identity{Kind: iam.User, Name: name, Disabled: u.Status == api.Disabled}
 	arns, lost := i.usable(api.UserEntity, name, i.UserPolicies[name])
 	groups, more := i.groupsOf(name)
-	wanted.Attached, wanted.Groups = arns, groups
+	wanted.Attached = arns
+	wanted.Groups = groups
 	if lost = append(lost, more...); len(lost) > 0 && !wanted.Disabled {
 		wanted.Disabled = true
 		i.unsupported(api.UserEntity, name, "it is disabled here, because the %s could not be copied",
@@ -367,7 +372,11 @@ func compareRights(here, wanted *iam.Identity) map[string]bool {
 // replace gives a user or group the rights that it has on MinIO. A permissions boundary remains.
 func (i *importer) replace(wanted *iam.Identity) error {
 	return i.iam.Directory().Change(i.ctx, wanted.Kind, wanted.Name, func(_ *iam.Tx, u *iam.Identity) error {
-		u.Disabled, u.Attached, u.Groups, u.Inline, u.Owner = wanted.Disabled, wanted.Attached, wanted.Groups, nil, ""
+		u.Disabled = wanted.Disabled
+		u.Attached = wanted.Attached
+		u.Groups = wanted.Groups
+		u.Inline = nil
+		u.Owner = ""
 		return nil
 	})
 }

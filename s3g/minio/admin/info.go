@@ -91,7 +91,8 @@ func describeDrives(st client.ClusterStatus, host string) (drives []any, backend
 		if d.ID == "" { // no member of the store
 			continue
 		} else if d.State == client.DiskLost {
-			state, offline = "offline", offline+1
+			state = "offline"
+			offline = offline + 1
 		}
 		drives = append(drives, map[string]any{
 			"endpoint": d.Path, "path": d.Path, "uuid": d.ID, "state": state, "pool_index": 0, "set_index": 0,

@@ -26,7 +26,9 @@ func (s *Service) HasSent(r *request.Request) bool { return r.Context().Value(in
 // RoundTrip implements http.RoundTripper.
 func (i inside) RoundTrip(out *http.Request) (*http.Response, error) {
 	r := out.Clone(context.WithValue(out.Context(), insideKey{}, true))
-	r.RequestURI, r.RemoteAddr, r.TLS = r.URL.RequestURI(), i.of.RemoteAddr, i.of.TLS
+	r.RequestURI = r.URL.RequestURI()
+	r.RemoteAddr = i.of.RemoteAddr
+	r.TLS = i.of.TLS
 	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.Body == nil {
 		r.Body = http.NoBody

@@ -71,7 +71,8 @@ func (s *Service) Endpoint() request.Endpoint {
 func (s *Service) path(r *http.Request) string {
 	path, ok := strings.CutPrefix(r.URL.Path, "/minio/admin/")
 	if strings.HasPrefix(r.URL.Path, "/minio/kms/v1/") { // another API of MinIO, for which there is advice
-		path, ok = "v3/kms", true
+		path = "v3/kms"
+		ok = true
 	}
 	version, operation, _ := strings.Cut(path, "/")
 	if !ok || operation == "" || len(version) != len("v3") || version[0] != 'v' {
@@ -152,7 +153,8 @@ func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err er
 	case download:
 		return c.sendDownload(w, result)
 	case file:
-		body, contentType = result, "application/zip"
+		body = result
+		contentType = "application/zip"
 	default:
 		body, err = json.Marshal(result)
 	}

@@ -109,7 +109,9 @@ const ofS3 = 4
 
 // traced returns a request in the form of MinIO's API, without secrets.
 func traced(o *request.Outcome) any {
-	r, w, took := o.Request, o.Response, o.Took
+	r := o.Request
+	w := o.Response
+	took := o.Took
 	type object = map[string]any
 	failure := ""
 	if o.Err != nil {
@@ -151,7 +153,8 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 		if err := out.Flush(); err != nil {
 			return err
 		}
-		line, more := []byte("\n"), true
+		line := []byte("\n")
+		more := true
 		select {
 		case line, more = <-lines:
 			f.unsent.Add(-int64(len(line)))

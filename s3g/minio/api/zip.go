@@ -26,7 +26,8 @@ func Unzip(zipped []byte) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, left := map[string][]byte{}, int64(maxUnzipped)
+	files := map[string][]byte{}
+	left := int64(maxUnzipped)
 	for _, f := range r.File {
 		content, err := unzip(f, left)
 		if err != nil {

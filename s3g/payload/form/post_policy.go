@@ -189,7 +189,8 @@ func (p *Policy) sizes(low, high any) error {
 	if !ok1 || !ok2 || from > to {
 		return bad("Invalid content-length-range: the bounds must be numbers, the first not above the second.")
 	}
-	p.MinSize, p.MaxSize = max(p.MinSize, from), min(p.MaxSize, to)
+	p.MinSize = max(p.MinSize, from)
+	p.MaxSize = min(p.MaxSize, to)
 	return nil
 }
 
@@ -214,9 +215,11 @@ func (p *Policy) Check(f *Form, bucket string, now time.Time) error {
 	covered := map[string]bool{}
 	for _, c := range p.conditions {
 		covered[c.field] = true
-		value, ok := f.Value(c.field), f.Has(c.field)
+		value := f.Value(c.field)
+		ok := f.Has(c.field)
 		if c.field == "bucket" {
-			value, ok = bucket, true
+			value = bucket
+			ok = true
 		}
 		if !c.holds(value, ok) {
 			return denied("Policy Condition failed: " + c.shown)

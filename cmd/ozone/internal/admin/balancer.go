@@ -80,7 +80,8 @@ func newBalancerStatusCommand(s *cli.Session) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			b, text := r.Balancer, "ContainerBalancer is Not Running.\n"
+			b := r.Balancer
+			text := "ContainerBalancer is Not Running.\n"
 			if b.GetRunning() {
 				text = fmt.Sprintf("ContainerBalancer is Running.\nThreshold: %g%%\nIteration: %d\n",
 					100*b.Threshold, b.GetIterations())

@@ -50,7 +50,8 @@ func newContainerListCommand(s *cli.Session) *cobra.Command {
   ozone admin container list --state OPEN --all | jq '.[].containerID'`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
 			pages := containers(ctx, c)
-			pages.After, pages.Keep = o.start, o.wants
+			pages.After = o.start
+			pages.Keep = o.wants
 			return cli.PrintPages(s, pages, o.limit, containerJSONOf)
 		}),
 	}

@@ -179,7 +179,8 @@ func remaining(all, chosen []client.NodeInfo) (remain int) {
 // enoughRemain returns an error if too few datanodes would remain in service for the
 // replicas of a container.
 func enoughRemain(ctx context.Context, all, chosen []client.NodeInfo, c cli.Cluster) error {
-	remain, need := remaining(all, chosen), 1
+	remain := remaining(all, chosen)
+	need := 1
 	err := containers(ctx, c).Each(func(info *ompb.ContainerInfo) error {
 		if info.Replication != client.Three {
 			return nil

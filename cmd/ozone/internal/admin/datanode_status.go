@@ -76,9 +76,11 @@ func printWaits(out io.Writer, left []*ompb.ContainerInfo, inService int) {
 		kinds[kind] = append(kinds[kind], c.Id)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		ids, more := kinds[kind], ""
+		ids := kinds[kind]
+		more := ""
 		if len(ids) > 5 {
-			ids, more = ids[:5], ", ..."
+			ids = ids[:5]
+			more = ", ..."
 		}
 		fmt.Fprintf(out, "  %d %s: %s%s\n", len(kinds[kind]), kind, joinIDs(ids), more)
 	}

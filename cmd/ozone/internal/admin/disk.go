@@ -116,7 +116,9 @@ func printDisks(out io.Writer, status client.ClusterStatus) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "FOLDER\tID\tSIZE\tUSED\tFREE\tMETADATA\tSTATE")
 	for _, d := range status.Disks {
-		space, journal, state := "-\t-\t-", "-", d.State+": "+d.Reason
+		space := "-\t-\t-"
+		journal := "-"
+		state := d.State + ": " + d.Reason
 		if d.Reason == "" {
 			space = humanize.IBytes(d.CapacityBytes) + "\t" + humanize.IBytes(d.UsedBytes) + "\t" +
 				humanize.IBytes(d.FreeBytes)

@@ -28,7 +28,8 @@ func printPlan(ctx context.Context, c cli.Cluster, a *ompb.Plan, out io.Writer) 
 	if err != nil {
 		return err
 	}
-	names, hosts := map[string]string{}, map[string]int{}
+	names := map[string]string{}
+	hosts := map[string]int{}
 	for _, n := range nodes {
 		hosts[n.Host]++
 	}

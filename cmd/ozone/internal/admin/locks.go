@@ -63,7 +63,8 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 			if args[0] == "" {
 				return cli.Usagef("the name must not be empty")
 			} else if user {
-				o.AccessKey, o.User = "", args[0]
+				o.AccessKey = ""
+				o.User = args[0]
 			}
 			if err := setPeriod(&o, since, until); err != nil {
 				return err
@@ -152,7 +153,8 @@ func presentAndDeletedBuckets(ctx context.Context, c cli.Cluster) (found []clien
 			return nil, err
 		}
 		for _, b := range page {
-			o.After, found = b.Name, append(found, b)
+			o.After = b.Name
+			found = append(found, b)
 		}
 	}
 	deleted, err := c.ListDeletedBuckets(ctx, client.BucketRef{}, "")

@@ -38,7 +38,8 @@ func newOMAdminCommand(s *cli.Session) *cobra.Command {
 // alias, because "roles" must know under which name it runs.
 func newSCMAdminCommand(s *cli.Session) *cobra.Command {
 	cmd := newOMAdminCommand(s)
-	cmd.Use, cmd.Hidden = "scm", true
+	cmd.Use = "scm"
+	cmd.Hidden = true
 	return cmd
 }
 

@@ -50,7 +50,8 @@ const upgradeCheck = 2 * time.Second
 // awaitUpgrade returns when an om responds and none of those that respond is older than this program.
 func awaitUpgrade[S ombackup.Source](ctx context.Context, oms []S) error {
 	for {
-		current, older := 0, 0
+		current := 0
+		older := 0
 		for _, om := range oms {
 			asking, cancel := context.WithTimeout(ctx, upgradeCheck)
 			resp, err := om.Submit(asking, ompb.New(&ompb.GetGroup{}))

@@ -125,7 +125,8 @@ func (r *revocation) makePlan(ctx context.Context, began time.Time) error {
 
 // disable carries out plans until one changes nothing, even after the gateways have had the time to notice the changes.
 func (r *revocation) disable(ctx context.Context) error {
-	began, hasWaited := time.Now(), false
+	began := time.Now()
+	hasWaited := false
 	for range maxPasses {
 		err := r.makePlan(ctx, began)
 		if err != nil {

@@ -170,7 +170,8 @@ func describeUse(u *client.SpaceUse) string {
 		if b.Uploads > 0 {
 			lines += ", " + size(b.Uploads) + " unfinished uploads"
 		}
-		lines, title = lines+"\n", ""
+		lines = lines + "\n"
+		title = ""
 	}
 	return lines
 }

@@ -59,7 +59,8 @@ func (o topologyOptions) run(ctx context.Context, c cli.Cluster, out io.Writer) 
 		}
 		text := strings.Join(words, "    ") + "\n"
 		if h := group(n); h != last {
-			text, last = h+"\n"+text, h
+			text = h + "\n" + text
+			last = h
 		}
 		return text
 	})

@@ -299,7 +299,8 @@ func prepare(folders, ignored []string) (free []uint64, err error) {
 			return nil, err
 		}
 		device := uint64(stat.Dev) //nolint:unconvert // other systems
-		free, devices = append(free, usage.Free), append(devices, device)
+		free = append(free, usage.Free)
+		devices = append(devices, device)
 		sharers[device]++
 	}
 	for i, device := range devices {

@@ -32,7 +32,10 @@ func (s *Session) DefineArguments(cmd *cobra.Command) {
 // asInUsage implements cobra.PositionalArgs.
 func asInUsage(cmd *cobra.Command, args []string) error {
 	for _, a := range argument.FindAllStringSubmatch(cmd.Use, -1) {
-		flag, kind, name, anyNumber := a[1], a[2], a[3], a[4] != ""
+		flag := a[1]
+		kind := a[2]
+		name := a[3]
+		anyNumber := a[4] != ""
 		switch {
 		case flag != "" && cmd.Flags().Lookup(strings.Trim(flag, "- ")).Value.String() == "":
 			return Usagef("missing option %s", strings.TrimSpace(flag))

@@ -126,7 +126,8 @@ func isLocal(host string) bool {
 func ForPeople(address string) string {
 	scheme, rest, ok := strings.Cut(address, "://")
 	if !ok {
-		scheme, rest = "", address
+		scheme = ""
+		rest = address
 	} else {
 		scheme += "://"
 	}

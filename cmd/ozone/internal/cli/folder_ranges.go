@@ -15,7 +15,8 @@ func ExpandFolders(arg string) (dirs []string) {
 	if at == nil {
 		return []string{arg}
 	}
-	first, last := arg[at[2]:at[3]], arg[at[4]:at[5]]
+	first := arg[at[2]:at[3]]
+	last := arg[at[4]:at[5]]
 	from, _ := strconv.Atoi(first)
 	to, _ := strconv.Atoi(last)
 	for i := from; i <= min(to, from+maxFolders); i++ {

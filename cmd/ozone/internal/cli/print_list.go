@@ -86,7 +86,8 @@ type Limit struct {
 
 // AddFlags defines --all, and the flag for the length, with its default. noun names the items.
 func (l *Limit) AddFlags(f *pflag.FlagSet, name, shorthand string, length int, noun string) {
-	l.shorthand, l.noun = shorthand, noun
+	l.shorthand = shorthand
+	l.noun = noun
 	PositiveFlag(f, &l.length, name, shorthand, length, "list at most `N` "+noun)
 	f.BoolVarP(&l.all, "all", "a", false, "list all, without a limit")
 }

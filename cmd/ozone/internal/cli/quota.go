@@ -115,7 +115,8 @@ func newClearQuotaCommand(s *Session, t QuotaTarget) *cobra.Command {
   ozone %s --space-quota`, t.Kind, fmt.Sprintf(t.Example, "clrquota")),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var c client.QuotaChange
-			none, both := uint64(0), !space && !objects
+			none := uint64(0)
+			both := !space && !objects
 			if space || both {
 				c.Bytes = &none
 			}

@@ -165,7 +165,8 @@ func (s *Session) OnURI(parse func(string) (URI, error),
 	return func(cmd *cobra.Command, args []string) error {
 		uri := ""
 		if len(args) > 0 {
-			uri, args = args[0], args[1:]
+			uri = args[0]
+			args = args[1:]
 		}
 		a, err := parse(uri)
 		if err != nil {

@@ -45,14 +45,16 @@ func ReadKey(ctx context.Context, c Cluster, object client.Object, off, n int64,
 
 // StoreFile stores a file under a key, with a progress bar. "-" is standard input.
 func StoreFile(ctx context.Context, s *Session, c Cluster, file string, ref client.KeyRef, o client.PutOptions) error {
-	body, size := s.In, int64(-1)
+	body := s.In
+	size := int64(-1)
 	if file != "-" {
 		f, n, err := OpenFile(file)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		body, size = f, n
+		body = f
+		size = n
 	}
 	bar := NewProgress(s.Err, size, "put "+ref.Key)
 	defer bar.Close()

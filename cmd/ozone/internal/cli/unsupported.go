@@ -13,7 +13,8 @@ import (
 // instead, in quotation marks.
 func AddUnsupported(root *cobra.Command, advice map[string]string) {
 	for command, use := range advice {
-		group, name := root, command
+		group := root
+		name := command
 		if at := strings.LastIndexByte(command, ' '); at >= 0 {
 			group, _, _ = root.Find(strings.Fields(command[:at])) // the nearest group if there is none
 			name = command[at+1:]

@@ -42,7 +42,8 @@ verifies in the background. The datanode may be running.
 
 // findLog returns the path of the log of a container below a directory.
 func findLog(dir string, id uint64) (string, error) {
-	name, found := fmt.Sprintf("%016x.log", id), ""
+	name := fmt.Sprintf("%016x.log", id)
+	found := ""
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Name() == name {
 			found = path

@@ -26,7 +26,8 @@ their containers.
 			if err != nil {
 				return err
 			}
-			containers, write := map[uint64]*ompb.ContainerInfo{}, lines(s.Out)
+			containers := map[uint64]*ompb.ContainerInfo{}
+			write := lines(s.Out)
 			for _, l := range locations {
 				info, known := containers[l.Container]
 				if !known {

@@ -86,7 +86,8 @@ func unpack(path, dir string) error {
 }
 
 func dump(db *table.DB, t omTable, s *cli.Session) error {
-	view, write := db.View(), lines(s.Out)
+	view := db.View()
+	write := lines(s.Out)
 	defer view.Discard()
 	var failed error
 	t.scan(view, func(key []byte, m proto.Message) bool {

@@ -39,7 +39,8 @@ func (k *keyLoad) key(n int64) client.KeyRef {
 func (k *keyLoad) ensureBucket(ctx context.Context, c cli.Cluster) error {
 	o := client.CreateBucketOptions{Volume: k.Volume, Bucket: k.Bucket}
 	if k.Volume == "" {
-		o.Volume, o.S3 = cli.S3Volume, true
+		o.Volume = cli.S3Volume
+		o.S3 = true
 	} else if err := c.CreateVolume(ctx, k.Volume, ""); err != nil && !errors.Is(err, ozerr.VolumeAlreadyExists) {
 		return err
 	}

@@ -75,7 +75,9 @@ func (t *tree) run(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 
 // create creates the volumes, the buckets and the keys, and may validate them. A phase that fails is the last one.
 func (t *tree) create(ctx context.Context, s *cli.Session, c cli.Cluster) *treeReport {
-	r, content, start := &treeReport{}, load.NewContent(t.size), time.Now()
+	r := &treeReport{}
+	content := load.NewContent(t.size)
+	start := time.Now()
 	phase := func(report *load.Report, name string, count int64, task load.Task) {
 		if r.err == nil {
 			*report = measure(ctx, s, load.Options{Tests: count, Threads: t.threads}, name, task)

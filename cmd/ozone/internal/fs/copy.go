@@ -10,7 +10,8 @@ import (
 
 // transfer calls do for each key of the sources, with its new name.
 func (f *files) transfer(ctx context.Context, args []string, force bool, do func(from, to client.KeyRef) error) error {
-	sources, to := args[:len(args)-1], args[len(args)-1]
+	sources := args[:len(args)-1]
+	to := args[len(args)-1]
 	return f.eachSource(ctx, sources, func(found file, many bool) error {
 		if found.Key == "" {
 			return fmt.Errorf("`%s' is not in a bucket", found.place)

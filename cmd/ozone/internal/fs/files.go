@@ -179,7 +179,8 @@ func (f *files) keys(ctx context.Context, p place, prefix, delimiter string,
 	for after, more := "", true; more; {
 		page, err := f.store.ListObjects(ctx, p.BucketRef(),
 			client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: cli.ListPage})
-		objects, folders := page.Objects, page.CommonPrefixes
+		objects := page.Objects
+		folders := page.CommonPrefixes
 		for err == nil && len(objects)+len(folders) > 0 {
 			if len(objects) == 0 || (len(folders) > 0 && folders[0] < objects[0].Key) {
 				err = do(folders[0], nil)
@@ -192,7 +193,8 @@ func (f *files) keys(ctx context.Context, p place, prefix, delimiter string,
 		if err != nil {
 			return err
 		}
-		after, more = page.Next, page.Truncated
+		after = page.Next
+		more = page.Truncated
 	}
 	return nil
 }

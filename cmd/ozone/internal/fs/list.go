@@ -60,11 +60,14 @@ func (f *files) show(entry file, given flags) error {
 	if given.has("C") {
 		return f.session.Printf("%s\n", entry.place)
 	}
-	mode, replicas := "-rw-rw-rw-", fmt.Sprint(entry.replicas)
+	mode := "-rw-rw-rw-"
+	replicas := fmt.Sprint(entry.replicas)
 	if entry.folder {
-		mode, replicas = "drwxrwxrwx", "-"
+		mode = "drwxrwxrwx"
+		replicas = "-"
 	}
-	owner, modified := cmp.Or(entry.owner, "-"), entry.modified
+	owner := cmp.Or(entry.owner, "-")
+	modified := entry.modified
 	if modified.IsZero() { // a folder that is only a prefix of keys
 		modified = time.Unix(0, 0)
 	}
@@ -99,7 +102,8 @@ func count(ctx context.Context, f *files, given flags, args []string) error {
 			if e.folder {
 				folders++
 			} else {
-				plain, size = plain+1, size+e.size
+				plain = plain + 1
+				size = size + e.size
 			}
 			return nil
 		})
@@ -124,7 +128,8 @@ func diskFree(ctx context.Context, f *files, given flags, _ []string) error {
 func stat(ctx context.Context, f *files, _ flags, args []string) error {
 	format := "%y"
 	if strings.Contains(args[0], "%") {
-		format, args = args[0], args[1:]
+		format = args[0]
+		args = args[1:]
 		if len(args) == 0 {
 			return errors.New("the path is missing")
 		}

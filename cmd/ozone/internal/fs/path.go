@@ -32,7 +32,9 @@ func parse(arg string) (place, error) {
 		if authority == "" {
 			return place{}, fmt.Errorf("%s: expected s3://bucket/path", arg)
 		}
-		p.inBucket, p.Volume, p.Bucket = true, cli.S3Volume, authority
+		p.inBucket = true
+		p.Volume = cli.S3Volume
+		p.Bucket = authority
 		p.Key = strings.TrimPrefix(path.Clean("/"+rest), "/")
 		return p, nil
 	case "o3fs":
@@ -43,7 +45,9 @@ func parse(arg string) (place, error) {
 		if len(parts) == 3 {
 			p.Host = parts[2]
 		}
-		p.inBucket, p.Volume, p.Bucket = true, parts[1], parts[0]
+		p.inBucket = true
+		p.Volume = parts[1]
+		p.Bucket = parts[0]
 		p.Key = strings.TrimPrefix(path.Clean("/"+rest), "/")
 		return p, nil
 	}

@@ -86,7 +86,8 @@ func (f *files) free(ctx context.Context, p place) error {
 }
 
 func put(ctx context.Context, f *files, given flags, args []string) error {
-	sources, to := args[:len(args)-1], args[len(args)-1]
+	sources := args[:len(args)-1]
+	to := args[len(args)-1]
 	for _, source := range sources {
 		source = strings.TrimPrefix(source, "file://")
 		absolute, err := filepath.Abs(source) // "." is no name for a key

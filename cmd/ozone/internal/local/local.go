@@ -106,7 +106,8 @@ func runLocal(ctx context.Context, s *cli.Session, o standalone.Options, flags *
 	o.Conf, o.Log, o.Announce = c, daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(c)), s.Running
 	return daemon.Serve(ctx, "ozone", c, o.Log,
 		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
-			o.Traces, o.OwnsProcess = traces, true
+			o.Traces = traces
+			o.OwnsProcess = true
 			began := time.Now()
 			cluster, err := standalone.Start(ctx, o)
 			if err != nil {

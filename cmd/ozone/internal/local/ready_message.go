@@ -13,7 +13,9 @@ import (
 
 // printReady prints the addresses of the cluster and commands to try.
 func printReady(w io.Writer, c *standalone.Cluster, ephemeral bool, took time.Duration) {
-	endpoint, om, data := cli.ForPeople(c.Endpoint()), cli.ForPeople(c.OMAddress()), strings.Join(c.Folders(), " ")
+	endpoint := cli.ForPeople(c.Endpoint())
+	om := cli.ForPeople(c.OMAddress())
+	data := strings.Join(c.Folders(), " ")
 	if ephemeral {
 		data += " (removed at the end)"
 	}

@@ -42,7 +42,9 @@ func newImportReport(s *cli.Session, p *s3import.Progress) *importReport {
 	r := &importReport{progress: p, start: time.Now(), out: s.Out, warnings: s.Err, status: s.Out}
 	interval := logInterval
 	if errs := cli.Raw(s.Err); daemon.IsTerminal(errs) {
-		r.status, r.terminal, interval = errs, true, terminalInterval
+		r.status = errs
+		r.terminal = true
+		interval = terminalInterval
 	}
 	r.stop = ticks.Start(interval, func(time.Time) { r.showStatus() })
 	return r
@@ -103,9 +105,12 @@ func (r *importReport) close(err error, dryRun bool) {
 // importStatus describes a running import: what is here of what the source has, the rate, and the
 // time that the rest will take.
 func importStatus(p *s3import.Progress, elapsed time.Duration) string {
-	copied, copiedBytes := p.Copied.Load(), p.CopiedBytes.Load()
+	copied := p.Copied.Load()
+	copiedBytes := p.CopiedBytes.Load()
 	done, doneBytes := copied+p.Present.Load(), copiedBytes+p.PresentBytes.Load()
-	total, totalBytes, counted := p.Total.Load(), p.TotalBytes.Load(), p.Counted.Load()
+	total := p.Total.Load()
+	totalBytes := p.TotalBytes.Load()
+	counted := p.Counted.Load()
 	rate := fmt.Sprintf("%s/s", bytesText(perSecond(copiedBytes, elapsed)))
 	if p.Checking.Load() {
 		return fmt.Sprintf("%s objects, %s, checking them", humanize.Comma(done), bytesText(doneBytes))

@@ -19,7 +19,8 @@ const adminKeyVariable = "OZONE_ADMIN_KEY"
 
 // findMachine returns this machine's part in the cluster whose disks have these URLs. S3 gets the port of the URLs.
 func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []string) (*standalone.Machine, error) {
-	s3, hasCertificate := "ozone.s3g.http-address", c.String("mini.s3g.tls.cert.file") != ""
+	s3 := "ozone.s3g.http-address"
+	hasCertificate := c.String("mini.s3g.tls.cert.file") != ""
 	if hasCertificate {
 		s3 = "ozone.s3g.https-address"
 	}

@@ -109,7 +109,8 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 	}
 	return daemon.Serve(ctx, "ozone", c, o.logger(c, s.Err),
 		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
-			o.Traces, o.OwnsProcess = traces, true
+			o.Traces = traces
+			o.OwnsProcess = true
 			cluster, err := start(ctx, s, c, o, args)
 			if err != nil {
 				return nil, err

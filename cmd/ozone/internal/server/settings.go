@@ -70,7 +70,8 @@ func (o options) configureTLS(c *conf.Config, home string) error {
 // configureAddresses sets the addresses. As with MinIO, S3 has one address, which uses TLS if there is a certificate.
 func (o options) configureAddresses(c *conf.Config, env *environment) error {
 	const console = "mini.s3g.console.address"
-	s3, other := "ozone.s3g.http-address", "ozone.s3g.https-address"
+	s3 := "ozone.s3g.http-address"
+	other := "ozone.s3g.https-address"
 	host := ""
 	if c.String("mini.s3g.tls.cert.file") != "" {
 		s3, other = other, s3

@@ -69,14 +69,16 @@ func aclOf(ctx context.Context, owner string, acl *client.ACL, c cli.Cluster) ([
 	for _, g := range acl.Grants {
 		entry := aclJSON{"WORLD", "", "ACCESS", rights(g.Permission)}
 		if g.URI != "" && g.URI != identity.AllUsers {
-			entry.Type, entry.Name = "GROUP", g.URI
+			entry.Type = "GROUP"
+			entry.Name = g.URI
 		}
 		if g.ID != "" {
 			u, err := c.GetUser(ctx, client.UserQuery{CanonicalID: g.ID})
 			if err != nil {
 				return nil, err
 			}
-			entry.Type, entry.Name = "USER", cmp.Or(u.Name, g.ID)
+			entry.Type = "USER"
+			entry.Name = cmp.Or(u.Name, g.ID)
 		}
 		if entry.Name != owner {
 			list = append(list, entry)

@@ -98,7 +98,9 @@ func deleteAllVersions(ctx context.Context, ref client.BucketRef, c cli.Cluster,
 			return err
 		}
 		bar.Add(len(doomed))
-		next.AfterKey, next.AfterVersion, more = page.NextKey, page.NextVersion, page.Truncated
+		next.AfterKey = page.NextKey
+		next.AfterVersion = page.NextVersion
+		more = page.Truncated
 	}
 	return nil
 }
@@ -116,7 +118,9 @@ func abortAllUploads(ctx context.Context, ref client.BucketRef, c cli.Cluster) e
 				return err
 			}
 		}
-		o.AfterKey, o.AfterUploadID, more = page.NextKey, page.NextUploadID, page.Truncated
+		o.AfterKey = page.NextKey
+		o.AfterUploadID = page.NextUploadID
+		more = page.Truncated
 	}
 	return nil
 }

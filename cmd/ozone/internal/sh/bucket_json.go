@@ -36,7 +36,9 @@ func bucketJSONIn(volume string, b client.Bucket) bucketJSON {
 		return j
 	}
 	if volume == cli.S3Volume {
-		j.VolumeName, j.SourceVolume, j.SourceBucket = volume, b.Volume, b.LinkSource
+		j.VolumeName = volume
+		j.SourceVolume = b.Volume
+		j.SourceBucket = b.LinkSource
 	} else {
 		j.Name, j.S3Name = b.LinkSource, b.Name
 	}
@@ -90,7 +92,9 @@ func historyJSONOf(b client.Bucket) *historyJSON {
 		Copying:         b.Copying,
 	}
 	if !h.Deleted.IsZero() {
-		out.DeletionTime, out.DeletedBy, out.ID = cli.Time(h.Deleted), h.DeletedBy, b.ID
+		out.DeletionTime = cli.Time(h.Deleted)
+		out.DeletedBy = h.DeletedBy
+		out.ID = b.ID
 	}
 	return out
 }

@@ -42,7 +42,8 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 			if u.bucket, err = c.GetBucket(ctx, a.BucketRef(), ""); err != nil {
 				return err
 			}
-			u.options.At, u.options.DeletedID = cmp.Or(u.options.At, b.History.Full), b.ID
+			u.options.At = cmp.Or(u.options.At, b.History.Full)
+			u.options.DeletedID = b.ID
 			u.warnOfOlderVersions(b)
 			return u.confirmAndRestore(ctx)
 		}),

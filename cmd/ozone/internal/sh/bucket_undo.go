@@ -214,7 +214,8 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	}
 	place := bucketPath(u.bucket)
 	if o.SingleKey {
-		place, o.Prefix = cli.ShellQuote(place+"/"+o.Prefix), ""
+		place = cli.ShellQuote(place + "/" + o.Prefix)
+		o.Prefix = ""
 	}
 	words := []string{cmp.Or(u.command, "ozone sh bucket undo"), place, "--at", o.At.String()}
 	if !o.Until.IsZero() {

@@ -190,7 +190,9 @@ type diffJSON struct {
 
 func diffJSONOf(a cli.URI, pointsInTime []string) diffJSON {
 	d := diffJSON{JobStatus: "DONE"}
-	d.Report.Volume, d.Report.Bucket, d.Report.From = a.Volume, a.Bucket, pointsInTime[0]
+	d.Report.Volume = a.Volume
+	d.Report.Bucket = a.Bucket
+	d.Report.From = pointsInTime[0]
 	if len(pointsInTime) > 1 {
 		d.Report.To = pointsInTime[1]
 	}

@@ -93,7 +93,9 @@ func (u *undo) choose(ctx context.Context, missing error) error {
 	if chosen.deleted != nil {
 		return u.undoInDeletedBucket(ctx, chosen)
 	}
-	u.options.At, u.options.Until, u.options.By = chosen.At, chosen.Until, chosen.By
+	u.options.At = chosen.At
+	u.options.Until = chosen.Until
+	u.options.By = chosen.By
 	u.isLine = true
 	fmt.Fprintf(u.s.Out, "Line %d stands for: %s\n", n, u.commandLine(u.options))
 	return u.confirmAndRestore(ctx)

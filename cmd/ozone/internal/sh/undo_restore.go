@@ -76,13 +76,15 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 	}
 	var running errgroup.Group
 	o := u.options
-	o.AcceptIncomplete, o.ByAdministrator = true, true
+	o.AcceptIncomplete = true
+	o.ByAdministrator = true
 	for more := true; more; more = len(o.After) > 0 {
 		plan, err := u.store.PlanUndo(ctx, u.bucket.Ref(), o)
 		if result.err = cmp.Or(running.Wait(), err); result.err != nil {
 			return result
 		}
-		o.After, result.began = plan.Next, plan.Began
+		o.After = plan.Next
+		result.began = plan.Began
 		result.warnings.Add(plan.Warnings...)
 		result.folders = plan.Folders
 		running.Go(func() error { return f(result, plan.Steps) })
@@ -95,7 +97,8 @@ func (u *undo) eachPage(ctx context.Context, preview bool, f func(*outcome, []cl
 
 // preview lists the first changes that the undo would take back; with a negative limit, all.
 func (u *undo) preview(ctx context.Context, limit int) *outcome {
-	listed, now := 0, time.Now()
+	listed := 0
+	now := time.Now()
 	result := u.eachPage(ctx, true, func(o *outcome, steps []client.UndoStep) error {
 		for i := range steps {
 			step := &steps[i]
@@ -119,7 +122,8 @@ func (u *undo) restore(ctx context.Context) *outcome {
 	defer bar.Close()
 	return u.eachPage(ctx, false, func(o *outcome, steps []client.UndoStep) error {
 		done, err := u.store.Restore(ctx, u.bucket.Ref(), steps, "")
-		o.before, o.after = cmp.Or(o.before, done.Before), cmp.Or(done.After, o.after)
+		o.before = cmp.Or(o.before, done.Before)
+		o.after = cmp.Or(done.After, o.after)
 		o.by = cmp.Or(o.by, done.By)
 		for i, err := range done.Errs {
 			o.count(&steps[i], err)
@@ -204,9 +208,12 @@ func (u *undo) undeleteCommand() string {
 }
 
 func (u *undo) summarize(o *outcome) {
-	out, restored, removed := u.s.Out, "Restored", "Deleted"
+	out := u.s.Out
+	restored := "Restored"
+	removed := "Deleted"
 	if o.preview {
-		restored, removed = "Would restore", "Would delete"
+		restored = "Would restore"
+		removed = "Would delete"
 	}
 	if !u.options.At.Time.IsZero() { // the store may be in another zone than the user thinks
 		fmt.Fprintf(out, "Changes after %s:\n", describePointInTime(u.options.At))
@@ -231,7 +238,8 @@ func (u *undo) summarize(o *outcome) {
 	}
 	if o.changes() > 0 && !o.preview && u.command != "" {
 		back := client.UndoOptions{At: o.before, Until: o.after, By: o.by, Exact: true}
-		back.Prefix, back.SingleKey = u.options.Prefix, u.options.SingleKey
+		back.Prefix = u.options.Prefix
+		back.SingleKey = u.options.SingleKey
 		fmt.Fprintf(out, "To take this undo back: %s\n", u.commandLine(back))
 	}
 	if _, ok := u.bucket.Documents[client.DocumentLifecycle]; ok {

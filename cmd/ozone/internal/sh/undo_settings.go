@@ -24,7 +24,8 @@ func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
 	if u.command == "" || u.options.At.Emptied { // a deleted bucket is filled again
 		return nil
 	}
-	ref, dryRun := u.bucket.Ref(), o.preview || !u.settings
+	ref := u.bucket.Ref()
+	dryRun := o.preview || !u.settings
 	plan, err := u.store.UndoSettings(ctx, ref, u.options, dryRun)
 	if err != nil {
 		return err
@@ -80,10 +81,12 @@ func (u *undo) compareWithDeleted(ctx context.Context) error {
 		return nil
 	}
 	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
-	trusted, consent := u.keepSettings, "add --keep-settings"
+	trusted := u.keepSettings
+	consent := "add --keep-settings"
 	if u.command == "" { // a merge has no such flag
 		fmt.Fprintln(u.s.Out, "The present settings will apply to the restored objects, and may open them to others.")
-		trusted, consent = u.confirm() == nil, "answer 'yes'"
+		trusted = u.confirm() == nil
+		consent = "answer 'yes'"
 	}
 	if trusted {
 		return nil
@@ -160,7 +163,8 @@ func (u *undo) confirmLaterSettings(ctx context.Context) error {
 	if u.confirm() == nil {
 		return nil
 	}
-	u.command, u.settings = "ozone undo", true
+	u.command = "ozone undo"
+	u.settings = true
 	return ozerr.New(ozerr.Canceled, "the bucket is still empty. To revert its settings and restore its objects: %s",
 		u.commandLine(u.options))
 }

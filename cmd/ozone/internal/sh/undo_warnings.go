@@ -76,7 +76,8 @@ func (u *undo) advice(w undowarning.Warning) string {
 		return fmt.Sprintf(` If they are damaged, use a later --at, or "ozone undo %s/KEY".`, bucketPath(u.bucket))
 	case undowarning.Expired:
 		ofAll := u.options
-		ofAll.By, ofAll.Exact = "", false
+		ofAll.By = ""
+		ofAll.Exact = false
 		return "\nTo restore them, and what other users have deleted or overwritten: " + u.commandLine(ofAll)
 	case undowarning.Uploads:
 		return ` "ozone mc rm --incomplete" aborts them.`
@@ -101,7 +102,9 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	ofAll := client.UndoOptions{At: u.options.At, Prefix: u.options.Prefix, Exact: u.options.Exact}
 	caution := "\nRead its preview: it reverts the changes of all users until now, also to other keys."
 	if w.Count == 1 && cli.OneLine(w.First) == w.First {
-		ofAll.Prefix, ofAll.SingleKey, caution = w.First, true, ""
+		ofAll.Prefix = w.First
+		ofAll.SingleKey = true
+		caution = ""
 	}
 	return "\nTo revert the later changes too: " + u.commandWithPreview(ofAll) + caution
 }

@@ -141,7 +141,8 @@ func (t *trace) addDeletion(by *ompb.Author, change *ompb.IAMChange) {
 }
 
 func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool) *history {
-	before, after := parse(client.IAMDocumentFrom(change.Before)), parse(client.IAMDocumentFrom(change.After))
+	before := parse(client.IAMDocumentFrom(change.Before))
+	after := parse(client.IAMDocumentFrom(change.After))
 	id := cmp.Or(after.id, before.id)
 	if before.id == "" {
 		before = t.deleted[deletion{id, by.Index()}]

@@ -57,7 +57,8 @@ func about(subject string, findings []Finding) []Finding {
 func command(program string, flags ...string) string {
 	urls := map[string]string{}
 	for flag := range slices.Chunk(flags, 2) {
-		name, value := flag[0], flag[1]
+		name := flag[0]
+		value := flag[1]
 		if scheme, _, isURL := strings.Cut(value, "://"); isURL && cli.ShellWord(scheme) == scheme {
 			urls[parameterOf(name)] = value
 		} else {

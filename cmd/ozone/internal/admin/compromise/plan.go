@@ -121,7 +121,9 @@ func (p *Plan) step(format string, args ...any) {
 // addDocument disables an entity and its access keys, as far as the thief can use them. The keys of a stolen user
 // become inactive too, because a new password enables that user again.
 func (p *Plan) addDocument(d client.IAMDocument) {
-	e, t, steps := parse(d), p.trace, len(p.Steps)
+	e := parse(d)
+	t := p.trace
+	steps := len(p.Steps)
 	h := cmp.Or(t.entities[e.id], &history{})
 	isStolen := !e.OfRoot && (d.Name == userPrefix+t.name || e.id == t.stolenUser)
 	for i, k := range e.AccessKeys {
@@ -193,9 +195,11 @@ func (e entity) content() []byte {
 
 // endRoleSessions is needed because a session outlasts the trust that began it, and can begin sessions of other roles.
 func (p *Plan) endRoleSessions(began time.Time, ended iam.Mark) {
-	changed, reason := p.trace.trustChanged, "has changed a role or an identity provider"
+	changed := p.trace.trustChanged
+	reason := "has changed a role or an identity provider"
 	if p.trace.isRole && changed.Before(began) {
-		changed, reason = began, "may have used one to begin others"
+		changed = began
+		reason = "may have used one to begin others"
 	}
 	disablesRole := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })
 	if !disablesRole && (changed.IsZero() || !changed.After(ended.Time.Add(-GatewayLag))) {

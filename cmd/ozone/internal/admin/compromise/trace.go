@@ -151,7 +151,8 @@ func (t *trace) addKeys(d client.IAMDocument) {
 }
 
 func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
-	hostile, name := t.suspects.Include(by), change.After.GetName()
+	hostile := t.suspects.Include(by)
+	name := change.After.GetName()
 	for _, key := range change.NewSecrets {
 		isStolen := (key == t.name || t.owners[key] == t.name) && (t.rootEndedNs == 0 || by.DateNs < t.rootEndedNs)
 		switch {

@@ -52,7 +52,8 @@ func Run(ctx context.Context, o Options, name string, task Task) Report {
 	}
 	workers.Wait()
 	endProgress()
-	r.report.Name, r.report.Elapsed = name, time.Since(start)
+	r.report.Name = name
+	r.report.Elapsed = time.Since(start)
 	if r.report.Err == nil {
 		r.report.Err = context.Cause(ctx) // interrupted
 	}

@@ -80,7 +80,8 @@ func (s *session) newTraceCommand() *cobra.Command {
 
 // format returns the request on one line or, if it is verbose, with its headers.
 func (r *tracedRequest) format(verbose bool) string {
-	in, out := &r.HTTP.Request, &r.HTTP.Response
+	in := &r.HTTP.Request
+	out := &r.HTTP.Response
 	query := ""
 	if in.RawQuery != "" {
 		query = "?" + in.RawQuery

@@ -170,7 +170,8 @@ func (s *session) newAliasSetCommand(name string) *cobra.Command {
 			if len(args) != 4 {
 				return errors.New("an access key needs a secret key")
 			}
-			a.AccessKey, a.SecretKey = args[2], args[3]
+			a.AccessKey = args[2]
+			a.SecretKey = args[3]
 			return s.setAlias(ctx, args[0], a)
 		})
 	cmd.Aliases = []string{"s"}

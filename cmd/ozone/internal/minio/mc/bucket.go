@@ -140,7 +140,8 @@ func (s *session) newTagCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			values, lines := set.ToMap(), ""
+			values := set.ToMap()
+			lines := ""
 			for _, key := range slices.Sorted(maps.Keys(values)) {
 				lines += key + " : " + values[key] + "\n"
 			}

@@ -25,7 +25,8 @@ func command(use, short string, run func(ctx context.Context, args []string) err
 func asInUsage(use string) cobra.PositionalArgs {
 	arguments, _, _ := strings.Cut(use, " --")
 	words := strings.Fields(arguments)[1:]
-	required, brackets := 0, 0
+	required := 0
+	brackets := 0
 	for _, word := range words {
 		if brackets == 0 && word[0] != '[' {
 			required++

@@ -82,12 +82,14 @@ func (s *session) newCopyCommand() *cobra.Command {
 			case recursive && s.version != "":
 				return errors.New("--version-id is for one object, without --recursive")
 			}
-			sources, last := args[:len(args)-1], args[len(args)-1]
+			sources := args[:len(args)-1]
+			last := args[len(args)-1]
 			if len(sources) > 1 {
 				s.copied = map[string]string{}
 			}
 			for _, source := range sources {
-				e, isFile := entry{}, true
+				e := entry{}
+				isFile := true
 				if recursive {
 					e, isFile, err = s.single(ctx, source)
 				}
@@ -214,9 +216,10 @@ func (s *session) copy(ctx context.Context, from folder, name string, to folder,
 		return err
 	}
 	defer func() { _ = content.Close() }()
-	o.ContentType, o.CacheControl = cmp.Or(o.ContentType, own.ContentType), cmp.Or(o.CacheControl, own.CacheControl)
-	o.ContentDisposition, o.ContentEncoding = cmp.Or(o.ContentDisposition, own.ContentDisposition),
-		cmp.Or(o.ContentEncoding, own.ContentEncoding)
+	o.ContentType = cmp.Or(o.ContentType, own.ContentType)
+	o.CacheControl = cmp.Or(o.CacheControl, own.CacheControl)
+	o.ContentDisposition = cmp.Or(o.ContentDisposition, own.ContentDisposition)
+	o.ContentEncoding = cmp.Or(o.ContentEncoding, own.ContentEncoding)
 	o.ContentLanguage = cmp.Or(o.ContentLanguage, own.ContentLanguage)
 	if len(o.UserMetadata) == 0 {
 		o.UserMetadata = own.UserMetadata

@@ -125,7 +125,8 @@ func (s *session) printRule(q notification.QueueConfig) error {
 		}
 	}
 	events := texts(q.Events)
-	prefix, suffix := filter["prefix"], filter["suffix"]
+	prefix := filter["prefix"]
+	suffix := filter["suffix"]
 	d := document{"id": q.ID, "arn": q.Queue, "event": events, "prefix": prefix, "suffix": suffix}
 	return s.print(d, "%s   %s   Filter: prefix=%q suffix=%q\n", q.Queue, strings.Join(events, ","), prefix, suffix)
 }

@@ -75,7 +75,8 @@ func (q *filter) condition(now time.Time) (func(name string, e entry) bool, erro
 	if err != nil {
 		return nil, fmt.Errorf("--regex: %w", err)
 	}
-	within, excluded := wildcards(q.path), wildcards(q.exclude...)
+	within := wildcards(q.path)
+	excluded := wildcards(q.exclude...)
 	return func(name string, e entry) bool {
 		matches, _ := path.Match(q.name, path.Base(name)) // the pattern is valid
 		return (q.name == "" || matches) && (q.path == "" || within.MatchString(name)) &&

@@ -80,7 +80,8 @@ func (s *session) httpClient() (*http.Client, error) {
 		return nil, err
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DisableKeepAlives, transport.TLSClientConfig = true, config
+	transport.DisableKeepAlives = true
+	transport.TLSClientConfig = config
 	return &http.Client{Transport: transport}, nil
 }
 

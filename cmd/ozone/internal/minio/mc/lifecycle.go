@@ -101,7 +101,8 @@ func (s *session) newRuleImportCommand() *cobra.Command {
 // parseRules reads lifecycle rules in JSON. It refuses what minio-go would drop, because a rule that loses a condition
 // deletes more objects.
 func parseRules(in io.Reader) (*lifecycle.Configuration, error) {
-	c, decoder := lifecycle.NewConfiguration(), json.NewDecoder(in)
+	c := lifecycle.NewConfiguration()
+	decoder := json.NewDecoder(in)
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(c); err != nil {
 		return nil, err
@@ -139,7 +140,8 @@ func (s *session) newRuleListCommand() *cobra.Command {
 
 // describeRule returns a line that says which objects a rule is about, and when it deletes them.
 func describeRule(r lifecycle.Rule) string {
-	f, old := r.RuleFilter, r.NoncurrentVersionExpiration
+	f := r.RuleFilter
+	old := r.NoncurrentVersionExpiration
 	line := fmt.Sprintf("%s %s prefix=%q expire-days=%d noncurrent-expire-days=%d",
 		r.ID, r.Status, cmp.Or(f.And.Prefix, f.Prefix, r.Prefix), r.Expiration.Days, old.NoncurrentDays)
 	add := func(name string, value any) {

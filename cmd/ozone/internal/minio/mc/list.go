@@ -91,14 +91,16 @@ func (s *session) listBuckets(ctx context.Context, t target, l *listing) error {
 func (s *session) listObjects(ctx context.Context, t target, name func(key string) string, l *listing) error {
 	options := minio.ListObjectsOptions{Recursive: l.recursive, WithVersions: l.versions}
 	return t.each(ctx, options, func(o minio.ObjectInfo) error {
-		d, shown := objectDocument(name(o.Key), o), name(o.Key)
+		d := objectDocument(name(o.Key), o)
+		shown := name(o.Key)
 		if d["type"] == "folder" {
 			return s.print(d, "[%s] %7s %s\n", time.Now().Format(listTime), "0B", shown)
 		}
 		if l.versions {
 			shown = o.VersionID + " " + map[bool]string{false: "PUT", true: "DEL"}[o.IsDeleteMarker] + " " + shown
 		}
-		l.objects, l.bytes = l.objects+1, l.bytes+o.Size
+		l.objects = l.objects + 1
+		l.bytes = l.bytes + o.Size
 		return s.print(d, "[%s] %7s %s %s\n",
 			o.LastModified.Local().Format(listTime), size(o.Size), o.StorageClass, shown)
 	})
@@ -109,7 +111,8 @@ func (s *session) listUploads(ctx context.Context, t target, name func(key strin
 		if u.Err != nil {
 			return u.Err
 		}
-		l.objects, l.bytes = l.objects+1, l.bytes+u.Size
+		l.objects = l.objects + 1
+		l.bytes = l.bytes + u.Size
 		d := document{"type": "file", "key": name(u.Key), "size": u.Size, "lastModified": u.Initiated,
 			"uploadId": u.UploadID}
 		if err := s.print(d, "[%s] %7s %s\n", u.Initiated.Local().Format(listTime), size(u.Size),
@@ -173,9 +176,11 @@ func (s *session) printTree(ctx context.Context, t target, indent string, files 
 	}
 	slices.Sort(names)
 	for i, name := range names {
-		branch, below := "├─ ", "│  "
+		branch := "├─ "
+		below := "│  "
 		if i == len(names)-1 {
-			branch, below = "└─ ", "   "
+			branch = "└─ "
+			below = "   "
 		}
 		folder, isFolder := strings.CutSuffix(name, "/")
 		if _, err := fmt.Fprintln(s.out, indent+branch+folder); err != nil {

@@ -140,7 +140,8 @@ func (s *session) newLegalHoldCommand() *cobra.Command {
 		func(ctx context.Context, t target, _ []string) error {
 			status, err := t.GetObjectLegalHold(ctx, t.bucket, t.key, minio.GetObjectLegalHoldOptions{})
 			if minio.ToErrorResponse(err).Code == "NoSuchObjectLockConfiguration" {
-				status, err = new(minio.LegalHoldDisabled), nil
+				status = new(minio.LegalHoldDisabled)
+				err = nil
 			}
 			if err != nil {
 				return err

@@ -76,7 +76,8 @@ func (s *session) newRootCommand() *cobra.Command {
 		s.newDiffCommand(), s.newTreeCommand(), s.newUndoCommand(), s.newWatchCommand(), s.newCORSCommand())
 	cli.AddUnsupported(root, instead())
 	root.Version = version.Get().Version
-	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SilenceErrors = true
+	root.SilenceUsage = true
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {

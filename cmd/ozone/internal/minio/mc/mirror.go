@@ -97,7 +97,9 @@ func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) err
 	if err != nil && !errors.As(err, &blocked) {
 		return err
 	}
-	differ, found, files := 0, 0, localFiles{}
+	differ := 0
+	found := 0
+	files := localFiles{}
 	left, err := tryEach(ctx, from, func(name string, e entry) error {
 		found++
 		old, exists := there[nameIn(to, name)]

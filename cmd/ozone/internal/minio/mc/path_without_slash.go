@@ -48,7 +48,8 @@ func (t target) checkUnambiguous(ctx context.Context, versions bool) error {
 	if !t.lacksSlash() {
 		return nil
 	}
-	isFolder, neighbor := false, ""
+	isFolder := false
+	neighbor := ""
 	return t.each(ctx, minio.ListObjectsOptions{WithVersions: versions}, func(o minio.ObjectInfo) error {
 		if o.Key == t.key+"/" {
 			isFolder = true

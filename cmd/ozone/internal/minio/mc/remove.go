@@ -167,10 +167,12 @@ func (s *session) newUndoCommand() *cobra.Command {
 			if c, err := t.GetBucketVersioning(ctx, t.bucket); err != nil || c.Status == "" {
 				return errors.Join(err, errors.New(`the bucket keeps no versions, but "ozone undo" does not need them`))
 			}
-			key, undone := "", 0
+			key := ""
+			undone := 0
 			return s.removeAll(ctx, t, &o, func(v minio.ObjectInfo) bool { // the newest version comes first
 				if v.Key != key {
-					key, undone = v.Key, 0
+					key = v.Key
+					undone = 0
 				}
 				undone++
 				return undone <= last

@@ -62,7 +62,9 @@ func downloadURL(ctx context.Context, t target, age time.Duration) (string, erro
 
 // uploadCommand returns a command with which anyone can store an object, or any object below a prefix.
 func uploadCommand(ctx context.Context, t target, age time.Duration, isPrefix bool) (string, error) {
-	form, key, set := minio.NewPostPolicy(), t.key, (*minio.PostPolicy).SetKey
+	form := minio.NewPostPolicy()
+	key := t.key
+	set := (*minio.PostPolicy).SetKey
 	if isPrefix || key == "" || strings.HasSuffix(key, "/") {
 		key, set = t.key+"<NAME>", (*minio.PostPolicy).SetKeyStartsWith
 	}

@@ -62,7 +62,8 @@ func (s *session) statObject(ctx context.Context, t target) error {
 	if err != nil {
 		return err
 	}
-	metadata, lines := map[string]string{"Content-Type": o.ContentType}, ""
+	metadata := map[string]string{"Content-Type": o.ContentType}
+	lines := ""
 	for _, name := range slices.Sorted(maps.Keys(o.Metadata)) {
 		if name != "Content-Type" && !strings.HasPrefix(name, "X-Amz-Meta-") {
 			metadata[name] = o.Metadata.Get(name)

@@ -62,7 +62,9 @@ func timeout(*pflag.FlagSet) func([]string) error {
 		ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(limit, forever))
 		defer cancel()
 		cmd := exec.CommandContext(ctx, args[1], args[2:]...)
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+		cmd.Stdin = os.Stdin
+		cmd.Stdout = os.Stdout
+		cmd.Stderr = os.Stderr
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 		switch err := cmd.Run(); {
 		case ctx.Err() != nil:
@@ -104,7 +106,8 @@ func parseDuration(s string) (time.Duration, error) {
 // The image has no names of users and groups, so id and chown know only numbers, and root.
 
 func id(f *pflag.FlagSet) func([]string) error {
-	user, group := f.BoolP("user", "u", false, ""), f.BoolP("group", "g", false, "")
+	user := f.BoolP("user", "u", false, "")
+	group := f.BoolP("group", "g", false, "")
 	return prints(0, 0, func([]string) (string, error) {
 		if *user {
 			return strconv.Itoa(os.Geteuid()), nil

@@ -16,9 +16,11 @@ import (
 
 // tarArchive has the options that "kubectl cp" uses: "tar cf - PATH" and "tar -xmf - -C FOLDER".
 func tarArchive(f *pflag.FlagSet) func([]string) error {
-	create, extract := f.BoolP("create", "c", false, ""), f.BoolP("extract", "x", false, "")
+	create := f.BoolP("create", "c", false, "")
+	extract := f.BoolP("extract", "x", false, "")
 	list := f.BoolP("list", "t", false, "")
-	name, dir := f.StringP("file", "f", "-", ""), f.StringP("directory", "C", "", "")
+	name := f.StringP("file", "f", "-", "")
+	dir := f.StringP("directory", "C", "", "")
 	f.BoolP("touch", "m", false, "") // times are never restored
 	f.BoolP("verbose", "v", false, "")
 	return func(paths []string) error {

@@ -48,7 +48,8 @@ func withLines(change func(lines []string) ([]string, error)) func([]string) err
 }
 
 func head(f *pflag.FlagSet) func([]string) error {
-	lines, size := f.UintP("lines", "n", 10, ""), f.Uint32P("bytes", "c", 0, "")
+	lines := f.UintP("lines", "n", 10, "")
+	size := f.Uint32P("bytes", "c", 0, "")
 	return withInput(func(in *bufio.Reader) (err error) {
 		if f.Changed("bytes") {
 			_, err = io.Copy(os.Stdout, io.LimitReader(in, int64(*size)))
@@ -67,7 +68,8 @@ func head(f *pflag.FlagSet) func([]string) error {
 }
 
 func tail(f *pflag.FlagSet) func([]string) error {
-	count, follow := f.StringP("lines", "n", "10", ""), f.BoolP("follow", "f", false, "")
+	count := f.StringP("lines", "n", "10", "")
+	follow := f.BoolP("follow", "f", false, "")
 	f.BoolVarP(follow, "retry", "F", false, "")
 	return withInput(func(in *bufio.Reader) error {
 		n, invalid := strconv.Atoi(strings.TrimPrefix(*count, "-"))
@@ -88,7 +90,8 @@ func tail(f *pflag.FlagSet) func([]string) error {
 }
 
 func cut(f *pflag.FlagSet) func([]string) error {
-	delimiter, fields := f.StringP("delimiter", "d", "\t", ""), f.StringP("fields", "f", "", "")
+	delimiter := f.StringP("delimiter", "d", "\t", "")
+	fields := f.StringP("fields", "f", "", "")
 	characters := f.StringP("characters", "c", "", "")
 	return withLines(func(lines []string) ([]string, error) {
 		selected, err := parseRanges(*fields + *characters)
@@ -118,7 +121,8 @@ func parseRanges(list string) (selected func(n int) bool, err error) {
 		}
 		first, invalidFirst := strconv.Atoi(cmp.Or(from, "1"))
 		last, invalidLast := strconv.Atoi(to)
-		ranges, err = append(ranges, [2]int{first, last}), cmp.Or(err, invalidFirst, invalidLast)
+		ranges = append(ranges, [2]int{first, last})
+		err = cmp.Or(err, invalidFirst, invalidLast)
 	}
 	return func(n int) bool {
 		return slices.ContainsFunc(ranges, func(r [2]int) bool { return r[0] <= n && n <= r[1] })
@@ -126,8 +130,10 @@ func parseRanges(list string) (selected func(n int) bool, err error) {
 }
 
 func sortLines(f *pflag.FlagSet) func([]string) error {
-	numeric, reverse := f.BoolP("numeric-sort", "n", false, ""), f.BoolP("reverse", "r", false, "")
-	unique, start := f.BoolP("unique", "u", false, ""), regexp.MustCompile(`^-?\d*\.?\d*`)
+	numeric := f.BoolP("numeric-sort", "n", false, "")
+	reverse := f.BoolP("reverse", "r", false, "")
+	unique := f.BoolP("unique", "u", false, "")
+	start := regexp.MustCompile(`^-?\d*\.?\d*`)
 	number := func(line string) float64 {
 		n, _ := strconv.ParseFloat(start.FindString(strings.TrimSpace(line)), 64) // other lines count as 0
 		return n
@@ -152,7 +158,8 @@ func sortLines(f *pflag.FlagSet) func([]string) error {
 func tee(f *pflag.FlagSet) func([]string) error {
 	appends := f.BoolP("append", "a", false, "")
 	return func(names []string) error {
-		mode, all := os.O_TRUNC, []io.Writer{os.Stdout}
+		mode := os.O_TRUNC
+		all := []io.Writer{os.Stdout}
 		if *appends {
 			mode = os.O_APPEND
 		}
@@ -170,7 +177,8 @@ func tee(f *pflag.FlagSet) func([]string) error {
 
 // wc has only the forms with one number, which scripts use.
 func wc(f *pflag.FlagSet) func([]string) error {
-	lines, words := f.BoolP("lines", "l", false, ""), f.BoolP("words", "w", false, "")
+	lines := f.BoolP("lines", "l", false, "")
+	words := f.BoolP("words", "w", false, "")
 	f.BoolP("bytes", "c", false, "")
 	return withInput(func(in *bufio.Reader) error {
 		if f.NFlag() != 1 {
@@ -189,20 +197,24 @@ func wc(f *pflag.FlagSet) func([]string) error {
 }
 
 func tr(f *pflag.FlagSet) func([]string) error {
-	deletes, others := f.BoolP("delete", "d", false, ""), f.BoolP("complement", "c", false, "")
+	deletes := f.BoolP("delete", "d", false, "")
+	others := f.BoolP("complement", "c", false, "")
 	squeezes := f.BoolP("squeeze-repeats", "s", false, "")
 	return func(sets []string) error {
 		if len(sets) == 0 || len(sets) > 2 || sets[len(sets)-1] == "" || (len(sets) == 1 && !*deletes && !*squeezes) {
 			return errUsage
 		}
-		from, to := expandSet(sets[0]), expandSet(sets[len(sets)-1])
+		from := expandSet(sets[0])
+		to := expandSet(sets[len(sets)-1])
 		if *others {
 			from = matching(func(c byte) bool { return !slices.Contains(expandSet(sets[0]), c) })
 		}
 		if len(sets) == 1 {
 			to = from
 		}
-		in, out, last := bufio.NewReader(os.Stdin), bufio.NewWriter(os.Stdout), -1
+		in := bufio.NewReader(os.Stdin)
+		out := bufio.NewWriter(os.Stdout)
+		last := -1
 		for c, err := in.ReadByte(); err == nil; c, err = in.ReadByte() {
 			if i := bytes.LastIndexByte(from, c); i >= 0 && *deletes {
 				continue

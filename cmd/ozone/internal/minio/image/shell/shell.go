@@ -65,7 +65,9 @@ func Main(ctx context.Context, args []string) int {
 			return 127
 		}
 		defer func() { _ = file.Close() }()
-		script, name, args = file, args[0], args[1:]
+		script = file
+		name = args[0]
+		args = args[1:]
 	case term.IsTerminal(int(os.Stdin.Fd())):
 		return interact(ctx)
 	}
@@ -87,7 +89,8 @@ func parse(args []string) (options []string, command bool, rest []string) {
 		}
 		options = append(options, option)
 		if strings.HasSuffix(option, "o") && len(args) > 0 {
-			options, args = append(options, args[0]), args[1:]
+			options = append(options, args[0])
+			args = args[1:]
 		}
 	}
 	return options, command, args
