@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"net/http"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
@@ -13,7 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/security/authorities"
-	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 )
 
 // Config holds the settings of the backup.
@@ -66,23 +65,4 @@ func (c Config) Place(address string) backend.Options {
 
 // EncryptionKeys returns the keys of server-side encryption that the settings name, as the text of a key file. It
 // returns nil if there are none.
-func EncryptionKeys(c *conf.Config) ([]byte, error) { return ReadEncryptionKeys(c, os.ReadFile) }
-
-// ReadEncryptionKeys is like EncryptionKeys, and calls read for a key file.
-func ReadEncryptionKeys(c *conf.Config, read func(path string) ([]byte, error)) ([]byte, error) {
-	keys, err := configuredKeys(c, read)
-	if keys != nil && c.Bool("mini.s3g.kms.static") { // the default encryption of buckets may depend on it
-		keys = append(keys, "\n"+keyfile.ServesKMS+"\n"...)
-	}
-	return keys, err
-}
-
-func configuredKeys(c *conf.Config, read func(path string) ([]byte, error)) ([]byte, error) {
-	if keys := c.String("ozone.s3g.sse.keys"); keys != "" {
-		return []byte(strings.NewReplacer(",", "\n", " ", "\n").Replace(keys) + "\n"), nil
-	}
-	if file := c.String("ozone.s3g.sse.key.file"); file != "" {
-		return read(file)
-	}
-	return nil, nil
-}
+func EncryptionKeys(c *conf.Config) ([]byte, error) { return encryption.ReadKeys(c, os.ReadFile) }

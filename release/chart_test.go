@@ -19,11 +19,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/om"
-	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 // helm renders a store with the name "store" and the secret "store-keys", without access to a cluster. The values have
@@ -438,7 +438,7 @@ func checkSettings(t *testing.T, p pods, container corev1.Container) {
 			t.Errorf("the datanode has the directories %v and the rack %s", cfg.Dirs, cfg.Rack)
 		}
 	case "s3g":
-		_, err = s3g.FromConf(c)
+		_, err = gateway.FromConf(c)
 	}
 	if err != nil {
 		t.Errorf("%s: %v", p.name, err)

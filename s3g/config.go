@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
@@ -62,8 +61,6 @@ type Config struct {
 	LogInterval time.Duration `conf:"mini.s3g.bucket.logging.interval"`
 
 	Audit audit.Config
-	// Backup is used by Start, which fills in the network, the memory and the admin key.
-	Backup backup.Config
 	// ClusterKeysText is ClusterKeys in the form of a key file, for the backup.
 	ClusterKeysText []byte
 	// Transport makes the requests to the targets of replication; nil: the default one.
@@ -148,9 +145,6 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	if err := cfg.encryption(c); err != nil {
 		return cfg, err
 	}
-	if cfg.Backup, err = backup.FromConf(c); err != nil {
-		return cfg, err
-	}
 	return cfg, cfg.Validate()
 }
 
@@ -166,7 +160,7 @@ func ClusterKeysFromConf(c *conf.Config) (*sse.Keyring, error) {
 
 // readClusterKeys reads the key file only once, so that the backup gets exactly the keys in use, even from a pipe.
 func (cfg *Config) readClusterKeys(c *conf.Config) error {
-	text, err := backup.ReadEncryptionKeys(c, keyfile.Read)
+	text, err := encryption.ReadKeys(c, keyfile.Read)
 	if err != nil || text == nil {
 		return err
 	}

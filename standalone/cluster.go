@@ -35,12 +35,12 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
-	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -65,7 +65,7 @@ type Cluster struct {
 	om     metadata
 	nodes  *nodes
 	client *client.Client
-	s3g    *s3g.Service
+	s3g    *gateway.Service
 	failed chan error
 
 	copyNotes sync.Map // has the paths of the files which say that this store is a copy

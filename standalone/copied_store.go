@@ -12,10 +12,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -32,7 +32,7 @@ func (c *Cluster) noteCopy(dir string) error {
 }
 
 // isolateCopy turns off the backup and the replication if the store is a copy, and has the status say so.
-func (c *Cluster) isolateCopy(cfg *s3g.Config) {
+func (c *Cluster) isolateCopy(cfg *gateway.Config) {
 	var notes []string
 	for note := range c.copyNotes.Range {
 		notes = append(notes, note.(string))

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client/omclient"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
@@ -92,7 +92,7 @@ func (s *diskStore) keyFolders() []string {
 }
 
 // gatewayConfig returns the configuration of the gateway, and leaves no copy of a configured master key on the disks.
-func (s *diskStore) gatewayConfig() (s3g.Config, error) {
+func (s *diskStore) gatewayConfig() (gateway.Config, error) {
 	cfg, err := s.c.gatewayConfig(s.keyFolders()...)
 	if err != nil {
 		return cfg, err

@@ -4,19 +4,19 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
-	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 // gatewayConfig returns the configuration of the gateway, with the key files of any of the folders.
-func (c *Cluster) gatewayConfig(keyFolders ...string) (s3g.Config, error) {
-	cfg, err := fromAnyFolder(keyFolders, func(dir string) (s3g.Config, error) {
+func (c *Cluster) gatewayConfig(keyFolders ...string) (gateway.Config, error) {
+	cfg, err := fromAnyFolder(keyFolders, func(dir string) (gateway.Config, error) {
 		settings, err := c.settings(dir, map[string]string{"ozone.s3g.sse.key.file": c.sseKeyIn(dir)})
 		if err != nil {
-			return s3g.Config{}, err
+			return gateway.Config{}, err
 		}
-		return s3g.FromConf(settings)
+		return gateway.FromConf(settings)
 	})
 	if err != nil {
 		return cfg, err
@@ -36,17 +36,17 @@ func (c *Cluster) gatewayConfig(keyFolders ...string) (s3g.Config, error) {
 }
 
 // localPeers returns the peers of the gateway of a store on one machine.
-func (c *Cluster) localPeers() s3g.Peers {
-	return s3g.Peers{
+func (c *Cluster) localPeers() gateway.Peers {
+	return gateway.Peers{
 		Client: c.client, OMs: []ombackup.Source{c.om}, OMAddresses: []string{c.OMAddress()},
 		UseBackup: func(blocks client.Blocks) { c.nodes.backup.Store(&blocks) },
 	}
 }
 
 // openGateway starts the backup and S3, and then announces the store.
-func (c *Cluster) openGateway(cfg s3g.Config, peers s3g.Peers) (err error) {
+func (c *Cluster) openGateway(cfg gateway.Config, peers gateway.Peers) (err error) {
 	c.isolateCopy(&cfg)
-	if c.s3g, err = s3g.Start(cfg, peers, c.log("s3g")); err != nil {
+	if c.s3g, err = gateway.Start(cfg, peers, c.log("s3g")); err != nil {
 		return err
 	}
 	c.onClose(c.s3g.Close)

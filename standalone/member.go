@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
@@ -17,7 +18,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/memory"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
-	"github.com/mini-ozone/mini-ozone/s3g"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
@@ -113,7 +113,7 @@ func (m *member) startGateway() error {
 	cfg.MayStop = m.mayStop
 	// The backup advertises the address of its route to an om, which must not be the loopback interface.
 	isOwn := func(address string) bool { return address == m.Self.Address(machines.OMPort) }
-	peers := s3g.Peers{
+	peers := gateway.Peers{
 		Client: m.c.client, OMs: ombackup.AsSources(m.leader.OMs()),
 		OMAddresses: slices.DeleteFunc(m.role.OMAddresses(m.Line), isOwn),
 	}

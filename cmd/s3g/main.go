@@ -4,11 +4,11 @@ package main
 import (
 	"os"
 
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
-	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 func main() {
 	publicroots.Trust()
-	os.Exit(s3g.Program().Main())
+	os.Exit(gateway.Program().Main())
 }

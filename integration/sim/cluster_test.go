@@ -22,6 +22,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/backup"
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/dnclient"
@@ -85,7 +86,7 @@ type process struct {
 	failed   <-chan error     // sends the reason why the server ends by itself; nil for a gateway
 	om       *om.Server       // nil for other servers
 	datanode *datanode.Server // likewise
-	gateway  *s3g.Service     // likewise
+	gateway  *gateway.Service // likewise
 	boot     *boot            // nil unless the process is "ozone server"
 }
 
@@ -228,19 +229,19 @@ func (c *cluster) startGateway(name string, p *process) {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return p.network.Dial(ctx, address)
 	}, ResponseHeaderTimeout: 2 * time.Minute}
-	cfg := s3g.DefaultConfig()
+	cfg := gateway.Config{Config: s3g.DefaultConfig()}
 	cfg.Network, cfg.Transport, cfg.Hostname, cfg.BootID = p.network, transport, name, name
 	cfg.ClusterKeys, cfg.AdminKey, cfg.ChosenMode = keys, c.adminKey, true
 	cfg.Backup = c.backup
 	cfg.Backup.Address = ":9860"
 	if c.changeGateway != nil {
-		c.changeGateway(&cfg)
+		c.changeGateway(&cfg.Config)
 	}
 	if c.longLeases {
 		c.startGatewayWithLongLeases(name, p, cfg)
 		return
 	}
-	s, err := s3g.OpenSeparate(cfg, addresses(c.oms, "9862"), c.log(name))
+	s, err := gateway.OpenSeparate(cfg, addresses(c.oms, "9862"), c.log(name))
 	c.must(err)
 	p.gateway, p.parts = s.Service, daemon.Closers{s.Close}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mini-ozone/mini-ozone/backup/gateway"
 	"github.com/mini-ozone/mini-ozone/datanode"
 	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -22,7 +23,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/om/leases"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
-	"github.com/mini-ozone/mini-ozone/s3g"
 )
 
 const day = 24 * time.Hour
@@ -175,10 +175,10 @@ func (s *unattendedStore) disconnectDatanodes() {
 // longLeases lets the job leases of a gateway outlast a skip, which is safe only if there is no other gateway.
 type longLeases struct{ *omclient.Client }
 
-func (c *cluster) startGatewayWithLongLeases(name string, p *process, cfg s3g.Config) {
+func (c *cluster) startGatewayWithLongLeases(name string, p *process, cfg gateway.Config) {
 	leader, nodes := c.connect(p, name, c.oms, true)
 	store := client.New(longLeases{leader}, nodes, client.DefaultConfig())
-	s, err := s3g.Start(cfg, s3g.Peers{Client: store, OMs: ombackup.AsSources(leader.OMs())}, c.log(name))
+	s, err := gateway.Start(cfg, gateway.Peers{Client: store, OMs: ombackup.AsSources(leader.OMs())}, c.log(name))
 	c.must(err)
 	p.gateway, p.parts = s, append(p.parts, store.Close, s.Close)
 }

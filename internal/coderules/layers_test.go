@@ -18,6 +18,7 @@ var layers = [][]string{
 	{"internal"},
 	{"om"},
 	{"datanode", "s3g"},
+	{"backup"},
 	{"standalone"},
 	{"ozonetest"},
 	{"cmd", "integration", "release"},
@@ -27,18 +28,16 @@ var layers = [][]string{
 // includes the packages below it. Unless direct is set, indirect imports count too.
 type rule struct {
 	from, to []string
-	exempt   []string // folders below from to which the rule does not apply
 	except   []string // packages that may be imported all the same
 	direct   bool
 	why      string
 }
 
 var rules = []rule{
-	{from: []string{"datanode", "s3g"}, to: []string{"om/..."}, exempt: []string{"backup/restore"},
-		why: "these servers know om only as an interface; a restore writes om's files before any server runs"},
-	{from: []string{"om", "internal"}, to: []string{"internal/client/..."}, exempt: []string{"internal/client"},
+	{from: []string{"datanode", "s3g"}, to: []string{"om/..."}, why: "these servers know om only as an interface"},
+	{from: []string{"om", "internal"}, to: []string{"internal/client/..."},
 		why: "only the servers above om use the client"},
-	{from: []string{"s3g"}, to: []string{"proto/..."}, direct: true, exempt: []string{"backup"},
+	{from: []string{"s3g"}, to: []string{"proto/..."}, direct: true,
 		why: "the gateway's types are the client's plain structs"},
 	{from: []string{"om/fleet"}, to: []string{"om/membership", "om/blocks", "om/repair", "om/lifecycle", "om/events", "om/secrets", "om/raftnode"},
 		why: "the other parts of om build on the fleet"},
@@ -69,7 +68,7 @@ var rules = []rule{
 // optionalParts has the folder of each optional part, and the only files outside of optional parts that import it.
 // docs/design.md has the same list.
 var optionalParts = map[string][]string{
-	"backup":                    {"s3g/start.go", "s3g/config.go"},
+	"backup":                    {"cmd/s3g/main.go", "standalone/"},
 	"cmd/ozone/internal/backup": {"cmd/ozone/internal/root/root.go"},
 	"cmd/ozone/internal/minio":  {"cmd/ozone/main.go", "cmd/ozone/internal/root/root.go"},
 	"s3g/minio":                 {"s3g/optional.go"},
@@ -166,7 +165,7 @@ func TestLayers(t *testing.T) {
 func TestImportRules(t *testing.T) {
 	for pkg, imported := range listImports(t) {
 		for _, r := range rules {
-			if !under(pkg, r.from) || under(pkg, r.exempt) {
+			if !under(pkg, r.from) {
 				continue
 			}
 			reached := imported.all
@@ -174,6 +173,9 @@ func TestImportRules(t *testing.T) {
 				reached = imported.direct
 			}
 			for _, dep := range reached {
+				if under(pkg, []string{"internal/client"}) && under(dep, []string{"internal/client"}) {
+					continue // the parts of the client are one unit
+				}
 				// A test helper may import the package in whose folder it is.
 				if named(dep, r.to) && !slices.Contains(r.except, dep) && !under(pkg, []string{dep}) {
 					t.Errorf("%s must not reach %s: %s", pkg, dep, r.why)

@@ -1,4 +1,6 @@
-package s3g
+// Package gateway runs the S3 server together with the backup, as the program s3g and "ozone server" do. The backup may
+// import om and the S3 server must not, so the two are joined here and not in package s3g.
+package gateway
 
 import (
 	"errors"
@@ -7,8 +9,25 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/backup"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
+	"github.com/mini-ozone/mini-ozone/s3g"
 )
+
+// Config holds the settings of the S3 server and of the backup.
+type Config struct {
+	s3g.Config
+	Backup backup.Config // Start fills in the network, the memory and the admin key
+}
+
+// FromConf reads the settings from c.
+func FromConf(c *conf.Config) (cfg Config, err error) {
+	if cfg.Config, err = s3g.FromConf(c); err != nil {
+		return cfg, err
+	}
+	cfg.Backup, err = backup.FromConf(c)
+	return cfg, err
+}
 
 // Peers are the other servers of a store, as a gateway reaches them.
 type Peers struct {
@@ -24,7 +43,7 @@ type Peers struct {
 
 // Service is a whole gateway: the S3 server and the backup.
 type Service struct {
-	*Server
+	*s3g.Server
 	Backup *backup.Service
 }
 
@@ -47,7 +66,7 @@ func Start(cfg Config, peers Peers, log zerolog.Logger) (*Service, error) {
 	} else {
 		backups.AwaitOffer()
 	}
-	server, err := Open(cfg, peers.Client, log)
+	server, err := s3g.Open(cfg.Config, peers.Client, log)
 	if err != nil {
 		return nil, errors.Join(err, backups.Shutdown())
 	}

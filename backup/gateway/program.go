@@ -1,4 +1,4 @@
-package s3g
+package gateway
 
 import (
 	"context"
