@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 )
 
 // replicaOf returns the headers of a copy with that date, and others.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 )
 
 // scrapeToken returns the token that "mc admin prometheus generate" prints for s.

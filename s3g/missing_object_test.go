@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/standalone"

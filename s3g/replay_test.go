@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g"
 )
 

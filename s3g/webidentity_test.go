@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 )
 
 // providerARN returns the ARN of an identity provider.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // readers is the number of keys that the audit reads concurrently.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // bucket is the bucket that all clients use.

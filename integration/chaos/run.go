@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // Config has the settings of a run. DefaultConfig returns the usual ones.

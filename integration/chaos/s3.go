@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // requestTimeout limits every request. A gateway that neither responds nor closes the connection within

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 

@@ -102,7 +102,7 @@ func S3FS(t *testing.T, ep Endpoint) {
 	c.run("fusermount3", "-u", dir)
 }
 
-// Goofys mounts a bucket with goofys, if that is in PATH. There is no package of it, so integration/conformance
+// Goofys mounts a bucket with goofys, if that is in PATH. There is no package of it, so internal/testenv/conformance
 // always replays the requests that it sends.
 func Goofys(t *testing.T, ep Endpoint) { mountLikeGoofys(t, ep, "goofys") }
 

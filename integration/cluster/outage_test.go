@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // outageBound limits a request while the servers that it needs are down.

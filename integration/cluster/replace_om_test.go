@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // TestOMIsReplaced decommissions the leader of three oms, stops it, and starts another om with its own

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // TestRollingRestart restarts every process of a cluster, one after the other, as in an upgrade, while

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // dexConfig takes the address of Dex, the client secret and the URL of the store. Its connector asks for no password.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/clients"
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // containers is a cluster of containers of our image: one om, three datanodes and

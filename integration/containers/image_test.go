@@ -19,8 +19,8 @@ import (
 	tcminio "github.com/testcontainers/testcontainers-go/modules/minio"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // docker runs a docker command and returns its output.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // undoAfterGoofys copies a source tree through the real goofys, overwrites and removes parts of it, and undoes that.

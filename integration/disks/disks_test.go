@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // TestSeveralDisks runs a store with one folder on each of four disks. It must work without any one of them, also

@@ -20,8 +20,8 @@ import (
 	"testing"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 var everyPair = flag.Bool("erasure.pairs", false, "TestAnyTwoOfFourDisks loses every pair of disks, not two of them")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 var idleFor = flag.Duration("idle.for", 0, "how long TestIdleDisks measures; without it, the test is skipped")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 var pauseKeys = flag.Int64("pause.keys", 0, "objects in the store of TestPauses, which is skipped without any")

@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 var powerCuts = flag.Int("power.cuts", 20, "power losses in TestPowerLoss")

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 

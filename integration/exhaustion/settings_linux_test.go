@@ -3,7 +3,7 @@ package exhaustion
 import (
 	"strings"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 

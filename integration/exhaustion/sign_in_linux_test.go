@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 )
 
 // provider registers an identity provider, whose person has very many claims and may assume the role of this test.

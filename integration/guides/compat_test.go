@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/integration/compattest"
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/compattest"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 )
 

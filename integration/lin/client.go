@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // answerLimit is the time after which a request counts as hanging. Every wait in the servers has a

@@ -15,8 +15,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/clients"
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // TestLocalRun uses `ozone local run` from the command line, then kills it and starts it again.

@@ -17,8 +17,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // series is a time series on /metrics.

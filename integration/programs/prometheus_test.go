@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // The real Prometheus applies the shipped rules to a store whose only datanode dies. Nobody asks for the status.

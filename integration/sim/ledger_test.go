@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // ledger sends S3 requests, and keeps the facts that their responses have established for good. It is safe for

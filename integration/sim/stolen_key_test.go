@@ -21,11 +21,11 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/testenv/simnet"
 	"github.com/mini-ozone/mini-ozone/om"
 	"github.com/mini-ozone/mini-ozone/s3g"

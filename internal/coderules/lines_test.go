@@ -21,7 +21,8 @@ const maxColumns = 120
 func TestLines(t *testing.T) {
 	root := filepath.Join("..", "..")
 	list, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "-z", "--", "*.go",
-		":!*_test.go", ":!*.pb.go", ":!integration", ":!integration/conformance").Output()
+		":!*_test.go", ":!*.pb.go", ":!integration", ":!internal/testenv/conformance",
+		":!internal/testenv/s3raw").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // Small and Large are the sizes of the measured objects.

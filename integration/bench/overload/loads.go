@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 

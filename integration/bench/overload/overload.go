@@ -16,7 +16,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/integration/bench/meter"
 	"github.com/mini-ozone/mini-ozone/integration/harness"
-	"github.com/mini-ozone/mini-ozone/integration/s3raw"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/s3raw"
 )
 
 // row is one measurement.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/s3g/migrate/s3import"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"

@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 

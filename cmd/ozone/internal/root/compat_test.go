@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mini-ozone/mini-ozone/cmd/ozone/compattest"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
-	"github.com/mini-ozone/mini-ozone/integration/compattest"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 )

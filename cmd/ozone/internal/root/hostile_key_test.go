@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/minio/mc"
-	"github.com/mini-ozone/mini-ozone/integration/conformance"
 	"github.com/mini-ozone/mini-ozone/internal/testenv"
+	"github.com/mini-ozone/mini-ozone/internal/testenv/conformance"
 	"github.com/mini-ozone/mini-ozone/ozonetest"
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
