@@ -51,8 +51,8 @@ generate: ## renew generated code (needs protoc and protoc-gen-go)
 	cd proto && go generate ./...
 
 check: generate ## check that the generated code and go.mod are up to date
-	go mod tidy
-	git diff --exit-code -- proto go.mod go.sum
+	for module in . integration release; do go mod tidy -C $$module || exit; done
+	git diff --exit-code -- proto '*go.mod' '*go.sum'
 
 clean: ## remove built files
 	rm -rf bin dist go.work go.work.sum .patched .previous
@@ -78,7 +78,7 @@ WITHOUT_SHORT_TESTS := /(search|coderules)$$|/integration/(backup|cluster|consol
 # The tests of the chart and the workflows wait for the gate, because they need the libraries of Kubernetes.
 test: rules ## the short tests, every S3 case and one pass with a real client, without the race detector
 	@GODEBUG=madvdontneed=0 $(GOTEST) -short -p 4 -parallel 8 \
-	  $$(go list -find ./... | grep -vE -e '$(WITHOUT_SHORT_TESTS)' -e '/release$$')
+	  $$(go list -find work | grep -vE -e '$(WITHOUT_SHORT_TESTS)' -e '/release$$')
 	@echo 'Passed: the short tests, every S3 case, and one pass with a real client. "make gate" checks more.'
 
 gate: test race end-to-end failed-seeds lint ## all that a commit must pass; with CI=true, a missing tool is a failure
@@ -91,9 +91,11 @@ rules: ## gofmt, and the rules for imports, documents and tests
 
 # The race detector needs a C compiler. The packages state and repair start no goroutines.
 RACE := $(if $(CI)$(shell command -v cc),-race)
+# Go's cache of results does not see the files of other modules, which the tests in release read.
 race: ## the short tests under the race detector, with those of the chart and the workflows
 	@CGO_ENABLED=$(if $(RACE),1,0) GORACE=atexit_sleep_ms=0 $(GOTEST) -short $(RACE) -p 3 \
-	  $$(go list -find ./... | grep -vE -e '$(WITHOUT_SHORT_TESTS)' -e '/om/(state|repair)$$')
+	  $$(go list -find work | grep -vE -e '$(WITHOUT_SHORT_TESTS)' -e '/(om/state|om/repair|release)$$')
+	@CGO_ENABLED=$(if $(RACE),1,0) $(GOTEST) -short $(RACE) -count=1 ./release
 
 end-to-end: ## one pass with real clients, the browser and compose
 	@$(GOTEST) -count=1 -p 2 ./integration/console ./integration/guides ./integration/programs ./integration/containers \
@@ -104,7 +106,7 @@ failed-seeds: ## the seeds with which the search has found bugs
 
 lint: rules ## the rules, vet, staticcheck, and type checks for macOS
 	go build -C internal/lint -o $(CURDIR)/bin/lint .
-	bin/lint ./...
+	bin/lint work
 	go test -vet=off -count=1 -run TestDarwin ./internal/coderules
 
 search: ## all tests, with fresh seeds and late goroutines, for DURATION (1h); SEARCH has more flags

@@ -25,7 +25,7 @@ type suite struct {
 // testedPackages returns the folders of all packages with tests, in the form ./om/state.
 func testedPackages(ctx context.Context) ([]string, error) {
 	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"
-	out, err := exec.CommandContext(ctx, "go", "list", "-f", format, "./...").Output()
+	out, err := exec.CommandContext(ctx, "go", "list", "-f", format, "work").Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
 	}
