@@ -104,7 +104,7 @@ end-to-end: ## one pass with real clients, the browser and compose
 failed-seeds: ## the seeds with which the search has found bugs
 	go run ./integration/search -failed-seeds
 
-lint: rules ## the rules, vet, staticcheck, and type checks for macOS
+lint: rules ## the rules, vet, staticcheck, errcheck, bodyclose, and type checks for macOS
 	go build -C internal/lint -o $(CURDIR)/bin/lint .
 	bin/lint work
 	go test -vet=off -count=1 -run TestDarwin ./internal/coderules

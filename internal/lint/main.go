@@ -1,5 +1,5 @@
-// Command lint combines the checks of go vet and staticcheck in one program: `make lint` reads all
-// packages and their dependencies once instead of twice. Its flags are those of staticcheck. It is a
+// Command lint combines go vet, staticcheck, errcheck and bodyclose in one program: `make lint` reads all
+// packages and their dependencies only once. Its flags are those of staticcheck. It is a
 // module of its own, so that nothing else depends on these tools.
 package main
 
@@ -33,6 +33,7 @@ func main() {
 		}
 		cmd.AddBareAnalyzers(a)
 	}
+	cmd.AddBareAnalyzers(productAnalyzers()...)
 	cmd.Run()
 }
 
