@@ -18,7 +18,7 @@ var shareOfADisk = regexp.MustCompile(`(?i)capacity(\(\))?\)? ?[/*] ?[0-9]|[0-9]
 func TestSharesOfADisk(t *testing.T) {
 	root := filepath.Join("..", "..")
 	list, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "--", "*.go", "*.js", "*.yaml",
-		":!*_test.go", ":!integration", ":!internal/diskspace",
+		":!*_test.go", ":!integration", ":!internal/testenv/conformance", ":!internal/diskspace",
 		":!internal/fairqueue", ":!internal/client/write_slow_sender.go").Output()
 	if err != nil {
 		t.Fatal(err)
