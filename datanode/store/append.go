@@ -44,10 +44,11 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 	c.mu.RLock()
 	start := c.end
 	durable := c.durable
-	broken := c.writeErr
+	state := c.state
+	writeErr := c.writeErr
 	c.mu.RUnlock()
-	if broken != nil {
-		return nil, 0, broken
+	if !state.isWritable() {
+		return nil, 0, writeErr
 	}
 	if err := c.checkLength(); err != nil { // the append would hide the loss behind zeros
 		c.markDamaged(err)

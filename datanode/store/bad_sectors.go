@@ -28,7 +28,7 @@ func WithZerosForBadSectors(f vfs.File) vfs.File { return zeroingFile{f, sectors
 // Invariant: every byte of the log reads the same before and after. The caller holds appendLock.
 func (c *container) renewLastSector(end int64, cause error) bool {
 	c.mu.RLock()
-	mayRenew := c.durable == end && !c.building // a write that waits for its sync must fail
+	mayRenew := c.durable == end && !c.state.isNewLog() // a write that waits for its sync must fail
 	c.mu.RUnlock()
 	if !mayRenew {
 		return false

@@ -76,8 +76,9 @@ func (c *container) useCheckpoint(cp checkpoint, file []byte) {
 // canCheckpoint reports whether the container is healthy and has no unfinished blocks, which a checkpoint cannot hold.
 // c.mu is held.
 func (c *container) canCheckpoint() bool {
-	isIdle := c.state == dnpb.ContainerState_OPEN && len(c.pending) == 0
-	return (isIdle || c.state == dnpb.ContainerState_CLOSED) && c.writeErr == nil && !c.stopped
+	isIdle := c.state.isOpen() && len(c.pending) == 0
+	hasNoWriters := isIdle || c.state.isClosed()
+	return hasNoWriters && c.state.isWritable()
 }
 
 // saveChangedRows writes the checkpoint again if the file has failed, or if a closed container has many rows in memory.
@@ -88,7 +89,7 @@ func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	x := &c.index
 	state := c.state
 	hasFailed := x.stored != nil && x.stored.hasFailed.Load()
-	isDue := c.canCheckpoint() && (hasFailed || (state == dnpb.ContainerState_CLOSED && x.hasManyChanges()))
+	isDue := c.canCheckpoint() && (hasFailed || (state.isClosed() && x.hasManyChanges()))
 	c.mu.RUnlock()
 	if !isDue || c.disk.usable() != nil || now.Sub(c.checkpointFailed) < retryAfter {
 		return nil
@@ -96,7 +97,7 @@ func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	if end, ok := ctx.Deadline(); ok && time.Until(end) < maintainTimeout*3/4 {
 		return nil // the rest of this round belongs to the open containers
 	}
-	err := c.checkpoint(ctx, state)
+	err := c.checkpoint(ctx, state.reported())
 	if err != nil {
 		c.checkpointFailed = now
 	}
@@ -151,7 +152,7 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 	defer c.unlockAppend()
 	c.mu.RLock()
 	state := c.state
-	closed := state == dnpb.ContainerState_CLOSED
+	closed := state.isClosed()
 	fine := c.canCheckpoint()
 	c.mu.RUnlock()
 	if !fine {
@@ -163,7 +164,7 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 		return false, nil // readable, or the disk fails, which other checks will find
 	}
 	c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("replacing a damaged checkpoint")
-	err = c.checkpoint(ctx, state)
+	err = c.checkpoint(ctx, state.reported())
 	return err == nil, err
 }
 

@@ -89,30 +89,16 @@ func (c *container) close(ctx context.Context) error {
 		return err
 	}
 	defer c.unlockAppend()
-	if c.beginClose() {
+	if c.transition(eventBeginClose) {
 		c.stateChanged()
 	}
-	c.mu.RLock()
-	closing := c.state == dnpb.ContainerState_CLOSING
-	c.mu.RUnlock()
-	switch {
-	case !closing:
+	if !c.currentState().isClosing() {
 		return nil
-	case c.dropIdle(c.opt.Now()) > 0:
+	}
+	if unfinished := c.dropIdle(c.opt.Now()); unfinished > 0 {
 		return ErrClosing
 	}
 	return c.finishClose(ctx)
-}
-
-// beginClose changes the state from OPEN to CLOSING and reports whether it did.
-func (c *container) beginClose() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.state != dnpb.ContainerState_OPEN {
-		return false
-	}
-	c.state = dnpb.ContainerState_CLOSING
-	return true
 }
 
 // finishClose changes a CLOSING container without unfinished blocks to CLOSED. The caller
@@ -122,9 +108,7 @@ func (c *container) finishClose(ctx context.Context) error {
 		return err
 	}
 	c.mu.Lock()
-	if c.state == dnpb.ContainerState_CLOSING {
-		c.state = dnpb.ContainerState_CLOSED
-	}
+	c.state.apply(eventFinishClose)
 	c.pending, c.cached = map[uint64]*pending{}, cachedWrites{} // only writers need them, and a map never shrinks
 	c.mu.Unlock()
 	c.stateChanged()
@@ -142,18 +126,17 @@ func (c *container) stop(ctx context.Context) error {
 	var err error
 	c.mu.RLock()
 	state := c.state
-	broken := c.writeErr
 	dirty := c.checkpointed < c.end
 	c.mu.RUnlock()
-	if state == dnpb.ContainerState_CLOSING {
+	if state.isClosing() {
 		dirty = true // the state is stored in the checkpoint only
 	}
 	if c.disk.usable() == nil && c.lostName() && c.disk.checkMark() == nil { // an unmounted disk still has its logs
 		err = ozerr.New(ozerr.DiskFailed,
 			"blocks of %v may be lost: the disk was unmounted, or another program has deleted or replaced %s",
 			c.name, fileName(c.disk, c.name, ".log"))
-	} else if broken == nil && dirty && state != dnpb.ContainerState_UNHEALTHY {
-		err = c.checkpoint(ctx, state)
+	} else if state.isWritable() && dirty && !state.isUnhealthy() {
+		err = c.checkpoint(ctx, state.reported())
 		if isFull(err) { // the next start reads the log instead, as after a crash
 			err = nil
 		}
@@ -173,12 +156,13 @@ func (c *container) release(cause error) error {
 func (c *container) stopWrites(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stopped = true
+	c.state.apply(eventStop)
 	c.stopCause = cause
 	c.pages.forget(c.index.stored)
 	for _, p := range c.pending {
 		c.freeRun(p, len(p.run))
 	}
+	// The first error stays, except that errReplaced must reach the callers, who then turn to the new log.
 	if c.writeErr == nil || errors.Is(cause, errReplaced) {
 		c.writeErr = cause
 	}

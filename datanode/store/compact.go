@@ -12,7 +12,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 // Compaction defines when a closed container is rewritten without its dead bytes.
@@ -54,7 +53,7 @@ func isBackfillFull(capacity, remaining uint64) bool {
 func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if c.state != dnpb.ContainerState_CLOSED || c.writeErr != nil || c.building {
+	if !c.state.isClosedReplica() {
 		return 0, false
 	}
 	dead := c.deadSize()
@@ -87,7 +86,7 @@ func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 		}
 		_, isDue := c.worthCompacting(rule.forDisk(c.disk.lastSpace()))
 		c.mu.RLock()
-		matters := c.state == dnpb.ContainerState_CLOSED && (isDue || c.hasManyDeletedRows(rule))
+		matters := c.state.isClosed() && (isDue || c.hasManyDeletedRows(rule))
 		c.mu.RUnlock()
 		if matters && ctx.Err() == nil {
 			c.fenced.Store(s.opt.IsFenced(ctx, c.id))
@@ -210,7 +209,7 @@ func (s *Set) compact(ctx context.Context, c *container,
 			err = s.install(ctx, to, c)
 		}
 	}
-	if to.isBuilding() {
+	if to.isNewLog() {
 		err = errors.Join(err, s.discardRewrite(to))
 	}
 	if err != nil {

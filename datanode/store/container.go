@@ -24,9 +24,9 @@ type container struct {
 	id   uint64 // name.Container
 	name LogID
 	salt uint64
-	// unread is why the start could not read the log, or nil. The index is then unknown rather than empty.
-	unread error
-	born   uint64 // see format.FileHeader
+	// unreadErr is the error of all lookups in conditionUnread, and otherwise nil. Only the start sets it.
+	unreadErr error
+	born      uint64 // see format.FileHeader
 	// cacheKey is random, and distinguishes this file from all others in the disk's cache of manifests.
 	cacheKey [16]byte
 	disk     *disk
@@ -37,11 +37,11 @@ type container struct {
 	appendLock  chan struct{} // capacity 1
 	rebuildLock chan struct{} // capacity 1; held during a repair or a compaction
 	logPath     string        // where the next start looks for the log
-	building    bool          // a new log that is not a replica yet
 	sizeStale   atomic.Bool   // allocated may be out of date
-	retiring    atomic.Bool   // this datanode is replacing or removing the file, perhaps during a sync
 
-	indexHasBadSector atomic.Bool // a read has found one since the checkpoint was written
+	// indexHasBadSector says that a read of the checkpoint has found one since that file was written. This is no part
+	// of the state: it can happen in any state, and a log stays healthy without its checkpoint.
+	indexHasBadSector atomic.Bool
 
 	mayBorrow        int64       // the size up to which a new log may lie in the reserve, in bytes
 	fenced           atomic.Bool // see Options.IsFenced
@@ -53,8 +53,9 @@ type container struct {
 	changed atomic.Uint64  // the clock at the last change to report
 
 	mu           sync.RWMutex
-	state        dnpb.ContainerState
-	writeErr     error // why nothing can be written, not even deletions; nil: writable
+	state        containerState // once the log is loaded or created, only the table of transitions changes it
+	writeErr     error          // what writers are told if the state is not writable; otherwise nil
+	stopCause    error          // why the state is stopped; otherwise nil
 	index        index
 	pending      map[uint64]*pending
 	writerHeard  time.Time     // of the last request for a pending block
@@ -71,8 +72,6 @@ type container struct {
 	syncing      bool          // the sync loop is running
 	dead         []deadRange   // to be punched
 	syncDone     chan struct{} // closed after each sync
-	stopped      bool
-	stopCause    error
 	loops        sync.WaitGroup
 }
 
@@ -122,9 +121,9 @@ func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container 
 func (c *container) setHeader(h format.FileHeader) {
 	c.salt = h.Salt
 	c.born = h.Born
-	c.state = dnpb.ContainerState_OPEN
+	c.state.condition = conditionOpen
 	if h.State == uint32(dnpb.ContainerState_CLOSED) {
-		c.state = dnpb.ContainerState_CLOSED
+		c.state.condition = conditionClosed
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 // Block identifies a stored block and its content.
@@ -107,14 +106,15 @@ func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) 
 	}
 	c.mu.RLock()
 	old, known := c.index.get(in.local)
-	broken := c.writeErr
-	in.heals = !c.building && (known || c.state == dnpb.ContainerState_UNHEALTHY)
+	state := c.state
+	writeErr := c.writeErr
+	in.heals = !c.state.isNewLog() && (known || c.state.isUnhealthy())
 	c.mu.RUnlock()
 	if known && old.deleted() {
 		return true, nil
 	}
-	if broken != nil {
-		return false, broken
+	if !state.isWritable() {
+		return false, writeErr
 	}
 	next, _, err := c.appendBlock(ctx, *p, in)
 	if err != nil {

@@ -135,7 +135,7 @@ func (c *container) saveReplayedRows() {
 	if c.disk.ReadOnly || !c.canCheckpoint() || !c.index.hasManyChanges() {
 		return
 	}
-	if err := c.checkpoint(context.Background(), c.state); err != nil {
+	if err := c.checkpoint(context.Background(), c.state.reported()); err != nil {
 		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint not written, the index stays in memory")
 	}
 }
@@ -155,7 +155,7 @@ func (c *container) load(has foundFiles) error {
 		if cp, saved, err := c.loadCheckpoint(); err == nil {
 			c.index = saved
 			from = cp.covered
-			c.state = cp.state
+			c.state.condition = storedCondition(cp.state)
 			c.checkpointed = cp.covered
 		} else if lacksDescriptors(err) {
 			return err
@@ -218,11 +218,13 @@ func isDamage(err error) bool {
 }
 
 // leaveUnread makes every lookup fail with the returned error, because the log may be intact despite the cause.
+// openContainer passes that error to fail, so that writers get it too.
 func (c *container) leaveUnread(cause error) error {
 	c.index = index{pieces: c.index.pieces} // the checkpoint alone may have blocks that were deleted later
-	c.unread = &ozerr.Error{Code: ozerr.DiskFailed, Err: cause, Message: fmt.Sprintf(
+	c.transition(eventLeaveUnread)
+	c.unreadErr = &ozerr.Error{Code: ozerr.DiskFailed, Err: cause, Message: fmt.Sprintf(
 		"container %d could not be read at the start (%v); restart the server when its disk works", c.id, cause)}
-	return c.unread
+	return c.unreadErr
 }
 
 // replay applies the records from an offset on to the index.

@@ -10,7 +10,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
-	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 // Delete deletes blocks permanently and returns when that is durable. Unknown blocks and
@@ -79,10 +78,10 @@ func (s *Set) removeIfEmpty(ctx context.Context, c *container) error {
 	}
 	defer c.unlockAppend()
 	c.mu.RLock()
-	empty := c.state == dnpb.ContainerState_CLOSED && c.index.blocks == 0 && len(c.index.quarantined) == 0 &&
-		c.writeErr == nil && !c.building
+	isEmpty := c.index.blocks == 0 && len(c.index.quarantined) == 0
+	mayRemove := isEmpty && c.state.isClosedReplica()
 	c.mu.RUnlock()
-	if !empty {
+	if !mayRemove {
 		return nil
 	}
 	return s.removeLocked(c)
@@ -91,8 +90,8 @@ func (s *Set) removeIfEmpty(ctx context.Context, c *container) error {
 // removeLocked removes a container permanently. The caller has locked the id and holds
 // appendLock.
 func (s *Set) removeLocked(c *container) error {
-	c.retiring.Store(true)
-	defer c.retiring.Store(false)
+	c.transition(eventBeginRetire)
+	defer c.transition(eventAbortRetire) // no effect once the log is stopped
 	if err := erase(c.disk, c.name); err != nil {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "removing container %d", c.id)
 	}

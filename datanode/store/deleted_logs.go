@@ -10,7 +10,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
-	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 // errDeleted means that the open log is not the file that the next start would find.
@@ -21,11 +20,16 @@ var errDeleted = errors.New("its disk was unmounted, or another program has dele
 // that, and is left to the checks of the disk.
 func (c *container) lostName() bool {
 	path := c.logPath
-	if c.isBuilding() {
+	if c.isNewLog() {
 		path = fileName(c.disk, c.name, ".new")
 	}
 	has, err := c.file.HasName(path)
-	return err == nil && !has && !c.retiring.Load() && !c.isStopped() // in the order in which a log is retired
+	if err != nil || has {
+		return false
+	}
+	// This datanode may have removed the name itself. It changes the role first, so the role is read after the lookup.
+	state := c.currentState()
+	return state.role != roleRetiring && !state.isStopped()
 }
 
 // checkName returns errDeleted if a log that counts as healthy has lost its name.
@@ -52,7 +56,7 @@ func (c *container) syncFile() error {
 func (c *container) checkLength() error {
 	c.mu.RLock()
 	end := c.end
-	skip := c.state == dnpb.ContainerState_UNHEALTHY
+	skip := c.state.isUnhealthy()
 	c.mu.RUnlock()
 	if size, err := c.file.Size(); !skip && err == nil && format.AlignUp(size) < end {
 		return fmt.Errorf("%w: the file has %d of its %d bytes", format.ErrInvalid, size, end)

@@ -69,9 +69,9 @@ func (d *disk) lastSpace() (capacity, room uint64) {
 func (c *container) workOf(p *pending, in *incoming) diskspace.Work {
 	endsPiece := c.name.Shard != 0 && in.commit && p.length > 0
 	switch {
-	case c.isBuilding() && c.logEnd() < c.mayBorrow:
+	case c.isNewLog() && c.logEnd() < c.mayBorrow:
 		return diskspace.Compaction
-	case in.heals, c.isBuilding(): // om has decided which copies may come this far
+	case in.heals, c.isNewLog(): // om has decided which copies may come this far
 		return diskspace.UrgentRepair
 	case endsPiece:
 		return diskspace.EndOfUpload

@@ -79,7 +79,7 @@ func (c *container) noteWriter(local uint64) (open bool) {
 		c.writerHeard = c.opt.Now()
 		*c.pending[local].touched = c.writerHeard
 	}
-	return c.state == dnpb.ContainerState_OPEN
+	return c.state.isOpen()
 }
 
 // hasActiveWriter reports whether the container has an unfinished block that its writer may still commit.

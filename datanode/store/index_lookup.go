@@ -21,7 +21,7 @@ func (c *container) rowOf(local uint64, from source) (r row, known bool, err err
 		stored := c.index.stored
 		c.mu.RUnlock()
 		if known || stored == nil {
-			return r, known, c.unread
+			return r, known, c.unreadErr
 		}
 		rows, err := c.page(stored, stored.pageOf(local), from)
 		if i, ok := slices.BinarySearchFunc(rows, local, byLocal); ok {
@@ -135,7 +135,7 @@ func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) 
 	changed = slices.Clone(changed)
 	c.mu.RUnlock()
 	if stored == nil {
-		return changed, last, c.unread
+		return changed, last, c.unreadErr
 	}
 	page, err := c.page(stored, number, fromDiskOnce)
 	if err == errSuperseded {

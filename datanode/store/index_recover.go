@@ -12,7 +12,7 @@ import (
 func (c *container) recoverRows(ctx context.Context) error {
 	log, ok := c.file.(zeroingFile)
 	hadBadSector := c.indexHasBadSector.Load() || (ok && log.FoundBadSector())
-	if !hadBadSector || c.healthy() || c.unread != nil || c.disk.usable() != nil {
+	if !hadBadSector || c.healthy() || c.isUnread() || c.disk.usable() != nil {
 		return nil
 	}
 	return c.disk.do(ctx, func() error {

@@ -48,12 +48,6 @@ func (s *Set) Inspect(ctx context.Context, id LogID, records bool) (damage, mend
 	}
 }
 
-func (c *container) isStopped() bool {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.stopped
-}
-
 func (c *container) inspect(ctx context.Context, records bool) error {
 	if err := c.lockAppend(ctx); err != nil {
 		return err

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
 // maintainTimeout bounds a run of Maintain.
@@ -55,14 +53,12 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 		return false, err
 	}
 	defer c.unlockAppend()
-	c.mu.RLock()
-	state := c.state
-	broken := c.writeErr
-	c.mu.RUnlock()
-	switch left := c.dropIdle(now); {
-	case broken != nil:
+	state := c.currentState()
+	unfinished := c.dropIdle(now)
+	switch {
+	case !state.isWritable():
 		return false, nil
-	case state == dnpb.ContainerState_CLOSING && left == 0:
+	case state.isClosing() && unfinished == 0:
 		err = c.finishClose(ctx)
 		return err == nil, err
 	}
@@ -80,7 +76,7 @@ func (c *container) dropIdle(now time.Time) (left int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	since := now.Add(-c.opt.Idle)
-	if c.state == dnpb.ContainerState_CLOSING {
+	if c.state.isClosing() {
 		since = now.Add(-c.opt.ClosingIdle)
 	}
 	for _, p := range c.pending {

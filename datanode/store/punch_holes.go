@@ -80,7 +80,8 @@ func (c *container) punchReplaced(ctx context.Context) error {
 	}
 	defer c.unlockAppend()
 	c.mu.RLock()
-	due := c.state == dnpb.ContainerState_CLOSED && len(c.dead) > 0 && c.writeErr == nil
+	mayPunch := c.state.isClosed() && c.state.isWritable()
+	due := mayPunch && len(c.dead) > 0
 	c.mu.RUnlock()
 	if !due {
 		return nil

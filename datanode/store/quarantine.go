@@ -85,7 +85,7 @@ func (c *container) setQuarantine(ctx context.Context, since map[uint64]int64) e
 	if err := c.pin(slices.Collect(maps.Keys(since))...); err != nil {
 		return err
 	}
-	if !c.building { // a new log gets the file when it is complete
+	if !c.isNewLog() { // a new log gets the file when it is complete
 		if err := writeQuarantine(c.disk, c.name, since); err != nil {
 			return c.readError(err)
 		}
@@ -118,14 +118,14 @@ func (s *Set) KeepQuarantine(keep bool) { s.keepQuarantine.Store(keep) }
 func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time) error {
 	c.mu.RLock()
 	var due []uint64
-	broken := c.writeErr
+	mayDelete := c.state.isWritable()
 	for local, since := range c.index.quarantined {
 		if now.Sub(time.Unix(since, 0)) >= s.opt.Quarantine {
 			due = append(due, local)
 		}
 	}
 	c.mu.RUnlock()
-	if len(due) == 0 || broken != nil || s.keepQuarantine.Load() {
+	if len(due) == 0 || !mayDelete || s.keepQuarantine.Load() {
 		return nil
 	}
 	slices.Sort(due)

@@ -73,7 +73,7 @@ func (s *Set) repairInPlace(ctx context.Context, old *container,
 func (s *Set) startReplacement(ctx context.Context, old *container) (*container, error) {
 	old.mu.RLock()
 	size := max(old.allocated, old.liveSize())
-	writable := old.writeErr == nil
+	writable := old.state.isWritable()
 	old.mu.RUnlock()
 	d, err := s.pickDisk()
 	if errors.Is(err, ozerr.DiskFull) && old.disk.usable() == nil {
@@ -161,7 +161,7 @@ func (c *container) leavesFailedDisk(target *disk) bool {
 // mayLeaveWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the start
 // could not read this log, or the new log leaves an isolated disk.
 func (c *container) mayLeaveWithoutIndex(target *disk) bool {
-	return c.unread != nil || c.leavesFailedDisk(target)
+	return c.isUnread() || c.leavesFailedDisk(target)
 }
 
 // Missing reports whether there was no replica.
@@ -326,7 +326,7 @@ func (r *Repair) fail(err error) error {
 // Abort ends the repair without Finish. Changes made in place remain; a new log is removed. On a disk that
 // hangs it stays until the next start, and the next repair uses another disk.
 func (r *Repair) Abort() {
-	if r.WritesNewLog() && r.to.isBuilding() && r.to.disk.responds() == nil {
+	if r.WritesNewLog() && r.to.isNewLog() && r.to.disk.responds() == nil {
 		if err := r.to.disk.do(context.Background(), func() error { return r.s.discardRewrite(r.to) }); err != nil {
 			r.s.opt.Log.Warn().Err(err).Uint64("container", r.to.id).Msg("removing an unfinished log")
 		}
@@ -347,11 +347,4 @@ func (r *Repair) release() {
 	if r.old != nil {
 		r.old.endRepair()
 	}
-}
-
-// isBuilding reports whether the log is not a replica yet.
-func (c *container) isBuilding() bool {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.building
 }

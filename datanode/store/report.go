@@ -27,7 +27,7 @@ func (c *container) report() *dnpb.ContainerReport {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	r := &dnpb.ContainerReport{
-		Id: c.id, Shard: uint32(c.name.Shard), State: c.state,
+		Id: c.id, Shard: uint32(c.name.Shard), State: c.state.reported(),
 		UsedBytes: c.index.bytes, FileBytes: uint64(c.end), Blocks: c.index.blocks,
 		Content: c.index.content, DiskBytes: uint64(c.allocated), Quarantined: uint64(len(c.index.quarantined)),
 		DeadBytes: uint64(c.deadSize()),
@@ -67,7 +67,7 @@ func (c *container) measureSize() {
 func (s *Set) IndexBytes() (bytes uint64) {
 	for _, c := range s.containers() {
 		c.mu.RLock()
-		if c.state == dnpb.ContainerState_CLOSED {
+		if c.state.isClosed() {
 			bytes += uint64(c.index.length()*rowSize/vfs.PageSize+1) * vfs.PageSize
 		}
 		c.mu.RUnlock()

@@ -23,7 +23,7 @@ func (s *Set) startRewrite(ctx context.Context, id LogID, born uint64, d *disk) 
 	var c *container
 	err := d.do(ctx, func() (err error) {
 		if c, err = s.createLog(d, ".new", h); err == nil {
-			c.building = true
+			c.state.role = roleBuilding // its first role: nobody else knows c yet
 		}
 		return err
 	})
@@ -90,16 +90,14 @@ func (s *Set) install(ctx context.Context, c, old *container) error {
 		return err
 	}
 	if old != nil {
-		old.retiring.Store(true)
-		defer old.retiring.Store(false)
+		old.transition(eventBeginRetire)
+		defer old.transition(eventAbortRetire) // no effect once the log is stopped
 	}
 	failpoint.Hit("dn/before-swap")
 	if err := c.disk.FS.Rename(fileName(c.disk, c.name, ".new"), fileName(c.disk, c.name, ".log")); err != nil {
 		return ozerr.Wrap(diskCode(err), err, "naming the new log of container %d", c.id)
 	}
-	c.mu.Lock()
-	c.building = false
-	c.mu.Unlock()
+	c.transition(eventInstall)
 	err = s.removeReplaced(c, old)
 	s.register(c)
 	if old != nil { // before the checkpoint replaces the file from which old reads its index

@@ -32,8 +32,8 @@ func preferred(a, b *container) bool {
 	if ah, bh := a.healthy(), b.healthy(); ah != bh {
 		return ah
 	}
-	if (a.unread != nil) != (b.unread != nil) { // a repair protects only the log that is in use
-		return a.unread != nil
+	if a.isUnread() != b.isUnread() { // a repair protects only the log that is in use
+		return a.isUnread()
 	}
 	if a.born != b.born {
 		return a.born > b.born
@@ -44,7 +44,7 @@ func preferred(a, b *container) bool {
 // moveToSpare renames an unused log. If there is a spare already, both keep their names. So does an unread log,
 // which the next start may find to be the better one.
 func (s *Set) moveToSpare(c *container) error {
-	if c.unread != nil {
+	if c.isUnread() {
 		return nil
 	}
 	s.addSpare(c.name, c.disk)
@@ -107,7 +107,7 @@ func (s *Set) closeReturned() {
 	defer s.mu.RUnlock()
 	for id := range s.gone {
 		if c := s.byID[id]; c != nil {
-			c.beginClose()
+			c.transition(eventBeginClose)
 		}
 	}
 }

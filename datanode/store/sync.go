@@ -53,7 +53,7 @@ func (c *container) syncTo(ctx context.Context, off int64) error {
 			c.mu.Unlock()
 			return nil
 		}
-		if c.writeErr != nil {
+		if !c.state.isWritable() {
 			defer c.mu.Unlock()
 			return c.writeErr
 		}
@@ -84,7 +84,7 @@ func (c *container) syncAll(ctx context.Context) error {
 // requestSync starts the sync loop if it is not running. c.mu is held.
 func (c *container) requestSync(off int64) {
 	c.syncTarget = max(c.syncTarget, off)
-	if !c.syncing && !c.stopped {
+	if !c.syncing && !c.state.isStopped() {
 		c.syncing = true
 		c.loops.Add(1)
 		go c.syncLoop()
@@ -98,7 +98,7 @@ func (c *container) syncLoop() {
 	for {
 		runtime.Gosched() // writers that are about to append share the sync
 		c.mu.Lock()
-		if c.writeErr != nil || c.syncTarget <= c.durable {
+		if !c.state.isWritable() || c.syncTarget <= c.durable {
 			c.syncing = false
 			c.wakeSyncWaiters()
 			c.mu.Unlock()

@@ -17,7 +17,7 @@ func (c *container) fail(err error) error {
 	if first {
 		c.writeErr = err
 	}
-	c.state = dnpb.ContainerState_UNHEALTHY
+	c.state.apply(eventFail)
 	c.mu.Unlock()
 	if first {
 		c.writeReason(noteFailed, err)
@@ -28,11 +28,7 @@ func (c *container) fail(err error) error {
 // markDamaged makes the container unhealthy because of damage on the disk. It can still be
 // read, and blocks can be deleted.
 func (c *container) markDamaged(err error) {
-	c.mu.Lock()
-	first := c.state != dnpb.ContainerState_UNHEALTHY
-	c.state = dnpb.ContainerState_UNHEALTHY
-	c.mu.Unlock()
-	if first {
+	if c.transition(eventDamage) {
 		c.writeReason(noteSuspect, err)
 	}
 }
@@ -46,14 +42,11 @@ const (
 // writeReason writes the .bad file, which records for the next start and the operator why
 // the container is unhealthy. It ignores errors, because the disk may be broken.
 func (c *container) writeReason(kind string, err error) {
-	c.mu.RLock()
-	building := c.building
-	c.mu.RUnlock()
-	if building {
+	if c.isNewLog() {
 		return // the file would be about the log that is being replaced
 	}
 	var werr error
-	if !errors.Is(err, errDeleted) && c.unread == nil { // otherwise the next start may find a good log
+	if !errors.Is(err, errDeleted) && !c.isUnread() { // otherwise the next start may find a good log
 		werr = vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), []byte(kind+err.Error()+"\n"))
 	}
 	c.opt.Log.Error().Err(err).AnErr("note", werr).Uint64("container", c.id).Msg("container is unhealthy")
@@ -66,8 +59,10 @@ func (c *container) loadReason() {
 	if err != nil { // nothing is written until a start can read the note
 		why = []byte(err.Error())
 	}
-	c.state = dnpb.ContainerState_UNHEALTHY
-	if !strings.HasPrefix(string(why), noteSuspect) {
+	if strings.HasPrefix(string(why), noteSuspect) {
+		c.transition(eventDamage)
+	} else {
+		c.transition(eventFail)
 		c.writeErr = ozerr.New(ozerr.DiskFailed, "container %d is unhealthy since an earlier run: %s", c.id,
 			strings.TrimSpace(string(why)))
 	}

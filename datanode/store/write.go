@@ -123,7 +123,7 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 	old, known := c.index.get(in.local)
 	p := c.pending[in.local]
 	state := c.state
-	broken := c.writeErr
+	writeErr := c.writeErr
 	isStored := c.index.stored != nil
 	c.mu.RUnlock()
 	if isStored { // a commit may be repeated after the container has closed
@@ -137,10 +137,10 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 		return 0, in.compareCommitted(old)
 	case p != nil && p.commit != nil:
 		return p.commit.end, in.compareCommitted(p.commit.row)
-	case broken != nil:
-		return 0, broken
-	case !accepts(state, p != nil):
-		return 0, ozerr.New(ozerr.ContainerClosed, "container %d is %s", c.id, state)
+	case !state.isWritable():
+		return 0, writeErr
+	case !state.acceptsChunk(p != nil):
+		return 0, ozerr.New(ozerr.ContainerClosed, "container %d is %s", c.id, state.reported())
 	}
 	if p == nil {
 		p = &pending{local: in.local}
@@ -152,12 +152,6 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 	}
 	next.touched = new(c.opt.Now())
 	return c.setPending(next), nil
-}
-
-// accepts reports whether a container accepts bytes of a block. A closing one accepts the
-// rest of unfinished blocks, because their clients cannot send the first bytes again.
-func accepts(state dnpb.ContainerState, begun bool) bool {
-	return state == dnpb.ContainerState_OPEN || (state == dnpb.ContainerState_CLOSING && begun)
 }
 
 // compareCommitted answers a request for a block that is already committed as r: a repeated
