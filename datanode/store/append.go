@@ -70,6 +70,7 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 	}
 	c.mu.Lock()
 	c.end = end
+	// Large payloads are remembered, so that they can leave the page cache later: see dropCached.
 	for i := range recs { // by index: copying records would grow the small stack of each caller
 		if r := &recs[i]; len(r.payload) > maxBatch {
 			c.cached.add(format.Piece{Off: r.PayloadAt(offs[i]), Length: r.PayloadLen})
@@ -80,6 +81,8 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 	return offs, end, nil
 }
 
+// writeAll writes each record at its offset in offs. Headers and small payloads are collected in a buffer, so that
+// they share a system call.
 func (c *container) writeAll(recs []record, offs []int64) error {
 	scratch, ok := c.disk.scratch.Get().(*[smallRecords]byte)
 	if !ok {
@@ -87,9 +90,10 @@ func (c *container) writeAll(recs []record, offs []int64) error {
 	}
 	defer c.disk.scratch.Put(scratch)
 	buf := scratch[:0] // grown for a call that needs more
-	at := offs[0]
+	at := offs[0]      // where buf begins in the log
 	for i, r := range recs {
-		buf = append(buf, make([]byte, offs[i]-at-int64(len(buf)))...) // alignment
+		padding := offs[i] - at - int64(len(buf)) // records are aligned
+		buf = append(buf, make([]byte, padding)...)
 		buf = r.Append(buf, c.salt, offs[i])
 		if len(buf)+len(r.payload) <= maxBatch {
 			buf = append(buf, r.payload...)

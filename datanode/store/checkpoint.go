@@ -22,7 +22,8 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 	}
 	c.mu.RLock()
 	cp := checkpoint{FileHeader: format.FileHeader{Container: c.id, Salt: c.salt}, covered: c.durable, state: state}
-	old, rows := c.index.stored, c.index.length()
+	old := c.index.stored
+	rows := c.index.length()
 	c.mu.RUnlock()
 	file := make([]byte, indexHeader, indexHeader+rowSize*rows)
 	for r, err := range c.allRows(0) {
@@ -44,14 +45,15 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 	c.useCheckpoint(cp, file)
 	c.indexHasBadSector.Store(false)
 	if old != nil {
-		old.superseded = true
+		old.superseded = true // lookups that still use the old pages begin again
 		old.rebuilt.Store(nil)
 		c.pages.forget(old)
 	}
 	return nil
 }
 
-// useCheckpoint records that a file has all rows of the index.
+// useCheckpoint makes lookups use the checkpoint that was just written with the content file, and drops its rows
+// from memory.
 func (c *container) useCheckpoint(cp checkpoint, file []byte) {
 	stored := &storedIndex{covered: cp.covered}
 	for page := range slices.Chunk(file[indexHeader:], pageBytes) {
@@ -63,6 +65,7 @@ func (c *container) useCheckpoint(cp checkpoint, file []byte) {
 	if len(stored.pages) == 1 { // the reads of a few large blocks need no further seek
 		c.pages.Add(pageKey{stored, 0}, parseRows(nil, file[indexHeader:]))
 	}
+	// Rows of blocks in quarantine stay, because the index needs them for its totals and never reads the disk.
 	var inQuarantine []row
 	for _, r := range c.index.rows {
 		if _, ok := c.index.quarantined[r.local]; ok {
@@ -89,11 +92,17 @@ func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	x := &c.index
 	state := c.state
 	hasFailed := x.stored != nil && x.stored.hasFailed.Load()
-	isDue := c.canCheckpoint() && (hasFailed || (state.isClosed() && x.hasManyChanges()))
+	wastesMemory := state.isClosed() && x.hasManyChanges()
+	isWanted := hasFailed || wastesMemory
+	isDue := isWanted && c.canCheckpoint()
 	c.mu.RUnlock()
-	if !isDue || c.disk.usable() != nil || now.Sub(c.checkpointFailed) < retryAfter {
+	if !isDue || c.disk.usable() != nil {
 		return nil
 	}
+	if now.Sub(c.checkpointFailed) < retryAfter {
+		return nil
+	}
+	// Checkpoints begin only in the first quarter of a round of Maintain.
 	if end, ok := ctx.Deadline(); ok && time.Until(end) < maintainTimeout*3/4 {
 		return nil // the rest of this round belongs to the open containers
 	}
@@ -120,7 +129,10 @@ func (c *container) readCheckpoint(visit pageVisitor) (checkpoint, error) {
 
 // noteBadSector adds sectors.ErrBad to the error of a read of the checkpoint f, if a bad sector was the cause.
 func (c *container) noteBadSector(f vfs.File, err error) error {
-	if z, ok := f.(zeroingFile); ok && err != nil && z.FoundBadSector() {
+	if err == nil {
+		return nil
+	}
+	if z, ok := f.(zeroingFile); ok && z.FoundBadSector() {
 		c.indexHasBadSector.Store(true)
 		return errors.Join(err, sectors.ErrBad)
 	}
@@ -136,7 +148,9 @@ func (c *container) loadCheckpoint() (checkpoint, index, error) {
 		x.countAll(rows)
 		x.stored.add(page)
 	})
-	if err == nil && (cp.Container != c.id || cp.Salt != c.salt) {
+	// A crash after a repair or a compaction can leave the checkpoint of the previous log.
+	isOfThisLog := cp.Container == c.id && cp.Salt == c.salt
+	if err == nil && !isOfThisLog {
 		err = fmt.Errorf("%w: checkpoint of another log", format.ErrInvalid)
 	}
 	x.stored.covered = cp.covered
@@ -152,15 +166,16 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 	defer c.unlockAppend()
 	c.mu.RLock()
 	state := c.state
-	closed := state.isClosed()
-	fine := c.canCheckpoint()
+	mayWrite := c.canCheckpoint()
 	c.mu.RUnlock()
-	if !fine {
+	if !mayWrite {
 		return false, nil
 	}
 	c.evictCheckpoint()
 	_, _, err = c.loadCheckpoint()
-	if err == nil || (!errors.Is(err, format.ErrInvalid) && !(closed && notExist(err))) {
+	isDamaged := errors.Is(err, format.ErrInvalid)
+	isMissing := state.isClosed() && notExist(err)
+	if !isDamaged && !isMissing {
 		return false, nil // readable, or the disk fails, which other checks will find
 	}
 	c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("replacing a damaged checkpoint")

@@ -42,7 +42,7 @@ func appendRows(b []byte, rows ...row) []byte {
 	le := binary.LittleEndian
 	for _, r := range rows {
 		b = le.AppendUint64(b, r.local)
-		b = le.AppendUint64(b, r.place)
+		b = le.AppendUint64(b, r.location)
 		b = le.AppendUint32(b, r.length)
 		b = le.AppendUint32(b, r.crc)
 	}
@@ -78,7 +78,7 @@ func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, e
 		covered:    int64(le.Uint64(header[32:])),
 		state:      dnpb.ContainerState(le.Uint32(header[40:])),
 	}
-	sum := crc32c.Sum(header[16:])
+	sum := crc32c.Sum(header[16:]) // the checksum covers everything after the preamble
 	last := uint64(0)
 	isSorted := true
 	buf := make([]byte, min(size, pagesAtOnce*pageBytes))
@@ -89,15 +89,20 @@ func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, e
 		}
 		sum = crc32c.Combine(sum, crc32c.Sum(buf), int64(len(buf)))
 		for r := range slices.Chunk(buf, rowSize) {
-			isSorted, last = isSorted && last <= le.Uint64(r), le.Uint64(r)
+			local := le.Uint64(r)
+			isSorted = isSorted && last <= local
+			last = local
 		}
 		for page := range slices.Chunk(buf, pageBytes) {
 			visit(page)
 		}
 	}
-	err := checkpointPreamble.CheckSum(header, sum)
-	if err == nil && (c.covered < format.FileHeaderSize || c.covered%8 != 0 || !isSorted) {
-		err = fmt.Errorf("%w: inconsistent index checkpoint", format.ErrInvalid)
+	if err := checkpointPreamble.CheckSum(header, sum); err != nil {
+		return c, err
 	}
-	return c, err
+	endsAtRecord := c.covered >= format.FileHeaderSize && c.covered == format.AlignUp(c.covered)
+	if !endsAtRecord || !isSorted {
+		return c, fmt.Errorf("%w: inconsistent index checkpoint", format.ErrInvalid)
+	}
+	return c, nil
 }

@@ -41,8 +41,11 @@ func (d *disk) hasClients() bool {
 // The turn begins with each second of the clock. So any number of tasks share one budget, and a rebuild that needs
 // several disks finds their turns at the same time. If the clocks of their machines differ, it is only slower.
 func (d *disk) giveWay(ctx context.Context) error {
-	past := time.Duration(time.Now().Nanosecond())
-	if !d.hasClients() || past < backgroundTurn || ticks.Sleep(ctx, time.Second-past) {
+	intoSecond := time.Duration(time.Now().Nanosecond())
+	if !d.hasClients() || intoSecond < backgroundTurn {
+		return nil
+	}
+	if ticks.Sleep(ctx, time.Second-intoSecond) {
 		return nil
 	}
 	return ozerr.Ended(ctx, "waiting for client requests to finish")
@@ -53,13 +56,15 @@ func (d *disk) giveWay(ctx context.Context) error {
 // left to the read.
 func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 	from := req.GetOffset()
-	if !c.disk.hasClients() || from%runBytes != 0 || req.GetLength() == 0 {
+	beginsRun := from%runBytes == 0 && req.GetLength() > 0
+	if !c.disk.hasClients() || !beginsRun {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, prefetchWait)
 	defer cancel()
 	r, err := c.awaitLookup(ctx, req.GetBlock().GetLocal())
-	if err != nil || from+copyStep >= uint64(r.length) {
+	isLastChunk := from+copyStep >= uint64(r.length) // then no seek is saved
+	if err != nil || isLastChunk {
 		return
 	}
 	grant, err := c.disk.awaitRead(ctx, req, runBytes)

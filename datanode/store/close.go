@@ -17,13 +17,13 @@ var ErrClosing = errors.New("the container waits for unfinished blocks")
 // removed. The error is ErrClosing while unfinished blocks are accepted; Maintain then closes
 // the container when they are done.
 func (s *Set) CloseContainer(ctx context.Context, container uint64) error {
-	if len(s.logsOf(container, false)) == 0 {
+	if len(s.logsOf(container, withoutNewLogs)) == 0 {
 		if err := s.forbid(ctx, LogID{Container: container}); err != nil {
 			return err
 		}
 	}
 	var errs []error
-	for _, id := range s.logsOf(container, false) { // one may have been created in the meantime
+	for _, id := range s.logsOf(container, withoutNewLogs) { // one may have been created in the meantime
 		errs = append(errs, s.CloseLog(ctx, id))
 	}
 	return errors.Join(errs...)
@@ -53,7 +53,8 @@ func (s *Set) forbid(ctx context.Context, id LogID) error {
 		return err
 	}
 	s.mu.RLock()
-	known := s.gone[id] || s.byID[id] != nil || s.building[id] != nil
+	exists := s.byID[id] != nil || s.building[id] != nil
+	known := exists || s.gone[id]
 	closed := s.closed
 	s.mu.RUnlock()
 	if closed {
@@ -70,7 +71,7 @@ func (s *Set) forbid(ctx context.Context, id LogID) error {
 		return err
 	}
 	return d.do(ctx, func() error {
-		defer release()
+		defer release() // here, because the write may go on after ctx has ended
 		if err := writeTombstone(d, id); err != nil {
 			return err
 		}
@@ -109,7 +110,9 @@ func (c *container) finishClose(ctx context.Context) error {
 	}
 	c.mu.Lock()
 	c.state.apply(eventFinishClose)
-	c.pending, c.cached = map[uint64]*pending{}, cachedWrites{} // only writers need them, and a map never shrinks
+	// Only writers need this memory, and a map never shrinks.
+	c.pending = map[uint64]*pending{}
+	c.cached = cachedWrites{}
 	c.mu.Unlock()
 	c.stateChanged()
 	return nil
@@ -131,11 +134,13 @@ func (c *container) stop(ctx context.Context) error {
 	if state.isClosing() {
 		dirty = true // the state is stored in the checkpoint only
 	}
-	if c.disk.usable() == nil && c.lostName() && c.disk.checkMark() == nil { // an unmounted disk still has its logs
+	mayCheckpoint := state.isWritable() && !state.isUnhealthy()
+	isFileGone := c.disk.usable() == nil && c.lostName()
+	if isFileGone && c.disk.checkMark() == nil { // an unmounted disk still has its logs
 		err = ozerr.New(ozerr.DiskFailed,
 			"blocks of %v may be lost: the disk was unmounted, or another program has deleted or replaced %s",
 			c.name, fileName(c.disk, c.name, ".log"))
-	} else if state.isWritable() && dirty && !state.isUnhealthy() {
+	} else if dirty && mayCheckpoint {
 		err = c.checkpoint(ctx, state.reported())
 		if isFull(err) { // the next start reads the log instead, as after a crash
 			err = nil

@@ -21,7 +21,7 @@ type Compaction struct {
 	// Ratio is the least fraction of the log that is dead.
 	Ratio float64 `conf:"mini.datanode.compact.dead.ratio"`
 
-	needsRoom bool // the disk is short of room, so a compaction that frees nothing has to wait
+	needsSpace bool // the disk is short of space, so a compaction that frees nothing has to wait
 }
 
 const (
@@ -32,13 +32,15 @@ const (
 	fenceTimeout = 5 * time.Second
 )
 
-// forDisk returns the rule for a disk with so much room above its reserve. The less room is left, the more copying a
+// forDisk returns the rule for a disk with free bytes above its reserve. The less space is left, the more copying a
 // freed byte is worth. Small disks have small containers, so fewer dead bytes count there.
-func (r Compaction) forDisk(capacity, room uint64) Compaction {
+func (r Compaction) forDisk(capacity, free uint64) Compaction {
+	// For example, with 1 GB of 10 GB free, a log is rewritten once 2 MB and a fifth of it are dead.
+	freeFraction := float64(free) / float64(max(capacity, 1))
 	return Compaction{
-		MinDead:   min(r.MinDead, max(int64(room/500), leastDead)),
-		Ratio:     min(r.Ratio, max(2*float64(room)/float64(max(capacity, 1)), leastRatio)),
-		needsRoom: isBackfillFull(capacity, room),
+		MinDead:    min(r.MinDead, max(int64(free/500), leastDead)),
+		Ratio:      min(r.Ratio, max(2*freeFraction, leastRatio)),
+		needsSpace: isBackfillFull(capacity, free),
 	}
 }
 
@@ -59,8 +61,12 @@ func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool)
 	dead := c.deadSize()
 	ratio = float64(dead) / float64(max(c.allocated, 1))
 	hasDeadBytes := dead >= rule.MinDead && ratio >= rule.Ratio
-	return ratio, hasDeadBytes || (c.isMostlyHoles(rule) && !rule.needsRoom) ||
-		(c.fenced.Load() && c.hasManyDeletedRows(rule))
+	if hasDeadBytes {
+		return ratio, true
+	}
+	shrinksFile := c.isMostlyHoles(rule) && !rule.needsSpace      // holes take no space, so this frees none
+	shrinksIndex := c.fenced.Load() && c.hasManyDeletedRows(rule) // only after the fence may the rows be dropped
+	return ratio, shrinksFile || shrinksIndex
 }
 
 // isMostlyHoles reports whether a copy of the log that fills its holes would be over twice as large as necessary.
@@ -73,10 +79,14 @@ func (c *container) isMostlyHoles(rule Compaction) bool {
 // hasManyDeletedRows reports whether the rows of deleted blocks are worth a compaction by themselves. c.mu is held.
 func (c *container) hasManyDeletedRows(rule Compaction) bool {
 	bytes := int64(c.index.deleted) * (rowSize + 8) // in the checkpoint and in the log
-	return bytes > 0 && bytes >= min(rule.MinDead, leastDead) && float64(bytes) >= rule.Ratio*float64(c.liveSize())
+	if bytes == 0 || bytes < min(rule.MinDead, leastDead) {
+		return false
+	}
+	return float64(bytes) >= rule.Ratio*float64(c.liveSize())
 }
 
-// noteFences asks for the fences of the containers of a disk whose compaction could drop rows of deleted blocks.
+// noteFences asks om which containers of a disk are fenced, because their compaction may drop the rows of deleted
+// blocks. It asks only about those that are, or would then be, worth a compaction.
 func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
@@ -86,7 +96,10 @@ func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 		}
 		_, isDue := c.worthCompacting(rule.forDisk(c.disk.lastSpace()))
 		c.mu.RLock()
-		matters := c.state.isClosed() && (isDue || c.hasManyDeletedRows(rule))
+		matters := false
+		if c.state.isClosed() {
+			matters = isDue || c.hasManyDeletedRows(rule)
+		}
 		c.mu.RUnlock()
 		if matters && ctx.Err() == nil {
 			c.fenced.Store(s.opt.IsFenced(ctx, c.id))
@@ -108,7 +121,8 @@ func (c *container) liveSize() int64 {
 	}
 	const perRecord = format.RecordHeaderSize + 16 // with a checksum and the alignment
 	deleted := int64(c.index.deleted)              // each has 8 bytes in a delete record
-	return format.NewLogSize + bytes + perRecord*(blocks+bytes/format.Unit) + 8*deleted
+	records := blocks + bytes/format.Unit          // counts one for each block, and one for each unit
+	return format.NewLogSize + bytes + perRecord*records + 8*deleted
 }
 
 // deadSize estimates how many bytes of the disk a compaction would free. c.mu is held.
@@ -123,26 +137,28 @@ func (s *Set) Compact(ctx context.Context, dir string, rule Compaction,
 	return s.compactAll(ctx, s.dueForCompaction(dir, rule, false), throttle)
 }
 
-// CompactIfShort is Compact for a disk that is short of room, and does nothing on other disks. It can be called every
+// CompactIfShort is Compact for a disk that is short of space, and does nothing on other disks. It can be called every
 // second, because it leaves the containers whose compaction has failed to Compact.
 func (s *Set) CompactIfShort(ctx context.Context, dir string, rule Compaction,
 	throttle func(context.Context, int) error) (freed int64, err error) {
 	return s.compactAll(ctx, s.dueForCompaction(dir, rule, true), throttle)
 }
 
-// dueForCompaction returns the containers to compact. The emptiest come first, because they make room for the others.
+// dueForCompaction returns the containers to compact. The emptiest come first, because they free space for the others.
 func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (due []*container) {
 	i := slices.IndexFunc(s.disks, func(d *disk) bool { return d.Dir == dir && d.usable() == nil })
 	if i < 0 {
 		return nil
 	}
-	capacity, room := s.disks[i].lastSpace()
-	if onlyIfShort && !isBackfillFull(capacity, room) {
+	capacity, free := s.disks[i].lastSpace()
+	if onlyIfShort && !isBackfillFull(capacity, free) {
 		return nil
 	}
-	rule, ratios := rule.forDisk(capacity, room), map[*container]float64{}
+	rule = rule.forDisk(capacity, free)
+	ratios := map[*container]float64{}
 	for _, c := range s.containers() {
-		if c.disk != s.disks[i] || (onlyIfShort && c.compactionFailed.Load()) {
+		waitsForInterval := onlyIfShort && c.compactionFailed.Load() // or it would fail again every second
+		if c.disk != s.disks[i] || waitsForInterval {
 			continue
 		}
 		if ratio, worth := c.worthCompacting(rule); worth {
@@ -154,11 +170,12 @@ func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (d
 	return due
 }
 
+// compactAll compacts the containers one at a time, and goes on after a failure. The end of ctx is no error.
 func (s *Set) compactAll(ctx context.Context, due []*container,
 	throttle func(context.Context, int) error) (freed int64, err error) {
 	var errs []error
 	for _, c := range due {
-		if now, _ := s.findOrBuilding(c.name); now != c || c.disk.usable() != nil {
+		if current, _ := s.findOrBuilding(c.name); current != c || c.disk.usable() != nil {
 			continue // it was removed or replaced during the compaction of the others
 		}
 		start := time.Now()
@@ -182,6 +199,7 @@ func (s *Set) compactAll(ctx context.Context, due []*container,
 	return freed, errors.Join(errs...)
 }
 
+// compact replaces c with a new log on the same disk that has only the live blocks.
 func (s *Set) compact(ctx context.Context, c *container,
 	throttle func(context.Context, int) error) (freed int64, err error) {
 	if err := c.startRepair(); err != nil {
@@ -191,7 +209,7 @@ func (s *Set) compact(ctx context.Context, c *container,
 	if err := c.verifyObstacle(ctx); err != nil {
 		return 0, err
 	}
-	if err := c.checkRoomForRewrite(); err != nil {
+	if err := c.checkSpaceForRewrite(); err != nil {
 		return 0, err
 	}
 	c.mu.RLock()
@@ -201,15 +219,17 @@ func (s *Set) compact(ctx context.Context, c *container,
 	if err != nil {
 		return 0, err
 	}
-	to.mayBorrow = math.MaxInt64
+	to.mayBorrow = math.MaxInt64 // the whole copy may lie in the reserve, because the old log is freed afterwards
 	to.fenced.Store(c.fenced.Load())
 	defer c.disk.borrowed.Store(0)
-	if err = s.copyLive(ctx, to, c, throttle); err == nil {
-		if err = to.setQuarantine(ctx, c.quarantine()); err == nil {
-			err = s.install(ctx, to, c)
-		}
+	err = s.copyLive(ctx, to, c, throttle)
+	if err == nil {
+		err = to.setQuarantine(ctx, c.quarantine())
 	}
-	if to.isNewLog() {
+	if err == nil {
+		err = s.install(ctx, to, c)
+	}
+	if to.isNewLog() { // it was not installed
 		err = errors.Join(err, s.discardRewrite(to))
 	}
 	if err != nil {
@@ -220,18 +240,18 @@ func (s *Set) compact(ctx context.Context, c *container,
 	return before - to.allocated, nil
 }
 
-// checkRoomForRewrite returns DiskFull if a copy of the live blocks does not fit on the disk of the log. The attempt
-// would take the room of writers and of om in vain.
-func (c *container) checkRoomForRewrite() error {
+// checkSpaceForRewrite returns DiskFull if a copy of the live blocks does not fit on the disk of the log. The attempt
+// would take the space of writers and of om in vain.
+func (c *container) checkSpaceForRewrite() error {
 	c.mu.RLock()
 	need := uint64(c.liveSize())
 	c.mu.RUnlock()
-	u, _, err := c.disk.space(true)
+	u, _, err := c.disk.space(askDisk)
 	if err != nil && !errors.Is(err, errOldUsage) {
 		return err
 	}
 	if u.Free < c.disk.keptFrom(diskspace.Compaction, u)+need {
-		return ozerr.New(ozerr.DiskFull, "no room to rewrite the %d bytes of container %d", need, c.id)
+		return ozerr.New(ozerr.DiskFull, "no space to rewrite the %d bytes of container %d", need, c.id)
 	}
 	return nil
 }
@@ -251,7 +271,7 @@ func (c *container) verifyObstacle(ctx context.Context) error {
 	return c.verify(ctx, r, make([]byte, min(copyStep, r.length)), nil)
 }
 
-// copyLive copies every live block.
+// copyLive copies every live block of c to the new log, and makes the copies durable. It stops at the first bad block.
 func (s *Set) copyLive(ctx context.Context, to, c *container, throttle func(context.Context, int) error) error {
 	for r, err := range c.allRows(0) {
 		if err != nil {

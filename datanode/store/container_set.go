@@ -26,7 +26,7 @@ import (
 // Options of a Set. DefaultOptions returns the defaults.
 type Options struct {
 	// MinFree is how many bytes of each disk blocks may not use, so that deletions and
-	// checkpoints always have room. MetadataReserve is the part of it that om needs if it shares the disk.
+	// checkpoints always have space. MetadataReserve is the part of it that om needs if it shares the disk.
 	// Small disks keep less, see package diskspace.
 	MinFree, MetadataReserve uint64
 	// RunMemory is how many bytes may wait in memory, so that concurrent blocks are stored in long runs.
@@ -129,8 +129,9 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 		s.disks = append(s.disks, newDisk(d, opt, len(disks), s.checkSoon,
 			func(err error) { s.diskFailed(d.Dir, err) }))
 	}
-	// Disks that hang while they are read.
-	defer ticks.Start(max(opt.Check.Timeout/4, time.Millisecond), s.IsolateHanging)()
+	// A disk may hang while it is read, and the caller can watch for that only once it has the Set.
+	stopWatching := ticks.Start(max(opt.Check.Timeout/4, time.Millisecond), s.IsolateHanging)
+	defer stopWatching()
 	healthy := 0
 	var last error
 	for _, d := range s.disks {
@@ -141,13 +142,13 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 		if lacksDescriptors(err) { // the disk works, and its containers must not look absent
 			return nil, errors.Join(err, s.Close(context.Background()))
 		} else if err != nil {
-			d.isolate(err, false)
+			d.isolate(err, diskResponds)
 			last = err
 			continue
 		}
 		healthy++
 		if d.ReadOnly {
-			d.isolate(syscall.EROFS, false)
+			d.isolate(syscall.EROFS, diskResponds)
 		}
 	}
 	if healthy == 0 {
@@ -233,10 +234,10 @@ func (s *Set) lockID(ctx context.Context, id uint64) (release func(), err error)
 
 var errStopping = ozerr.New(ozerr.Unavailable, "the datanode is stopping")
 
-func (s *Set) find(id LogID) (*container, error) { return s.search(id, false) }
+func (s *Set) find(id LogID) (*container, error) { return s.search(id, withoutNewLogs) }
 
 // findOrBuilding is like find, but includes replicas that are being created.
-func (s *Set) findOrBuilding(id LogID) (*container, error) { return s.search(id, true) }
+func (s *Set) findOrBuilding(id LogID) (*container, error) { return s.search(id, withNewLogs) }
 
 func (s *Set) search(id LogID, building bool) (*container, error) {
 	s.mu.RLock()
@@ -270,9 +271,10 @@ func (s *Set) List(ctx context.Context, req *dnpb.ListBlocksRequest) (*dnpb.List
 		return nil, err
 	}
 	limit := pageSize(req)
+	// One row more than the limit shows whether another page follows.
 	rows, err := c.selectRows(ctx, req.GetAfterLocal(), math.MaxUint64, limit+1, c.isLive)
 	if errors.Is(err, errReplaced) {
-		return s.List(ctx, req)
+		return s.List(ctx, req) // from the log that has replaced c
 	} else if err != nil {
 		return nil, err
 	}
@@ -285,7 +287,9 @@ func (s *Set) List(ctx context.Context, req *dnpb.ListBlocksRequest) (*dnpb.List
 
 // pageSize returns how many blocks the response to req may have.
 func pageSize(req *dnpb.ListBlocksRequest) int {
-	return int(min(cmp.Or(req.GetLimit(), 1000), 100_000))
+	const defaultSize = 1000
+	const maxSize = 100_000
+	return int(min(cmp.Or(req.GetLimit(), defaultSize), maxSize))
 }
 
 // containers returns all containers, ordered by id.

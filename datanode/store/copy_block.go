@@ -36,6 +36,12 @@ func summing(read func(off uint64, n int) ([]byte, error)) reader {
 	}
 }
 
+// Values of the parameter hasCRC of importBlock.
+const (
+	crcKnown   = true
+	crcUnknown = false
+)
+
 // importBlock stores a block from another log or datanode, in place of the current one. With hasCRC, it
 // verifies its checksums against b. It returns before the block is durable and visible. A block
 // that is deleted here stays deleted, which is not an error.
@@ -53,7 +59,7 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 		}
 		last = p.length+uint64(n) == b.Length
 		in := importedChunk(b, p.length, data, sums, last)
-		if !hasCRC {
+		if !hasCRC { // the commit then expects the checksum of the bytes that were read
 			b.CRC = crc32c.Combine(b.CRC, in.crc, int64(n))
 			in.blockCRC = b.CRC
 		}
@@ -65,6 +71,7 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 	endTurn := func() {}
 	defer func() { endTurn() }()
 	for !last {
+		// Large blocks take turns at the disk, one run at a time, so that their chunks are not interleaved.
 		if p.length%runBytes == 0 && b.Length > copyStep {
 			endTurn()
 			endTurn = c.disk.takeTurn(ctx)
@@ -96,6 +103,8 @@ func (c *container) discardPending(p *pending) {
 	c.dead = append(c.dead, deadRange{pieces: p.pieces, until: c.end})
 }
 
+// importChunk appends a chunk of importBlock, and replaces *p with the new state of the block. gone reports that the
+// block is deleted here, so that nothing was written.
 func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) (gone bool, err error) {
 	if err := c.lockAppend(ctx); err != nil {
 		return false, err
@@ -108,8 +117,9 @@ func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) 
 	old, known := c.index.get(in.local)
 	state := c.state
 	writeErr := c.writeErr
-	in.heals = !c.state.isNewLog() && (known || c.state.isUnhealthy())
 	c.mu.RUnlock()
+	replacesDamage := known || state.isUnhealthy() // an unhealthy log may have lost the row too
+	in.heals = replacesDamage && !state.isNewLog()
 	if known && old.deleted() {
 		return true, nil
 	}
@@ -176,7 +186,8 @@ func (c *container) readRemains(m format.Manifest, off uint64, data []byte) erro
 	clear(data)
 	for unit := range slices.Chunk(data, format.Unit) {
 		err := readPieces(c.file, m.Pieces, off, unit)
-		if err != nil && (off == 0 || !errors.Is(err, io.ErrUnexpectedEOF)) {
+		lacksOnlyEnd := off > 0 && errors.Is(err, io.ErrUnexpectedEOF)
+		if err != nil && !lacksOnlyEnd {
 			return c.readError(err)
 		}
 		off += format.Unit
@@ -201,11 +212,12 @@ func (c *container) copyBlock(ctx context.Context, from *container, r row, read 
 	}
 	buf := make([]byte, min(copyStep, m.Length))
 	b := Block{r.local, uint64(r.length), r.crc}
-	return c.importBlock(ctx, b, true, func(off uint64, n int) ([]byte, []uint32, error) {
+	return c.importBlock(ctx, b, crcKnown, func(off uint64, n int) ([]byte, []uint32, error) {
 		if err := cmp.Or(throttle(ctx, n), from.disk.giveWay(ctx)); err != nil {
 			return nil, nil, err
 		}
-		sums := m.Sums[off/format.Unit:][:(n+format.Unit-1)/format.Unit]
+		units := (n + format.Unit - 1) / format.Unit
+		sums := m.Sums[off/format.Unit:][:units]
 		return buf[:n], sums, from.disk.do(ctx, func() error { return read(m, off, buf[:n]) })
 	})
 }

@@ -26,6 +26,7 @@ func (s *Set) openDisk(d *disk) error {
 	return g.Wait()
 }
 
+// openOne adds to the Set what the files of one log stand for: a container, a spare, or an id that was removed.
 func (s *Set) openOne(id LogID, d *disk, has foundFiles) error {
 	if has.spare {
 		s.addSpare(id, d)
@@ -35,7 +36,8 @@ func (s *Set) openOne(id LogID, d *disk, has foundFiles) error {
 		s.mu.Lock()
 		s.gone[id] = true
 		s.mu.Unlock()
-		if (has.log || has.idx || has.bad) && !d.ReadOnly {
+		hasLeftovers := has.log || has.idx || has.bad // of a removal that was interrupted
+		if hasLeftovers && !d.ReadOnly {
 			return erase(d, id)
 		}
 		return nil
@@ -118,7 +120,7 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 		return nil, err
 	}
 	c := s.newContainer(id.header(), d, f)
-	if err := c.load(has); lacksDescriptors(err) {
+	if err := c.load(has); lacksDescriptors(err) { // says nothing about the log
 		return nil, errors.Join(err, f.Close())
 	} else if err != nil {
 		_ = c.fail(err)
@@ -132,7 +134,8 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 // saveReplayedRows writes a checkpoint if many rows came from the log. Otherwise a start without checkpoints would hold
 // the rows of all containers, because they count as open until om closes them again. Nobody else uses c yet.
 func (c *container) saveReplayedRows() {
-	if c.disk.ReadOnly || !c.canCheckpoint() || !c.index.hasManyChanges() {
+	mayWrite := !c.disk.ReadOnly && c.canCheckpoint()
+	if !mayWrite || !c.index.hasManyChanges() {
 		return
 	}
 	if err := c.checkpoint(context.Background(), c.state.reported()); err != nil {
@@ -140,7 +143,8 @@ func (c *container) saveReplayedRows() {
 	}
 }
 
-// load restores the container from its files.
+// load restores the container from its files: the index from the checkpoint, if that is usable, and the later changes
+// from the log.
 func (c *container) load(has foundFiles) error {
 	headerLost, err := c.loadHeader()
 	if errors.Is(err, format.ErrHeaderLost) {
@@ -150,7 +154,7 @@ func (c *container) load(has foundFiles) error {
 	}
 	from := int64(format.FileHeaderSize)
 	c.checkpointed = from
-	var unreadIndex error
+	var unreadIndex error // why a checkpoint could not be read that may be intact
 	if has.idx {
 		if cp, saved, err := c.loadCheckpoint(); err == nil {
 			c.index = saved
@@ -167,7 +171,8 @@ func (c *container) load(has foundFiles) error {
 		}
 	}
 	res, err := c.replay(from)
-	if err == nil && (len(res.Corrupt) > 0 || res.End < res.Size) { // the checkpoint may know what the log has lost
+	hasLostRecords := len(res.Corrupt) > 0 || res.End < res.Size
+	if err == nil && hasLostRecords { // the checkpoint may know what the log has lost
 		err = unreadIndex
 	}
 	if err != nil {
@@ -176,13 +181,15 @@ func (c *container) load(has foundFiles) error {
 	return c.continueAfter(res, from, headerLost, has)
 }
 
-// continueAfter decides how the log goes on after its replay from an offset.
+// continueAfter prepares a log for use after its replay from an offset. A log with damage becomes unhealthy, and keeps
+// all its bytes. Any other log loses its torn tail.
 func (c *container) continueAfter(res format.Result, from int64, headerLost bool, has foundFiles) error {
 	if headerLost { // like any damaged log, this one is never truncated
 		res.Corrupt = append(res.Corrupt, format.Gap{End: format.FileHeaderSize})
 		res.End = res.UncutEnd
 	}
-	if res.End < res.Size && len(res.Corrupt) == 0 && c.indexHasBadSector.Load() { // the checkpoint may cover the end
+	seemsTorn := res.End < res.Size && len(res.Corrupt) == 0
+	if seemsTorn && c.indexHasBadSector.Load() { // the unreadable checkpoint may show that the tail was durable
 		res.Corrupt = []format.Gap{{Off: res.End, End: res.Size}}
 		res.End = res.UncutEnd
 	}
@@ -235,6 +242,7 @@ func (c *container) replay(from int64) (format.Result, error) {
 		c.index = b.build()
 		return res, err
 	}
+	// The records are changes to the checkpoint, whose rows must be in memory to be changed.
 	changes := b.build().rows
 	if err := c.pin(localsOf(changes)...); err != nil {
 		return res, err
@@ -263,7 +271,9 @@ func (c *container) truncateTail(res format.Result) error {
 			return err
 		}
 	}
-	if res.End != res.Checked || res.End < res.Size {
+	mayBeUnsynced := res.End != res.Checked
+	wasTruncated := res.End < res.Size
+	if mayBeUnsynced || wasTruncated {
 		if err := c.file.Sync(); err != nil {
 			return err
 		}

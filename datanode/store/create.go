@@ -38,9 +38,10 @@ func (s *Set) create(ctx context.Context, id LogID) (c *container, err error) {
 // diskFor returns the disk for a new container, or why it cannot be created.
 func (s *Set) diskFor(id LogID) (*disk, error) {
 	s.mu.RLock()
-	gone := s.gone[id] || s.gone[LogID{Container: id.Container}] || s.building[id] != nil
+	gone := s.gone[id] || s.gone[LogID{Container: id.Container}] // the replica's tombstone forbids shards too
+	isBeingCopied := s.building[id] != nil                       // and a copy is closed from the beginning
 	s.mu.RUnlock()
-	if gone {
+	if gone || isBeingCopied {
 		return nil, ozerr.New(ozerr.ContainerClosed, "%v is closed", id)
 	}
 	return s.pickDisk()

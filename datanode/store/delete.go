@@ -22,7 +22,7 @@ func (s *Set) Delete(ctx context.Context, blocks []*commonpb.BlockID) error {
 	}
 	byDisk := map[*disk][]LogID{}
 	for container := range byContainer {
-		for _, id := range s.logsOf(container, true) {
+		for _, id := range s.logsOf(container, withNewLogs) {
 			if c, err := s.findOrBuilding(id); err == nil {
 				byDisk[c.disk] = append(byDisk[c.disk], id)
 			}
@@ -38,7 +38,7 @@ func (s *Set) Delete(ctx context.Context, blocks []*commonpb.BlockID) error {
 	})
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.closed {
+	if s.closed { // a closed Set finds no logs, which must not pass for a deletion
 		return errStopping
 	}
 	return err
@@ -67,6 +67,7 @@ func (s *Set) deleteIn(ctx context.Context, id LogID, locals []uint64) error {
 	}
 }
 
+// removeIfEmpty removes a closed, healthy container that has no blocks, not even in quarantine.
 func (s *Set) removeIfEmpty(ctx context.Context, c *container) error {
 	release, err := s.lockID(ctx, c.id)
 	if err != nil {
@@ -205,18 +206,17 @@ func (c *container) deleteLocked(locals []uint64) ([]row, error) {
 	for _, local := range fresh {
 		p := c.pending[local]
 		c.dropPending(p)
-		old, was := c.index.remove(local)
-		if !was && p != nil && p.commit != nil {
-			old, was = p.commit.row, true // committed, and waiting for the sync
-		}
-		if was {
+		if old, existed := c.index.remove(local); existed {
 			rows = append(rows, old)
+		} else if p != nil && p.commit != nil { // committed, and waiting for the sync
+			rows = append(rows, p.commit.row)
 		}
 	}
 	c.markChanged()
 	return rows, nil
 }
 
+// undeleted returns those ids that have no delete record yet, sorted and without duplicates. The rows are pinned.
 func (c *container) undeleted(locals []uint64) []uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -34,7 +34,8 @@ func (c *container) lostName() bool {
 
 // checkName returns errDeleted if a log that counts as healthy has lost its name.
 func (c *container) checkName() error {
-	if c.healthy() && c.disk.usable() == nil && c.lostName() {
+	countsAsCopy := c.healthy() && c.disk.usable() == nil
+	if countsAsCopy && c.lostName() {
 		return errDeleted
 	}
 	return nil
@@ -56,9 +57,11 @@ func (c *container) syncFile() error {
 func (c *container) checkLength() error {
 	c.mu.RLock()
 	end := c.end
-	skip := c.state.isUnhealthy()
+	isUnhealthy := c.state.isUnhealthy()
 	c.mu.RUnlock()
-	if size, err := c.file.Size(); !skip && err == nil && format.AlignUp(size) < end {
+	size, err := c.file.Size()
+	isShort := err == nil && format.AlignUp(size) < end // the padding after the last record is not written
+	if isShort && !isUnhealthy {
 		return fmt.Errorf("%w: the file has %d of its %d bytes", format.ErrInvalid, size, end)
 	}
 	return nil
@@ -80,10 +83,11 @@ func (d *disk) findsLostLog(all []*container, now time.Time) bool {
 // markDeleted makes all containers of a disk unhealthy whose logs have lost their names or their ends.
 // They take no new blocks then, and a repair copies the old ones from the open file to a new log.
 func (s *Set) markDeleted(ctx context.Context, d *disk) error {
-	if err := d.checkMark(); err != nil {
+	if err := d.checkMark(); err != nil { // an unmounted disk still has its logs
 		d.requestCheck()
 		return err
 	}
+	// The whole folder may have been deleted, and the new logs need it.
 	var noFolder error
 	if _, err := d.FS.List(d.containersDir()); err != nil {
 		noFolder = vfs.MkdirSynced(d.FS, d.containersDir())

@@ -129,7 +129,8 @@ func (d *disk) start(f func()) {
 		f()
 		d.opsMu.Lock()
 		defer d.opsMu.Unlock()
-		if d.tasks--; d.tasks == 0 && d.idle != nil {
+		d.tasks--
+		if d.tasks == 0 && d.idle != nil {
 			close(d.idle)
 			d.idle = nil
 		}

@@ -35,7 +35,7 @@ func (s *Set) CheckDisks(ctx context.Context) (again bool) {
 	var failing atomic.Bool
 	_ = s.eachDisk(func(d *disk) error {
 		if d.usable() != nil || !d.checking.CompareAndSwap(false, true) {
-			return nil
+			return nil // isolated, or its last check is still running
 		}
 		start := time.Now()
 		err := d.do(ctx, func() error {
@@ -60,7 +60,8 @@ func (s *Set) CheckDisks(ctx context.Context) (again bool) {
 func (s *Set) IsolateHanging(now time.Time) {
 	for _, d := range s.disks {
 		if age := d.silence(now); age > s.opt.Check.Timeout && d.responds() == nil {
-			d.isolate(ozerr.New(ozerr.DiskFailed, "it has not answered for %v", age.Round(time.Millisecond)), true)
+			why := ozerr.New(ozerr.DiskFailed, "it has not answered for %v", age.Round(time.Millisecond))
+			d.isolate(why, diskHangs)
 		}
 	}
 }
@@ -76,7 +77,7 @@ func (s *Set) NoteError(err error) {
 // IsolateAll takes all disks out of use for writes, because the caller has seen them fail. They can still be read.
 func (s *Set) IsolateAll(why error) {
 	for _, d := range s.disks {
-		d.isolate(why, false)
+		d.isolate(why, diskResponds)
 	}
 }
 
@@ -107,7 +108,7 @@ func (d *disk) recordCheck(err error, c Check) (again bool) {
 	}
 	d.mu.Unlock()
 	if bad > c.Tolerated && err != nil {
-		d.isolate(fmt.Errorf("%d of its last %d checks failed: %w", bad, len(d.checks), err), false)
+		d.isolate(fmt.Errorf("%d of its last %d checks failed: %w", bad, len(d.checks), err), diskResponds)
 		return false
 	}
 	return err != nil
@@ -177,9 +178,15 @@ func isDiskError(err error) bool {
 // fail isolates the disk if err means that it failed.
 func (d *disk) fail(err error) {
 	if isDiskError(err) {
-		d.isolate(err, false)
+		d.isolate(err, diskResponds)
 	}
 }
+
+// Values of the parameter hanging of isolate.
+const (
+	diskHangs    = true
+	diskResponds = false
+)
 
 // isolate takes the disk out of use until the next start. With hanging set, all callers
 // that wait for it return, and nothing uses the disk again.

@@ -18,7 +18,7 @@ type load struct {
 func (l *load) advance(now time.Time, busy bool) {
 	kept := math.Exp(-now.Sub(l.updated).Seconds() / loadMemory.Seconds())
 	l.updated = now
-	l.busy = l.busy * kept
+	l.busy *= kept
 	if busy {
 		l.busy += 1 - kept
 	}

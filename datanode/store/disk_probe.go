@@ -62,7 +62,7 @@ func (d *disk) probe(ctx context.Context, write bool, size int) error {
 	if err == nil && write {
 		err = d.check(checkFile, size)
 	}
-	if err == nil || isFull(err) {
+	if err == nil || isFull(err) { // a full disk is healthy
 		return nil
 	}
 	d.requestCheck()

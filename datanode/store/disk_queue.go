@@ -14,9 +14,10 @@ const readWindow = 3 * runBytes
 
 // awaitRead waits until n bytes may be read from the disk for a request. Clients and background work take turns, and
 // small reads do not wait behind large reads. The gateways have already ordered the requests of different users.
-// Prefetches have a line of their own, or the reads of a prefetched run would wait for the prefetches of all others.
+// Prefetches have a queue of their own, or the reads of a prefetched run would wait for the prefetches of all others.
 func (d *disk) awaitRead(ctx context.Context, req *dnpb.ReadRequest, n int) (*fairqueue.Grant, error) {
-	class := fairqueue.Class{Small: n < format.Unit, Slow: n == runBytes}
+	isPrefetch := n == runBytes
+	class := fairqueue.Class{Small: n < format.Unit, Slow: isPrefetch}
 	if req.GetBackground() || req.GetThrottled() {
 		class.User = fairqueue.Background
 	}

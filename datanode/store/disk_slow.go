@@ -22,7 +22,8 @@ func (s *Set) attempt(ctx context.Context, id LogID, limit uint32, call func(con
 	limited, cancel := context.WithTimeout(ctx, time.Duration(limit)*time.Millisecond)
 	defer cancel()
 	err := call(limited)
-	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && s.workedSince(id, start) {
+	reachedLimit := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
+	if reachedLimit && s.workedSince(id, start) {
 		return ozerr.New(ozerr.InProgress, "the disk of %v is still working on earlier requests", id)
 	}
 	return err

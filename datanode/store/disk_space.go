@@ -31,12 +31,16 @@ type usageQuery struct {
 	reserved uint64 // since it began, so its result may lack these bytes
 }
 
+// askDisk is the argument of space for a fresh value.
+const askDisk = true
+
 // space returns the space of the disk, and what is free above the reserve. With fresh set
 // it asks the disk first. If the disk does not answer soon, the last known values are
 // returned with errOldUsage.
-func (d *disk) space(fresh bool) (u vfs.Usage, room uint64, err error) {
+func (d *disk) space(fresh bool) (u vfs.Usage, free uint64, err error) {
 	d.mu.Lock()
-	if d.failed == nil && (fresh || time.Since(d.usageAt) > usageAge) {
+	isQueryDue := fresh || time.Since(d.usageAt) > usageAge
+	if isQueryDue && d.failed == nil {
 		err = d.queryUsage()
 	}
 	u = d.usage
@@ -58,16 +62,17 @@ func (d *disk) keptFrom(work diskspace.Work, u vfs.Usage) uint64 {
 // reserveOf returns how many bytes of the disk do not count as free.
 func (d *disk) reserveOf(u vfs.Usage) uint64 { return d.keptFrom(diskspace.BegunUpload, u) }
 
-// lastSpace returns the size of the disk and its room above the reserve, without asking the disk.
-func (d *disk) lastSpace() (capacity, room uint64) {
+// lastSpace returns the size of the disk and its space above the reserve, without asking the disk.
+func (d *disk) lastSpace() (capacity, free uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.usage.Capacity, d.usage.Free - min(d.usage.Free, d.reserveOf(d.usage))
 }
 
-// workOf returns why bytes are written to the container.
+// workOf returns the kind of work to which a write belongs. That decides how much of the disk's reserve it may use.
 func (c *container) workOf(p *pending, in *incoming) diskspace.Work {
-	endsPiece := c.name.Shard != 0 && in.commit && p.length > 0
+	endsBegunBlock := in.commit && p.length > 0
+	endsPiece := c.name.Shard != 0 && endsBegunBlock
 	switch {
 	case c.isNewLog() && c.logEnd() < c.mayBorrow:
 		return diskspace.Compaction
@@ -82,21 +87,22 @@ func (c *container) workOf(p *pending, in *incoming) diskspace.Work {
 // queryUsage asks the disk for its space, and waits up to usageWait. Concurrent callers
 // share one call. d.mu is held, but released while waiting.
 func (d *disk) queryUsage() error {
-	l, known := d.query, !d.usageAt.IsZero()
-	if l == nil {
-		l = &usageQuery{began: time.Now(), done: make(chan struct{})}
-		d.query = l
-		d.start(func() { d.readUsage(l) })
+	hasOldUsage := !d.usageAt.IsZero()
+	query := d.query
+	if query == nil {
+		query = &usageQuery{began: time.Now(), done: make(chan struct{})}
+		d.query = query
+		d.start(func() { d.readUsage(query) })
 	}
 	d.mu.Unlock()
 	defer d.mu.Lock()
-	t := time.NewTimer(time.Until(l.began.Add(usageWait)))
+	t := time.NewTimer(time.Until(query.began.Add(usageWait)))
 	defer t.Stop()
 	select {
-	case <-l.done:
-		return l.err
+	case <-query.done:
+		return query.err
 	case <-t.C:
-		if known && time.Since(l.began) < usageSilence {
+		if hasOldUsage && time.Since(query.began) < usageSilence {
 			return errOldUsage
 		}
 	case <-d.hung:
@@ -104,20 +110,22 @@ func (d *disk) queryUsage() error {
 	return ozerr.New(ozerr.DiskFailed, "disk %s does not answer", d.Dir)
 }
 
-func (d *disk) readUsage(l *usageQuery) {
+// readUsage runs the query, and stores its result in d.usage.
+func (d *disk) readUsage(query *usageQuery) {
 	u, err := d.FS.Usage(d.Dir)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	l.err = err
+	query.err = err
 	if err == nil {
-		u.Free -= min(u.Free, l.reserved+uint64(d.inRuns.Load()))
+		// The file system does not know of bytes that were reserved during the call, or that wait in memory.
+		u.Free -= min(u.Free, query.reserved+uint64(d.inRuns.Load()))
 		d.usage = u
 		d.usageAt = time.Now()
 	} else {
 		d.requestCheck() // the directory may be gone
 	}
 	d.query = nil
-	close(l.done)
+	close(query.done)
 }
 
 // reserve subtracts n bytes from the free space, or fails if that would use more of the reserve than is allowed.

@@ -25,7 +25,7 @@
 //	32  covered    8  bytes of the log that it covers, all durable
 //	40  state      4  1 open, 3 closed (dnpb.ContainerState)
 //	44  zeros      4
-//	48  rows      24  each: local 8, place 8, length 4, crc 4; in order of local
+//	48  rows      24  each: local 8, location 8, length 4, crc 4; in order of local
 //
 // Quarantine, version 1, little-endian:
 //
@@ -35,7 +35,7 @@
 //	16  container  8
 //	24  rows      16  each: local 8, since 8 (Unix seconds); in order of local
 //
-// In the checkpoint, place is the offset in the log of the Whole (with bit 0 set) or Commit
+// In the checkpoint, location is the offset in the log of the Whole (with bit 0 set) or Commit
 // record that completed the block. 0 means a deleted block, which is remembered so that a late
 // write or a repair cannot create it again, until the container is fenced and compacted.
 package store

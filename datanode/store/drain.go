@@ -53,10 +53,11 @@ func (s *Set) noteDrainProgress() {
 // admit returns errDraining for a request that a draining Set does not accept. It answers a probe with
 // ozerr.ContainerClosed if the block should end, so that a slow writer does not delay the closing.
 func (s *Set) admit(req *dnpb.WriteRequest) error {
-	endsBlock := req.GetTruncate() || (req.GetCommit() && req.GetOffset() > 0)
+	commitsBegunBlock := req.GetCommit() && req.GetOffset() > 0
+	endsBlock := commitsBegunBlock || req.GetTruncate()
 	refused := s.draining.Load() && !endsBlock
 	open := true
-	if refused || req.GetProbe() {
+	if refused || req.GetProbe() { // these store nothing, but show that the writer is alive
 		if c, err := s.find(logFor(req)); err == nil {
 			open = c.noteWriter(req.GetBlock().GetLocal())
 		}

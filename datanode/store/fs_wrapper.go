@@ -146,8 +146,12 @@ func (f monitoredFile) WriteAt(p []byte, off int64) (int, error) {
 // noteChangeError is noteWriteError for a change that begins or ends at the given offsets. The kernel has to read a
 // sector of which only a part changes. If such a sector is bad, the disk has not failed.
 func (f monitoredFile) noteChangeError(err error, edges ...int64) error {
+	if err == nil || !isDiskError(err) {
+		return err
+	}
 	for _, off := range edges {
-		if err != nil && isDiskError(err) && off%sectors.Size != 0 && sectors.IsBad(f, off-off%sectors.Size) {
+		sectorStart := off - off%sectors.Size
+		if off != sectorStart && sectors.IsBad(f, sectorStart) {
 			return fmt.Errorf("byte %d: %w", off, sectors.ErrBad)
 		}
 	}

@@ -9,24 +9,24 @@ import (
 
 // row is the index entry of a block, 24 bytes.
 type row struct {
-	local  uint64
-	place  uint64 // see the package comment
-	length uint32
-	crc    uint32
+	local    uint64
+	location uint64 // see the package comment
+	length   uint32
+	crc      uint32
 }
 
 func newRow(local uint64, off int64, whole bool, length uint64, crc uint32) row {
-	r := row{local: local, place: uint64(off), length: uint32(length), crc: crc}
+	r := row{local: local, location: uint64(off), length: uint32(length), crc: crc}
 	if whole {
-		r.place |= 1
+		r.location |= 1
 	}
 	return r
 }
 
-func (r row) deleted() bool { return r.place == 0 }
+func (r row) deleted() bool { return r.location == 0 }
 func (r row) exists() bool  { return !r.deleted() }
-func (r row) whole() bool   { return r.place&1 != 0 }
-func (r row) off() int64    { return int64(r.place &^ 7) }
+func (r row) whole() bool   { return r.location&1 != 0 }
+func (r row) off() int64    { return int64(r.location &^ 7) }
 
 // index has the totals of a container, and a sorted list of rows. Block ids are assigned in ascending ranges, so an
 // insert moves few rows. It is not safe for concurrent use, and never reads the disk.
@@ -61,19 +61,25 @@ func mix(z uint64) uint64 {
 	return z ^ z>>31
 }
 
-// count adds a live block to the totals, or subtracts it.
-func (x *index) count(r row, in bool) {
+// digestOf returns what a block contributes to the digest of the content.
+func (x *index) digestOf(r row) uint64 {
 	if x.pieces {
-		r.crc = 0
+		r.crc = 0 // so that all shards of a container have the same digest
 	}
-	if in {
-		x.blocks, x.bytes, x.content = x.blocks+1, x.bytes+uint64(r.length), x.content+r.digest()
-		return
-	}
+	return r.digest()
+}
+
+func (x *index) addToTotals(r row) {
+	x.blocks++
+	x.bytes += uint64(r.length)
+	x.content += x.digestOf(r)
+}
+
+func (x *index) subtractFromTotals(r row) {
 	// The totals can lack a block whose deletion both the checkpoint and the log have lost.
-	x.blocks = x.blocks - min(x.blocks, 1)
-	x.bytes = x.bytes - min(x.bytes, uint64(r.length))
-	x.content -= r.digest()
+	x.blocks -= min(x.blocks, 1)
+	x.bytes -= min(x.bytes, uint64(r.length))
+	x.content -= x.digestOf(r)
 }
 
 func byLocal(r row, local uint64) int { return cmp.Compare(r.local, local) }
@@ -94,7 +100,7 @@ func (x *index) put(r row) {
 		return
 	}
 	x.rows = slices.Insert(x.rows, i, r)
-	x.count(r, true)
+	x.addToTotals(r)
 }
 
 // replace adds a committed block in place of an existing one, whose row it returns. A
@@ -105,13 +111,14 @@ func (x *index) replace(r row) (old row, was bool) {
 		x.put(r)
 		return row{}, false
 	}
-	if old = x.rows[i]; old.deleted() {
+	old = x.rows[i]
+	if old.deleted() {
 		return row{}, false
 	}
 	x.rows[i] = r
-	if _, kept := x.quarantined[r.local]; !kept {
-		x.count(old, false)
-		x.count(r, true)
+	if _, isInQuarantine := x.quarantined[r.local]; !isInQuarantine {
+		x.subtractFromTotals(old)
+		x.addToTotals(r)
 	}
 	return old, true
 }
@@ -119,9 +126,10 @@ func (x *index) replace(r row) (old row, was bool) {
 // quarantine sets which blocks do not count as live, and since when. Ids without a live row
 // are ignored.
 func (x *index) quarantine(since map[uint64]int64) {
+	// The old list is undone first, because the new one replaces it.
 	for local := range x.quarantined {
 		if r, ok := x.get(local); ok && !r.deleted() {
-			x.count(r, true)
+			x.addToTotals(r)
 		}
 	}
 	x.quarantined = nil
@@ -130,7 +138,7 @@ func (x *index) quarantine(since map[uint64]int64) {
 		if !ok || r.deleted() {
 			continue
 		}
-		x.count(r, false)
+		x.subtractFromTotals(r)
 		if x.quarantined == nil {
 			x.quarantined = map[uint64]int64{}
 		}
@@ -150,10 +158,10 @@ func (x *index) remove(local uint64) (old row, was bool) {
 	if old.deleted() {
 		return old, false
 	}
-	if _, kept := x.quarantined[local]; kept {
+	if _, isInQuarantine := x.quarantined[local]; isInQuarantine {
 		delete(x.quarantined, local)
 	} else {
-		x.count(old, false)
+		x.subtractFromTotals(old)
 	}
 	x.rows[i] = row{local: local}
 	x.deleted++
@@ -165,7 +173,8 @@ func (x *index) length() int { return int(x.blocks+x.deleted) + len(x.quarantine
 
 // hasManyChanges reports whether the rows that a checkpoint would free take nearly a byte for each block.
 func (x *index) hasManyChanges() bool {
-	const share, fewest = 32, 32
+	const share = 32  // a row of 24 bytes for one block in 32
+	const fewest = 32 // rows, or a small container would write a checkpoint for each change
 	return len(x.rows)-len(x.quarantined) > max(x.length()/share, fewest)
 }
 
@@ -175,7 +184,7 @@ func (x *index) countAll(rows []row) {
 		if r.deleted() {
 			x.deleted++
 		} else {
-			x.count(r, true)
+			x.addToTotals(r)
 		}
 	}
 }
@@ -203,7 +212,8 @@ func merge(newer, older []row) []row {
 	all := make([]row, 0, len(newer)+len(older))
 	for _, r := range newer {
 		before, isThere := slices.BinarySearchFunc(older, r.local, byLocal)
-		all = append(append(all, older[:before]...), r)
+		all = append(all, older[:before]...)
+		all = append(all, r)
 		if isThere {
 			before++
 		}
@@ -233,12 +243,13 @@ func (b *builder) add(f format.Found) error {
 // build returns the index. Of several rows for an id a deletion wins, otherwise the last
 // one, which a repair wrote in place of bad bytes.
 func (b *builder) build() index {
-	slices.Reverse(b.rows) // the last row first
+	// CompactFunc keeps the first row of each id. So later rows are put first, and deletions (location 0) before those.
+	slices.Reverse(b.rows)
 	slices.SortStableFunc(b.rows, func(x, y row) int {
 		if c := cmp.Compare(x.local, y.local); c != 0 {
 			return c
 		}
-		return cmp.Compare(min(x.place, 1), min(y.place, 1))
+		return cmp.Compare(min(x.location, 1), min(y.location, 1))
 	})
 	x := index{rows: slices.CompactFunc(b.rows, func(a, b row) bool { return a.local == b.local })}
 	x.pieces = b.pieces

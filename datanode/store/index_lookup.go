@@ -13,7 +13,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// rowOf returns the row of a block, which may be a deleted one.
+// rowOf returns the row of a block, which may be a deleted one. It looks in memory first, which has the newer rows,
+// and then in the checkpoint. It begins again if the checkpoint is replaced meanwhile.
 func (c *container) rowOf(local uint64, from source) (r row, known bool, err error) {
 	for {
 		c.mu.RLock()
@@ -61,7 +62,8 @@ func (c *container) useIndex(ctx context.Context, read func() error) error {
 // lookup returns the row of a live block, or BlockNotFound.
 func (c *container) lookup(local uint64, from source) (row, error) {
 	r, known, err := c.rowOf(local, from)
-	if err == nil && (!known || r.deleted()) {
+	exists := known && r.exists()
+	if err == nil && !exists {
 		err = c.blockNotFound(local)
 	}
 	return r, err
@@ -70,7 +72,8 @@ func (c *container) lookup(local uint64, from source) (row, error) {
 // awaitLookup is lookup for a caller that must not hang with the disk.
 func (c *container) awaitLookup(ctx context.Context, local uint64) (row, error) {
 	r, known, err := c.awaitRow(ctx, local)
-	if err == nil && (!known || r.deleted()) {
+	exists := known && r.exists()
+	if err == nil && !exists {
 		err = c.blockNotFound(local)
 	}
 	return r, err
@@ -118,7 +121,8 @@ func (c *container) unpinned(locals []uint64) (rest []uint64) {
 	return slices.Compact(rest)
 }
 
-// rowsFrom returns about a page of rows: all those with ids from first to last.
+// rowsFrom returns about a page of rows: all those with ids from first up to the returned id last. It merges a page of
+// the checkpoint with the rows in memory.
 func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) {
 	c.mu.RLock()
 	stored := c.index.stored
@@ -130,9 +134,10 @@ func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) 
 	}
 	changed := between(c.index.rows, first, last)
 	if len(changed) > pageRows {
-		changed, last = changed[:pageRows], changed[pageRows-1].local
+		changed = changed[:pageRows]
+		last = changed[pageRows-1].local
 	}
-	changed = slices.Clone(changed)
+	changed = slices.Clone(changed) // for use without the lock
 	c.mu.RUnlock()
 	if stored == nil {
 		return changed, last, c.unreadErr
@@ -170,8 +175,11 @@ func (c *container) selectRows(ctx context.Context, after, last uint64, limit in
 	var rows []row
 	err := c.useIndex(ctx, func() error {
 		for r, err := range c.allRows(after) {
-			if err != nil || r.local > last || len(rows) == limit {
+			if err != nil {
 				return err
+			}
+			if r.local > last || len(rows) == limit {
+				return nil
 			}
 			if isWanted(r) {
 				rows = append(rows, r)

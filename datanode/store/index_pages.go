@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	pageRows  = 170
+	pageRows  = 170 // as many as fit into 4 KiB
 	pageBytes = pageRows * rowSize
 	// cachedPageBytes is the memory that a page takes in the cache.
 	cachedPageBytes = 4096 + 160
@@ -83,7 +83,10 @@ func newPageCache(bytes int64) pageCache {
 
 // forget removes the pages of an index, which may be nil.
 func (c pageCache) forget(x *storedIndex) {
-	for n := 0; x != nil && n < len(x.pages); n++ {
+	if x == nil {
+		return
+	}
+	for n := range x.pages {
 		c.Remove(pageKey{x, n})
 	}
 }
@@ -118,6 +121,7 @@ func (c *container) page(x *storedIndex, n int, from source) ([]row, error) {
 	}
 	rows, err := c.readPage(x, n)
 	if err != nil {
+		// The log has the same rows. They are cloned, so that a cached page does not keep the whole index in memory.
 		rows, err = c.rebuildIndex(x, err)
 		rows = slices.Clone(between(rows, x.pages[n].first, x.lastOf(n)))
 	}

@@ -66,6 +66,7 @@ func (c *container) rebuildIndex(x *storedIndex, cause error) (rows []row, err e
 	return rows, err
 }
 
+// rebuildRows reads the part of the log that a checkpoint covers, and returns the rows that the checkpoint should have.
 func (c *container) rebuildRows(x *storedIndex) ([]row, error) {
 	logged, err := c.loggedRows(x.covered)
 	if c.isStopped() {

@@ -11,8 +11,12 @@ import (
 // index lacks. A weak sector may be readable by now, and a new log gets only the blocks of the index.
 func (c *container) recoverRows(ctx context.Context) error {
 	log, ok := c.file.(zeroingFile)
-	hadBadSector := c.indexHasBadSector.Load() || (ok && log.FoundBadSector())
-	if !hadBadSector || c.healthy() || c.isUnread() || c.disk.usable() != nil {
+	logHadBadSector := ok && log.FoundBadSector()
+	hadBadSector := logHadBadSector || c.indexHasBadSector.Load()
+	if !hadBadSector || c.healthy() {
+		return nil
+	}
+	if c.isUnread() || c.disk.usable() != nil {
 		return nil
 	}
 	return c.disk.do(ctx, func() error {

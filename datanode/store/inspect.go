@@ -39,15 +39,20 @@ func (s *Set) Inspect(ctx context.Context, id LogID, records bool) (damage, mend
 		case ctx.Err() != nil:
 			return "", "", ozerr.Ended(ctx, "inspecting a container")
 		}
-		if now, _ := s.find(id); now == c && !c.isStopped() { // otherwise the log was replaced or removed meanwhile
-			c.markDamaged(err)
-			return err.Error(), "", nil
-		} else if now == c {
+		// The error shows damage only if the log was not replaced or removed during the inspection.
+		if current, _ := s.find(id); current != c {
+			continue
+		}
+		if c.isStopped() {
 			return "", "", ozerr.New(ozerr.Unavailable, "container %d is being replaced or removed", c.id)
 		}
+		c.markDamaged(err)
+		return err.Error(), "", nil
 	}
 }
 
+// inspect checks the name, the length and the header of the log; with records, also its records and its checkpoint.
+// It returns the first damage, or errHeaderRestored or errCheckpointRestored for damage that it has repaired.
 func (c *container) inspect(ctx context.Context, records bool) error {
 	if err := c.lockAppend(ctx); err != nil {
 		return err
@@ -62,7 +67,7 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 		return err
 	}
 	if records {
-		_ = c.file.DropCache(0, durable) // a hint
+		_ = c.file.DropCache(0, durable) // a hint, so that the records come from the disk
 	}
 	if err := c.checkHeader(); err != nil {
 		return err
@@ -96,27 +101,36 @@ func (c *container) checkHeader() error {
 // inspectRecords verifies the headers and tables of the records before end. It follows the description in package
 // format and not its parser, because the check shares no code with what it checks.
 func (c *container) inspectRecords(ctx context.Context, end int64) error {
-	le, castagnoli := binary.LittleEndian, crc32.MakeTable(crc32.Castagnoli)
-	head := make([]byte, 64)
-	table := []byte(nil)
-	for off := int64(4096); off < end; {
+	const (
+		firstRecord = 4096
+		headerSize  = 64
+		maxTable    = 1 << 20
+	)
+	le := binary.LittleEndian
+	castagnoli := crc32.MakeTable(crc32.Castagnoli)
+	head := make([]byte, headerSize)
+	var table []byte
+	for off := int64(firstRecord); off < end; {
 		if err := cmp.Or(ctx.Err(), format.ReadFull(c.file, head, off)); err != nil {
 			return err
 		}
-		place := le.AppendUint64(le.AppendUint64(nil, c.salt), uint64(off))
-		sum := crc32.Update(crc32.Checksum(place, castagnoli), castagnoli, head[8:])
+		saltAndOffset := le.AppendUint64(le.AppendUint64(nil, c.salt), uint64(off))
+		sum := crc32.Update(crc32.Checksum(saltAndOffset, castagnoli), castagnoli, head[8:])
 		size := int(le.Uint32(head[12:]))
-		if string(head[:4]) != "mOzR" || le.Uint32(head[4:]) != sum || size > 1<<20 {
+		isIntact := string(head[:4]) == "mOzR" && le.Uint32(head[4:]) == sum
+		if !isIntact || size > maxTable {
 			return fmt.Errorf("%w: the header of the record at byte %d", format.ErrInvalid, off)
 		}
 		table = slices.Grow(table[:0], size)[:size]
-		if err := format.ReadFull(c.file, table, off+64); err != nil {
+		if err := format.ReadFull(c.file, table, off+headerSize); err != nil {
 			return err
 		}
 		if crc32.Checksum(table, castagnoli) != le.Uint32(head[60:]) {
 			return fmt.Errorf("%w: the table of the record at byte %d", format.ErrInvalid, off)
 		}
-		off = (off + 64 + int64(size) + int64(le.Uint32(head[32:])) + 7) &^ 7
+		payloadSize := int64(le.Uint32(head[32:]))
+		off += headerSize + int64(size) + payloadSize
+		off = (off + 7) &^ 7 // records begin at multiples of 8
 	}
 	return nil
 }

@@ -20,8 +20,10 @@ func (c *container) readHeader() (format.FileHeader, error) {
 // loadHeader reads the header at a start. If the first sector is lost, the caller must treat the log as damaged.
 func (c *container) loadHeader() (lost bool, err error) {
 	h, err := c.readHeader()
-	if lost = errors.Is(err, format.ErrHeaderLost); lost {
-		if h, err = c.recoverHeader(); isDamage(err) {
+	lost = errors.Is(err, format.ErrHeaderLost)
+	if lost {
+		h, err = c.recoverHeader()
+		if isDamage(err) {
 			err = fmt.Errorf("%w, and so is the first record: %w", format.ErrHeaderLost, err)
 		}
 	}
@@ -44,17 +46,18 @@ func (c *container) recoverHeader() (format.FileHeader, error) {
 // recoverSalt prefers the checkpoint's salt, which survives the loss of many sectors. A record must confirm that salt,
 // because a crash after a repair or a compaction leaves the checkpoint of the previous log.
 func (c *container) recoverSalt() (uint64, error) {
-	salt, err := c.saltOfCheckpoint()
-	if err == nil {
+	salt, checkpointErr := c.saltOfCheckpoint()
+	if checkpointErr == nil {
 		return salt, nil
 	}
-	salt, ofLog := format.RecoverSalt(c.file)
-	if isDamage(ofLog) && !isDamage(err) {
-		return 0, err
+	salt, logErr := format.RecoverSalt(c.file)
+	if isDamage(logErr) && !isDamage(checkpointErr) { // the salt is not lost while the checkpoint may be intact
+		return 0, checkpointErr
 	}
-	return salt, ofLog
+	return salt, logErr
 }
 
+// saltOfCheckpoint returns the checkpoint's salt, if a record to which the checkpoint points is valid with that salt.
 func (c *container) saltOfCheckpoint() (uint64, error) {
 	var rows []row
 	cp, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })

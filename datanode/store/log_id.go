@@ -44,6 +44,12 @@ func parseLogID(name string) (id LogID, ok bool) {
 	return id, id.Shard.Valid() && id.fileName() == name
 }
 
+// Values of the parameter building of logsOf and search.
+const (
+	withNewLogs    = true
+	withoutNewLogs = false
+)
+
 // logsOf returns the names of the logs of a container; with building, also of those that a repair is creating.
 func (s *Set) logsOf(container uint64, building bool) (ids []LogID) {
 	for shard := range s.shards.Range {

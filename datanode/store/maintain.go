@@ -18,7 +18,7 @@ func (s *Set) Maintain(ctx context.Context, now time.Time) error {
 	all := s.containers()
 	return s.eachDisk(func(d *disk) error {
 		if d.responds() != nil || !d.maintaining.CompareAndSwap(false, true) {
-			return nil
+			return nil // it hangs, or its last round is still running
 		}
 		return d.do(ctx, func() error {
 			defer d.maintaining.Store(false)
@@ -80,11 +80,12 @@ func (c *container) dropIdle(now time.Time) (left int) {
 		since = now.Add(-c.opt.ClosingIdle)
 	}
 	for _, p := range c.pending {
-		switch {
-		case p.commit != nil: // the next sync makes it visible
-		case p.touched.Before(since):
+		if p.commit != nil {
+			continue // the next sync makes it visible
+		}
+		if p.touched.Before(since) {
 			c.dropPending(p)
-		default:
+		} else {
 			left++
 		}
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -8,61 +9,71 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// ampleRoom is the size of a container with default settings, in bytes.
-const ampleRoom = 5 << 30
+// ampleSpace is the size of a container with default settings, in bytes.
+const ampleSpace = 5 << 30
 
 // pickDisk picks a healthy disk for a new log: one of those with the fewest logs that are being written, so that all
-// disks work at the same time. Among these, the chance is in proportion to the free space. Disks with much less room
+// disks work at the same time. Among these, the chance is in proportion to the free space. Disks with much less space
 // than others are left out.
 func (s *Set) pickDisk() (*disk, error) {
-	rooms, err := s.rooms()
+	freeOf, err := s.freeSpaces()
 	if err != nil {
 		return nil, err
 	}
 	s.picking.Lock()
 	defer s.picking.Unlock()
-	enough := max(min(slices.Max(rooms)/4, ampleRoom), 1)
+	// A disk needs a quarter of the space of the emptiest one, but space for a whole container is always enough.
+	enough := max(min(slices.Max(freeOf)/4, ampleSpace), 1)
 	writing := s.writing()
-	var best []int
-	total := uint64(0)
+	fewestLogs := math.MaxInt
+	var best []int     // the disks with fewestLogs
+	total := uint64(0) // their free bytes
 	for i, d := range s.disks {
-		switch {
-		case rooms[i] < enough || (len(best) > 0 && writing[d] > writing[s.disks[best[0]]]):
+		if freeOf[i] < enough || writing[d] > fewestLogs {
 			continue
-		case len(best) > 0 && writing[d] < writing[s.disks[best[0]]]:
+		}
+		if writing[d] < fewestLogs {
+			fewestLogs = writing[d]
 			best = nil
 			total = 0
 		}
 		best = append(best, i)
-		total = total + rooms[i]
+		total += freeOf[i]
 	}
-	for at := rand.Uint64N(total); at >= rooms[best[0]]; best = best[1:] {
-		at -= rooms[best[0]]
+	// Draw one of the free bytes, and take the disk that has it.
+	at := rand.Uint64N(total)
+	for at >= freeOf[best[0]] {
+		at -= freeOf[best[0]]
+		best = best[1:]
 	}
 	d := s.disks[best[0]]
 	d.picked = s.opt.Now()
 	return d, nil
 }
 
-// rooms returns the free bytes of each disk, or why none has any.
-func (s *Set) rooms() ([]uint64, error) {
-	rooms := make([]uint64, len(s.disks))
-	var last error = ozerr.New(ozerr.DiskFull, "no disk has room for a new container")
+// freeSpaces returns the free bytes of each disk, or why none has any.
+func (s *Set) freeSpaces() ([]uint64, error) {
+	freeOf := make([]uint64, len(s.disks))
+	var last error = ozerr.New(ozerr.DiskFull, "no disk has space for a new container")
 	for i, d := range s.disks {
 		if err := d.usable(); err != nil {
 			last = err
-		} else if _, room, err := d.space(true); err == nil {
-			rooms[i] = room
-		} else if err == errOldUsage {
-			rooms[i] = min(room, 1) // the last choice
-		} else {
+			continue
+		}
+		_, free, err := d.space(askDisk)
+		switch err {
+		case nil:
+			freeOf[i] = free
+		case errOldUsage: // a disk that answers slowly is the last choice
+			freeOf[i] = min(free, 1)
+		default:
 			last = ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 		}
 	}
-	if slices.Max(rooms) == 0 {
+	if slices.Max(freeOf) == 0 {
 		return nil, last
 	}
-	return rooms, nil
+	return freeOf, nil
 }
 
 // writing counts for each disk the logs that are open or being built. A disk that was just picked counts as having

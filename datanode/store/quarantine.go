@@ -35,14 +35,16 @@ func writeQuarantine(d *disk, id LogID, since map[uint64]int64) error {
 	return vfs.WriteFile(d.FS, fileName(d, id, ".quar"), quarantinePreamble.Put(b))
 }
 
+// readQuarantine returns the blocks in a .quar file with their Unix times. The package comment specifies its bytes.
 func readQuarantine(d *disk, id LogID) (map[uint64]int64, error) {
 	b, err := vfs.ReadFile(d.FS, fileName(d, id, ".quar"), maxQuarantineFile)
 	if err != nil {
 		return nil, err
 	}
 	le := binary.LittleEndian
-	if len(b) < quarantineHeader || (len(b)-quarantineHeader)%quarantineRow != 0 ||
-		quarantinePreamble.Check(b) != nil || le.Uint64(b[16:]) != id.Container {
+	hasWholeRows := len(b) >= quarantineHeader && (len(b)-quarantineHeader)%quarantineRow == 0
+	isIntact := hasWholeRows && quarantinePreamble.Check(b) == nil
+	if !isIntact || le.Uint64(b[16:]) != id.Container {
 		return nil, fmt.Errorf("%w: not a list of blocks in quarantine", format.ErrInvalid)
 	}
 	since := map[uint64]int64{}
@@ -118,14 +120,15 @@ func (s *Set) KeepQuarantine(keep bool) { s.keepQuarantine.Store(keep) }
 func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time) error {
 	c.mu.RLock()
 	var due []uint64
-	mayDelete := c.state.isWritable()
+	isWritable := c.state.isWritable()
 	for local, since := range c.index.quarantined {
 		if now.Sub(time.Unix(since, 0)) >= s.opt.Quarantine {
 			due = append(due, local)
 		}
 	}
 	c.mu.RUnlock()
-	if len(due) == 0 || !mayDelete || s.keepQuarantine.Load() {
+	mayDelete := isWritable && !s.keepQuarantine.Load()
+	if len(due) == 0 || !mayDelete {
 		return nil
 	}
 	slices.Sort(due)

@@ -29,11 +29,12 @@ type Response struct {
 // Read answers a read request: see client.Blocks. It returns soon after ctx ends, even if the
 // disk hangs. mem is memory for the payload, and may be empty.
 func (s *Set) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r Response, err error) {
-	if r, err = s.read(ctx, req, mem, false); err != errMustWait { // most reads need no timer
+	// Most reads come from the page cache, so the first try does without the timer of attempt.
+	if r, err = s.read(ctx, req, mem, withoutWaiting); err != errMustWait {
 		return r, err
 	}
 	err = s.attempt(ctx, logFor(req), req.GetProgressMs(), func(ctx context.Context) (err error) {
-		r, err = s.read(ctx, req, mem, true)
+		r, err = s.read(ctx, req, mem, withWaiting)
 		return err
 	})
 	return r, err
@@ -42,6 +43,13 @@ func (s *Set) Read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r Re
 // errMustWait says that a read needs the disk, or memory of the datanode.
 var errMustWait = errors.New("the read has to wait")
 
+// Values of the parameter mayWait.
+const (
+	withWaiting    = true
+	withoutWaiting = false
+)
+
+// read reads from the current log of the container, and begins again if that log is replaced meanwhile.
 func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
 	for {
 		c, err := s.findResponding(logFor(req))
@@ -49,7 +57,7 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 			return Response{}, err
 		}
 		switch {
-		case req.GetThrottled():
+		case req.GetThrottled(): // a check of the store is no client, and makes its own pauses
 		case !req.GetBackground():
 			c.noteClient()
 		case !mayWait: // only before the first try, so that the pause is not taken for a disk that hangs
@@ -193,11 +201,11 @@ func alignRange(off, n, length uint64) (from, to uint64, err error) {
 	if off > length {
 		return 0, 0, ozerr.New(ozerr.InvalidArgument, "offset %d in a block of %d bytes", off, length)
 	}
-	if n = min(n, length-off); n == 0 {
-		off = off / format.Unit * format.Unit
-		return off, off, nil
-	}
+	n = min(n, length-off)
 	from = off / format.Unit * format.Unit
+	if n == 0 {
+		return from, from, nil
+	}
 	to = min((off+n+format.Unit-1)/format.Unit*format.Unit, length)
 	if to-from > maxRead {
 		return 0, 0, ozerr.New(ozerr.InvalidArgument, "read of %d bytes, at most %d", to-from, maxRead)
@@ -216,7 +224,8 @@ func (c *container) readManifest(file io.ReaderAt, r row) (format.Manifest, erro
 		m := format.Manifest{Length: uint64(r.length), CRC: r.crc}
 		if r.length > 0 {
 			m.Sums = []uint32{r.crc}
-			m.Pieces = []format.Piece{{Off: r.off() + format.RecordHeaderSize + 4, Length: r.length}}
+			const tableSize = 4 // one checksum, between the header and the payload
+			m.Pieces = []format.Piece{{Off: r.off() + format.RecordHeaderSize + tableSize, Length: r.length}}
 		}
 		return m, nil
 	}
@@ -225,7 +234,9 @@ func (c *container) readManifest(file io.ReaderAt, r row) (format.Manifest, erro
 		return format.Manifest{}, err
 	}
 	m, err := rec.Manifest(r.off())
-	if err == nil && (m.CRC != r.crc || m.Length != uint64(r.length) || rec.Local != r.local) {
+	hasSameContent := m.CRC == r.crc && m.Length == uint64(r.length)
+	matchesRow := hasSameContent && rec.Local == r.local
+	if err == nil && !matchesRow {
 		err = fmt.Errorf("%w: the record at %d is of another block", format.ErrInvalid, r.off())
 	}
 	return m, err
@@ -236,13 +247,13 @@ const maxManifests = 256
 
 // manifestKey names a block in a log.
 type manifestKey struct {
-	file  [16]byte // container.cacheKey
-	place uint64   // that of the row
+	file     [16]byte // container.cacheKey
+	location uint64   // that of the row
 }
 
 // rememberedManifest is like readManifest, but prefers what the disk remembers.
 func (c *container) rememberedManifest(file io.ReaderAt, r row) (format.Manifest, error) {
-	return c.disk.manifest(manifestKey{c.cacheKey, r.place}, uint64(r.length), func() (format.Manifest, error) {
+	return c.disk.manifest(manifestKey{c.cacheKey, r.location}, uint64(r.length), func() (format.Manifest, error) {
 		return c.readManifest(file, r)
 	})
 }

@@ -38,6 +38,7 @@ func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Contex
 	if err != nil || old.healthy() {
 		return r, err
 	}
+	// An unhealthy log never becomes healthy again, so the blocks go to a new one.
 	if r.to, err = s.startReplacement(ctx, old); err != nil {
 		old.endRepair()
 		return nil, err
@@ -49,7 +50,9 @@ func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Contex
 // is nil if there is no such log.
 func (s *Set) RepairDamagedInPlace(ctx context.Context, id LogID,
 	throttle func(context.Context, int) error) (*Repair, error) {
-	if old, err := s.find(id); err == nil && !old.healthy() && old.disk.usable() == nil {
+	old, err := s.find(id)
+	isDamaged := err == nil && !old.healthy()
+	if isDamaged && old.disk.usable() == nil {
 		return s.repairInPlace(ctx, old, throttle)
 	}
 	return nil, nil
@@ -80,14 +83,15 @@ func (s *Set) startReplacement(ctx context.Context, old *container) (*container,
 		d = old.disk
 		err = nil
 	}
-	if err == nil && d == old.disk && writable { // an unwritable log still counts the blocks that om has freed
-		err = old.checkRoomForRewrite()
+	isSameDisk := err == nil && d == old.disk
+	if isSameDisk && writable { // an unwritable log still counts the blocks that om has freed
+		err = old.checkSpaceForRewrite()
 	}
 	if err != nil {
 		return nil, err
 	}
 	to, err := s.startRewrite(ctx, old.name, s.nextBorn(old), d)
-	if err == nil && d == old.disk {
+	if err == nil && isSameDisk {
 		to.mayBorrow = size + copyStep
 	}
 	return to, err
@@ -143,7 +147,8 @@ func (r *Repair) WritesNewLog() bool { return r.old != r.to }
 
 // MayDoWithoutIndex reports whether a new log is built even if the index of the old log cannot be read.
 func (r *Repair) MayDoWithoutIndex() bool {
-	return r.old != nil && r.WritesNewLog() && r.old.mayLeaveWithoutIndex(r.to.disk)
+	replacesLog := r.old != nil && r.WritesNewLog()
+	return replacesLog && r.old.mayLeaveWithoutIndex(r.to.disk)
 }
 
 // MayLackRows reports whether the old log may have blocks that Blocks omits, because the log could not be read again.
@@ -237,14 +242,14 @@ func (r *Repair) keep(ctx context.Context, local uint64, read unitReader) error 
 // deleted here stays deleted, which is not an error.
 func (r *Repair) Put(ctx context.Context, b Block, read func(off uint64, n int) ([]byte, error)) error {
 	failpoint.Hit("dn/reconcile-mid")
-	return r.to.disk.do(ctx, func() error { return r.to.importBlock(ctx, b, true, summing(read)) })
+	return r.to.disk.do(ctx, func() error { return r.to.importBlock(ctx, b, crcKnown, summing(read)) })
 }
 
 // PutPiece is like Put, for a piece that read computes from verified bytes. Its checksum is not known before.
 func (r *Repair) PutPiece(ctx context.Context, local, length uint64, read func(n int) ([]byte, error)) error {
 	failpoint.Hit("dn/piece-mid")
 	return r.to.disk.do(ctx, func() error {
-		return r.to.importBlock(ctx, Block{Local: local, Length: length}, false,
+		return r.to.importBlock(ctx, Block{Local: local, Length: length}, crcUnknown,
 			summing(func(_ uint64, n int) ([]byte, error) { return read(n) }))
 	})
 }
@@ -260,7 +265,7 @@ func (r *Repair) PutRemains(ctx context.Context, local, length uint64,
 	r.quarantine[local] = remainsTime
 	r.mu.Unlock()
 	return r.to.disk.do(ctx, func() error {
-		return r.to.importBlock(ctx, Block{Local: local, Length: length}, false, read)
+		return r.to.importBlock(ctx, Block{Local: local, Length: length}, crcUnknown, read)
 	})
 }
 
@@ -326,7 +331,8 @@ func (r *Repair) fail(err error) error {
 // Abort ends the repair without Finish. Changes made in place remain; a new log is removed. On a disk that
 // hangs it stays until the next start, and the next repair uses another disk.
 func (r *Repair) Abort() {
-	if r.WritesNewLog() && r.to.isNewLog() && r.to.disk.responds() == nil {
+	hasUnfinishedLog := r.WritesNewLog() && r.to.isNewLog()
+	if hasUnfinishedLog && r.to.disk.responds() == nil {
 		if err := r.to.disk.do(context.Background(), func() error { return r.s.discardRewrite(r.to) }); err != nil {
 			r.s.opt.Log.Warn().Err(err).Uint64("container", r.to.id).Msg("removing an unfinished log")
 		}

@@ -68,7 +68,8 @@ func (s *Set) IndexBytes() (bytes uint64) {
 	for _, c := range s.containers() {
 		c.mu.RLock()
 		if c.state.isClosed() {
-			bytes += uint64(c.index.length()*rowSize/vfs.PageSize+1) * vfs.PageSize
+			pages := c.index.length()*rowSize/vfs.PageSize + 1 // a file takes whole pages
+			bytes += uint64(pages) * vfs.PageSize
 		}
 		c.mu.RUnlock()
 	}
@@ -93,26 +94,30 @@ func (s *Set) Disks() []*dnpb.Disk {
 func (c *container) usedBytes() uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return max(c.index.bytes, uint64(c.allocated+max(c.end-c.measuredEnd, 0)))
+	unmeasured := max(c.end-c.measuredEnd, 0)
+	return max(c.index.bytes, uint64(c.allocated+unmeasured))
 }
 
 // report describes the disk, whose containers use used bytes, for a heartbeat.
 func (d *disk) report(used uint64) *dnpb.Disk {
 	r := &dnpb.Disk{Path: d.Dir, Used: used}
 	r.BusyPercent = d.busyPercent()
-	u, room, err := d.space(true)
+	u, free, err := d.space(askDisk)
 	r.Capacity = u.Capacity
-	r.Remaining = room
+	r.Remaining = free
 	r.Device = u.Device
 	if u.NoInodes { // existing containers still take data, but there will be no new ones
 		r.Remaining = 0
 		r.Reason = dnpb.NoInodes
 	}
 	if err != nil && err != errOldUsage {
-		r.Remaining, r.Reason = 0, err.Error() // not isolated yet, but not usable now
+		r.Remaining = 0 // not isolated yet, but not usable now
+		r.Reason = err.Error()
 	}
 	if err := d.usable(); err != nil {
-		r.Failed, r.Remaining, r.Reason = true, 0, err.Error()
+		r.Failed = true
+		r.Remaining = 0
+		r.Reason = err.Error()
 	}
 	return r
 }

@@ -122,10 +122,11 @@ func (s *Set) install(ctx context.Context, c, old *container) error {
 func (s *Set) checkCurrent(c, old *container) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+	wasCanceled := old == nil && s.building[c.name] != c // by DeleteContainer
 	switch {
 	case s.closed:
 		return errStopping
-	case s.byID[c.name] != old, old == nil && s.building[c.name] != c:
+	case s.byID[c.name] != old || wasCanceled:
 		return ozerr.New(ozerr.ContainerNotFound, "container %d was removed or replaced", c.id)
 	}
 	return nil
@@ -157,7 +158,7 @@ func (c *container) copyDeletions(ctx context.Context, old *container) error {
 	if err != nil {
 		return err
 	}
-	if c.fenced.Load() {
+	if c.fenced.Load() { // only the blocks that were copied before their deletion still need a record
 		gone = slices.DeleteFunc(gone, func(r row) bool { return c.isGone(r.local) })
 	}
 	rows, err := c.deleteLocked(localsOf(gone))
@@ -173,7 +174,8 @@ func (c *container) copyDeletions(ctx context.Context, old *container) error {
 // failed disk, must be replaceable. The rows in memory are enough then: they have all deletions since the failure.
 func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error) {
 	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, row.deleted)
-	if err == nil || ctx.Err() != nil || !c.mayLeaveWithoutIndex(target) {
+	isIndexUnreadable := err != nil && ctx.Err() == nil
+	if !isIndexUnreadable || !c.mayLeaveWithoutIndex(target) {
 		return rows, err
 	}
 	c.mu.RLock()

@@ -17,7 +17,7 @@ const runBytes = 8 << 20
 // not survive a restart anyway.
 //
 // Invariant: pending.run follows pending.pieces, and is empty before a commit or a truncation is looked at. Its bytes
-// count as used space of the disk, so that they find room. Only the holder of appendLock uses it.
+// count as used space of the disk, so that they find space. Only the holder of appendLock uses it.
 
 // joinsRun reports whether the chunk of a request should wait in the run of its block.
 func (c *container) joinsRun(p *pending, in *incoming) bool {
@@ -30,6 +30,7 @@ func (c *container) joinsRun(p *pending, in *incoming) bool {
 	}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
+	// Without another unfinished block, the chunks follow each other in the log anyway.
 	for _, other := range c.pending {
 		if other != p && other.commit == nil {
 			return int64(n) < min(runBytes, c.disk.window.Load()) // a long run would block a slow disk
@@ -72,15 +73,20 @@ func (c *container) freeRun(p *pending, n int) {
 	p.run = slices.Delete(p.run, 0, n)
 }
 
-// rangesOf returns the ranges of the log with runBytes of a block from an offset. It is one if they were a run.
+// rangesOf returns the ranges of the log that hold the runBytes of a block from the offset from on. Pieces that are
+// less than a unit apart are joined, so bytes that were written as a run give a single range.
 func rangesOf(pieces []format.Piece, from int64) (ranges []format.Piece) {
-	at := int64(0)
+	end := int64(0) // of the piece, in the block
 	for _, p := range pieces {
-		if at += int64(p.Length); at <= from || at-int64(p.Length) >= from+runBytes {
+		start := end
+		end += int64(p.Length)
+		if end <= from || start >= from+runBytes {
 			continue
 		}
 		if n := len(ranges); n > 0 {
-			if last := &ranges[n-1]; p.Off > last.Off && p.Off < last.Off+int64(last.Length)+format.Unit {
+			last := &ranges[n-1]
+			gap := p.Off - (last.Off + int64(last.Length))
+			if p.Off > last.Off && gap < format.Unit {
 				last.Length = uint32(p.Off-last.Off) + p.Length
 				continue
 			}
@@ -100,7 +106,7 @@ func (d *disk) takeTurn(ctx context.Context) (end func()) {
 		return func() {}
 	}
 	unlock := sync.OnceFunc(d.copyTurn.Unlock)
-	late := time.AfterFunc(longTurn, unlock)
+	late := time.AfterFunc(longTurn, unlock) // a copy with a slow source must not hold up the others
 	return func() {
 		late.Stop()
 		unlock()

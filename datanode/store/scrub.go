@@ -121,7 +121,8 @@ func (x *Scrubber) Bytes() (n uint64) {
 // count.
 func (x *Scrubber) Due(period time.Duration) time.Time {
 	st := x.State()
-	if st.Running || st.Started.IsZero() || st.Started.After(x.s.opt.Now()) {
+	hasValidStart := !st.Started.IsZero() && !st.Started.After(x.s.opt.Now())
+	if st.Running || !hasValidStart {
 		return time.Time{}
 	}
 	return st.Started.Add(period)
@@ -138,11 +139,15 @@ func (x *Scrubber) Pass(ctx context.Context) error {
 	})
 	err := x.do(ctx, func() error { return x.pass(ctx) })
 	if err == nil {
-		x.update(func(st *ScrubState) { st.Running, st.Finished = false, x.s.opt.Now() })
+		x.update(func(st *ScrubState) {
+			st.Running = false
+			st.Finished = x.s.opt.Now()
+		})
 	}
 	if x.disk.responds() != nil {
 		return err
 	}
+	// The position is saved even if ctx has ended, so that the pass continues after a restart.
 	return errors.Join(err, x.do(context.WithoutCancel(ctx), x.save))
 }
 
@@ -155,6 +160,7 @@ func (x *Scrubber) do(ctx context.Context, f func() error) error {
 	})
 }
 
+// pass verifies the containers of the disk in the order of their ids, from the saved position on.
 func (x *Scrubber) pass(ctx context.Context) error {
 	x.saved = time.Now()
 	from := x.State()
@@ -215,7 +221,8 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int6
 	} else if err != nil {
 		return err
 	}
-	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.place, b.place) })
+	// In file order, so that the log is read only once.
+	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.location, b.location) })
 	c.mu.RLock()
 	durable := c.durable
 	c.mu.RUnlock()
@@ -226,7 +233,9 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int6
 		if err := w.through(ctx, r.off()); err != nil {
 			return err
 		}
-		if w.broken || w.suspect[r.local] || w.last.Local != r.local || w.last.BlockCRC != r.crc {
+		isSuspect := w.broken || w.suspect[r.local]
+		recordMatchesRow := w.last.Local == r.local && w.last.BlockCRC == r.crc
+		if isSuspect || !recordMatchesRow {
 			if gone, err := x.verifyBlock(ctx, c, r); err != nil || gone {
 				return err
 			}
@@ -245,15 +254,20 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int6
 // advance moves the position behind a block, and saves it from time to time.
 func (x *Scrubber) advance(c *container, r row) error {
 	x.update(func(st *ScrubState) {
-		st.Container, st.Shard, st.Offset, st.Bytes = c.id, c.name.Shard, r.off(), st.Bytes+uint64(r.length)
+		st.Container = c.id
+		st.Shard = c.name.Shard
+		st.Offset = r.off()
+		st.Bytes += uint64(r.length)
 	})
-	if x.unsaved += uint64(r.length); x.unsaved >= scrubSaveStep || time.Since(x.saved) > scrubSaveTime {
+	x.unsaved += uint64(r.length)
+	if x.unsaved >= scrubSaveStep || time.Since(x.saved) > scrubSaveTime {
 		return x.save()
 	}
 	return nil
 }
 
 // verifyBlock verifies one block. It reads a bad one again before it reports it.
+// gone reports that the whole log was removed or replaced.
 func (x *Scrubber) verifyBlock(ctx context.Context, c *container, r row) (gone bool, err error) {
 	if err := x.throttle(ctx, int(min(copyStep, r.length))); err != nil {
 		return false, err
@@ -265,15 +279,16 @@ func (x *Scrubber) verifyBlock(ctx context.Context, c *container, r row) (gone b
 			}
 			return x.throttle(ctx, len(p))
 		})
-		now, absence := c.lookup(r.local, fromDisk)
+		current, lookupErr := c.lookup(r.local, fromDisk)
+		isBad := errors.Is(err, ozerr.ChecksumMismatch) || errors.Is(err, ozerr.DiskFailed)
 		switch {
 		case err == nil:
 			return false, nil
-		case isClosed(err), isClosed(absence):
+		case isClosed(err), isClosed(lookupErr):
 			return true, nil
-		case ctx.Err() != nil, !errors.Is(err, ozerr.ChecksumMismatch) && !errors.Is(err, ozerr.DiskFailed):
+		case ctx.Err() != nil, !isBad:
 			return false, err // says nothing about the block
-		case errors.Is(absence, ozerr.BlockNotFound), absence == nil && now != r:
+		case errors.Is(lookupErr, ozerr.BlockNotFound), lookupErr == nil && current != r:
 			return false, nil // deleted or repaired in the meantime
 		case again:
 			c.opt.reportBadBlock(c.id, r.local, err)

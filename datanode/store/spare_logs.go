@@ -12,25 +12,27 @@ import (
 // addOpened makes c the container of its id, unless there is a better log.
 func (s *Set) addOpened(c *container) {
 	s.mu.Lock()
-	other := s.byID[c.name]
-	if other == nil || preferred(c, other) {
+	used := s.byID[c.name]
+	spare := c
+	if used == nil || preferred(c, used) {
+		spare = used
+		used = c
 		s.byID[c.name] = c
-		c, other = other, c
 	}
 	s.mu.Unlock()
-	if c == nil {
+	if spare == nil {
 		return
 	}
-	err := errors.Join(c.file.Close(), s.moveToSpare(c))
-	s.opt.Log.Error().AnErr("error", err).Uint64("container", c.id).Str("used", other.disk.Dir).
-		Str("spare", c.disk.Dir).Msg("a container is on two disks, keeping one log as a spare")
+	err := errors.Join(spare.file.Close(), s.moveToSpare(spare))
+	s.opt.Log.Error().AnErr("error", err).Uint64("container", c.id).Str("used", used.disk.Dir).
+		Str("spare", spare.disk.Dir).Msg("a container is on two disks, keeping one log as a spare")
 }
 
 // preferred reports whether a is the better log: the healthy one, else an unread one, else the later one, else
 // the one with more blocks.
 func preferred(a, b *container) bool {
-	if ah, bh := a.healthy(), b.healthy(); ah != bh {
-		return ah
+	if aIsHealthy := a.healthy(); aIsHealthy != b.healthy() {
+		return aIsHealthy
 	}
 	if a.isUnread() != b.isUnread() { // a repair protects only the log that is in use
 		return a.isUnread()

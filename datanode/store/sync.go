@@ -35,9 +35,9 @@ func syncStep(window int64) int64 { return min(max(window/4, 4<<20), 8<<20) }
 // adapt returns the new window after a sync of n bytes that took this long.
 func adapt(window, n int64, took time.Duration) int64 {
 	switch {
-	case took > longSync:
+	case took > longSync: // aim at half of longSync: after a sync of 2 s, the window shrinks to a quarter
 		return max(window/int64(2*took/longSync), minWindow)
-	case took < longSync/4 && n >= window/2:
+	case took < longSync/4 && n >= window/2: // a quick sync of few bytes says nothing about the disk
 		return min(2*window, maxWindow)
 	}
 	return window
@@ -104,7 +104,8 @@ func (c *container) syncLoop() {
 			c.mu.Unlock()
 			return
 		}
-		from, step := c.durable, syncStep(c.disk.window.Load())
+		from := c.durable
+		step := syncStep(c.disk.window.Load())
 		c.mu.Unlock()
 
 		start := time.Now()
@@ -139,7 +140,8 @@ func (c *container) wakeSyncWaiters() {
 // bytes step by step, including those appended in the meantime.
 func (c *container) sync(from, step int64) (target int64, err error) {
 	for ; ; from += step {
-		if target = c.logEnd(); target-from <= step {
+		target = c.logEnd()
+		if target-from <= step {
 			return target, c.syncFile()
 		}
 		_ = c.file.Writeback(from+step, step) // a hint that keeps the disk busy
@@ -159,7 +161,7 @@ func (c *container) publish() (n int) {
 			if old, was := c.index.replace(cm.row); was {
 				c.dead = append(c.dead, deadRange{row: old, until: cm.end})
 			}
-		} else if p := c.pending[cm.row.local]; p != nil && p.commit == cm {
+		} else if p := c.pending[cm.row.local]; p != nil && p.commit == cm { // otherwise it was deleted meanwhile
 			delete(c.pending, cm.row.local)
 			c.index.put(cm.row)
 		}
@@ -167,7 +169,7 @@ func (c *container) publish() (n int) {
 	}
 	c.committing = c.committing[n:]
 	if len(c.committing) == 0 {
-		c.committing = nil // frees the array, which can have a place for each block of a new log
+		c.committing = nil // frees the array, which can have a slot for each block of a new log
 	}
 	if n > 0 {
 		c.markChanged()
@@ -179,12 +181,14 @@ func (c *container) publish() (n int) {
 // so writers on a slow disk proceed in order.
 func (c *container) waitForWindow(ctx context.Context) error {
 	c.mu.RLock()
-	end, durable, window := c.end, c.durable, c.disk.window.Load()
+	end := c.end
+	durable := c.durable
+	window := c.disk.window.Load()
 	c.mu.RUnlock()
 	if end-durable < window {
 		return nil
 	}
-	return c.syncTo(ctx, end-window/2)
+	return c.syncTo(ctx, end-window/2) // until half of the window is free
 }
 
 // startWriteback starts to write out new bytes, so that the final commit of a large block
@@ -197,6 +201,7 @@ func (c *container) startWriteback(ctx context.Context) {
 	if due {
 		c.flushed = end
 	}
+	// A writeback only reaches the disk's cache. So a sync starts too, well before the window is full.
 	if end-c.durable >= min(syncAfter, c.disk.window.Load()/2) {
 		c.requestSync(end)
 	}

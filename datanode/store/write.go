@@ -135,7 +135,7 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 	switch {
 	case known:
 		return 0, in.compareCommitted(old)
-	case p != nil && p.commit != nil:
+	case p != nil && p.commit != nil: // a repeated commit waits for the sync of the first one
 		return p.commit.end, in.compareCommitted(p.commit.row)
 	case !state.isWritable():
 		return 0, writeErr
@@ -157,17 +157,18 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (wait int64, 
 // compareCommitted answers a request for a block that is already committed as r: a repeated
 // commit succeeds.
 func (in *incoming) compareCommitted(r row) error {
+	hasSameContent := in.length == uint64(r.length) && in.blockCRC == r.crc
 	switch {
 	case r.deleted():
 		return ozerr.New(ozerr.BlockNotFound, "block %d was deleted", in.local)
-	case in.commit && in.length == uint64(r.length) && in.blockCRC == r.crc:
+	case in.commit && hasSameContent:
 		return nil
 	}
 	return ozerr.New(ozerr.BlockConflict, "block %d is already committed with %d bytes, crc %08x", in.local, r.length,
 		r.crc)
 }
 
-// appendBlock appends the request's bytes to p, as soon as the window and the disk have room, and
+// appendBlock appends the request's bytes to p, as soon as the window and the disk have space, and
 // commits the block if asked. It returns the new state of the block, and whether it has changed. The
 // caller holds appendLock.
 func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (_ *pending, fresh bool, err error) {
@@ -180,7 +181,8 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 		}
 	}
 	err = c.disk.reserve(int64(len(in.data))+format.RecordHeaderSize, c.workOf(p, in))
-	if err != nil && (len(in.data) > 0 || !errors.Is(err, ozerr.DiskFull)) { // a begun block can still be committed
+	commitsOnFullDisk := len(in.data) == 0 && errors.Is(err, ozerr.DiskFull) // a begun block can still be committed
+	if err != nil && !commitsOnFullDisk {
 		return nil, false, err
 	}
 	p, replaced := p.rewound(in)
@@ -195,7 +197,9 @@ func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (
 			return nil, false, err
 		}
 	}
-	whole := in.commit && p.length == 0 && !repeat && in.length == uint64(len(in.data))
+	isFirstChunk := p.length == 0 && !repeat
+	commitsOwnBytes := in.commit && in.length == uint64(len(in.data))
+	whole := isFirstChunk && commitsOwnBytes // one record then holds the bytes and the commit
 	var recs []record
 	switch {
 	case whole:
@@ -241,7 +245,8 @@ func (c *container) payloadOf(r record) int64 {
 func (c *container) setPending(p *pending) (wait int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pending[p.local], c.writerHeard = p, *p.touched
+	c.pending[p.local] = p
+	c.writerHeard = *p.touched
 	c.markChanged()
 	if p.commit == nil {
 		return 0
@@ -254,10 +259,17 @@ func (c *container) setPending(p *pending) (wait int64) {
 	return p.commit.end
 }
 
-// rewound returns p without the bytes that the payload of a truncation replaces, and where these are.
+// rewound handles a truncation whose payload replaces the end of the block, as when the writer of a shard ends a block
+// at an earlier stripe, and sends the trailer in place of the last cells. It returns p without the replaced bytes, and
+// their ranges in the log. For any other request it returns p itself.
 func (p *pending) rewound(in *incoming) (*pending, []format.Piece) {
-	if !in.truncate || len(in.data) == 0 || in.offset == 0 || in.offset >= p.length || in.offset%format.Unit != 0 ||
-		in.offset+uint64(len(in.data)) != in.length {
+	if !in.truncate || len(in.data) == 0 {
+		return p, nil
+	}
+	beginsInside := in.offset > 0 && in.offset < p.length
+	beginsAtWrittenUnit := beginsInside && in.offset%format.Unit == 0
+	endsBlock := in.offset+uint64(len(in.data)) == in.length
+	if !beginsAtWrittenUnit || !endsBlock {
 		return p, nil
 	}
 	kept, replaced := splitPieces(p.pieces, in.offset)
@@ -268,13 +280,16 @@ func (p *pending) rewound(in *incoming) (*pending, []format.Piece) {
 // checkNext returns an error unless the request continues the block. repeat reports that
 // its bytes are the last chunk again, or that it has none.
 func (p *pending) checkNext(in *incoming) (repeat bool, err error) {
-	switch n := uint64(len(in.data)); {
-	case n == 0 && (in.truncate || in.offset == p.length):
+	mayEndBlock := in.truncate || in.offset == p.length
+	isAtLastChunk := p.length > 0 && in.offset == p.lastOff
+	equalsLastChunk := uint32(len(in.data)) == p.lastLen && in.crc == p.lastCRC
+	switch {
+	case len(in.data) == 0 && mayEndBlock:
 		if p.length == 0 && in.length > 0 {
 			return false, ozerr.New(ozerr.BlockNotFound, "no bytes of block %d were written", in.local)
 		}
 		return true, nil // no bytes to add
-	case p.length > 0 && in.offset == p.lastOff && uint32(n) == p.lastLen && in.crc == p.lastCRC:
+	case isAtLastChunk && equalsLastChunk:
 		return true, nil
 	case in.offset == p.length && p.length%format.Unit == 0:
 		return false, nil
@@ -336,8 +351,10 @@ func (c *container) truncateSums(p *pending, in *incoming) ([]uint32, error) {
 	}
 	start := n * format.Unit
 	unit := make([]byte, min(format.Unit, p.length-start))
-	if had := p.length - uint64(len(in.data)); len(in.data) > 0 && start >= had && p.lastOff == had {
-		copy(unit, in.data[start-had:]) // from this request, not in the log yet
+	chunkStart := p.length - uint64(len(in.data))
+	bringsLastChunk := len(in.data) > 0 && p.lastOff == chunkStart
+	if bringsLastChunk && start >= chunkStart {
+		copy(unit, in.data[start-chunkStart:]) // from this request, not in the log yet
 	} else if err := readPieces(c.file, p.pieces, start, unit); err != nil {
 		err = c.readError(err)
 		c.markDamaged(err)

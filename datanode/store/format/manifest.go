@@ -40,7 +40,7 @@ func NewWhole(local uint64, length int, crc uint32, sums []uint32) Record {
 
 // NewCommit returns the record that completes a block.
 func NewCommit(local uint64, m Manifest) Record {
-	t := AppendSums(make([]byte, 0, 4*len(m.Sums)+pieceSize*len(m.Pieces)), m.Sums...)
+	t := AppendSums(make([]byte, 0, sumSize*len(m.Sums)+pieceSize*len(m.Pieces)), m.Sums...)
 	for _, p := range m.Pieces {
 		t = binary.LittleEndian.AppendUint64(t, uint64(p.Off))
 		t = binary.LittleEndian.AppendUint32(t, p.Length)
@@ -53,7 +53,7 @@ const MaxDelete = 64 << 10
 
 // NewDelete returns a record that deletes at most MaxDelete blocks.
 func NewDelete(locals []uint64) Record {
-	t := make([]byte, 0, 8*len(locals))
+	t := make([]byte, 0, idSize*len(locals))
 	for _, l := range locals {
 		t = binary.LittleEndian.AppendUint64(t, l)
 	}
@@ -62,9 +62,9 @@ func NewDelete(locals []uint64) Record {
 
 // Deleted returns the ids in a delete record.
 func (r *Record) Deleted() []uint64 {
-	ids := make([]uint64, len(r.Table)/8)
+	ids := make([]uint64, len(r.Table)/idSize)
 	for i := range ids {
-		ids[i] = binary.LittleEndian.Uint64(r.Table[8*i:])
+		ids[i] = binary.LittleEndian.Uint64(r.Table[idSize*i:])
 	}
 	return ids
 }
@@ -72,14 +72,14 @@ func (r *Record) Deleted() []uint64 {
 // Manifest returns the manifest of the block that a Whole or Commit record at off
 // completes. It checks that sums and pieces agree with length and crc.
 func (r *Record) Manifest(off int64) (Manifest, error) {
-	m := Manifest{Length: r.BlockLength, CRC: r.BlockCRC, Sums: ParseSums(r.Table[:4*units(r.BlockLength)])}
+	m := Manifest{Length: r.BlockLength, CRC: r.BlockCRC, Sums: ParseSums(r.Table[:sumSize*units(r.BlockLength)])}
 	switch r.Type {
 	case Whole:
 		if r.PayloadLen > 0 {
 			m.Pieces = []Piece{{Off: r.PayloadAt(off), Length: r.PayloadLen}}
 		}
 	case Commit:
-		m.Pieces = readPieces(r.Table[4*len(m.Sums):])
+		m.Pieces = readPieces(r.Table[sumSize*len(m.Sums):])
 	default:
 		return m, fmt.Errorf("%w: record of type %d completes no block", ErrInvalid, r.Type)
 	}
@@ -106,9 +106,9 @@ func AppendSums(b []byte, sums ...uint32) []byte {
 
 // ParseSums is the inverse of AppendSums.
 func ParseSums(b []byte) []uint32 {
-	sums := make([]uint32, len(b)/4)
+	sums := make([]uint32, len(b)/sumSize)
 	for i := range sums {
-		sums[i] = binary.LittleEndian.Uint32(b[4*i:])
+		sums[i] = binary.LittleEndian.Uint32(b[sumSize*i:])
 	}
 	return sums
 }

@@ -23,6 +23,8 @@ const (
 	fileHeaderLen = 64
 	recordMagic   = 0x527a4f6d // "mOzR"
 	pieceSize     = 12
+	sumSize       = 4
+	idSize        = 8
 )
 
 var logPreamble = Preamble{Of: "the header of a log", Magic: "mOzCont\n", Version: 1}
@@ -143,6 +145,7 @@ func (r *Record) Append(dst []byte, salt uint64, off int64) []byte {
 	dst = append(dst, r.Table...)
 	b := dst[at:]
 	le := binary.LittleEndian
+	// The package comment lists the offsets. The header's checksum is last, because it covers the other fields.
 	le.PutUint32(b, recordMagic)
 	b[8] = byte(r.Type)
 	le.PutUint32(b[12:], uint32(len(r.Table)))
@@ -159,10 +162,10 @@ func (r *Record) Append(dst []byte, salt uint64, off int64) []byte {
 }
 
 func headerCRC(b []byte, salt uint64, off int64) uint32 {
-	var place [16]byte
-	binary.LittleEndian.PutUint64(place[:], salt)
-	binary.LittleEndian.PutUint64(place[8:], uint64(off))
-	return crc32c.Update(crc32c.Sum(place[:]), b[8:RecordHeaderSize])
+	var saltAndOffset [16]byte
+	binary.LittleEndian.PutUint64(saltAndOffset[:], salt)
+	binary.LittleEndian.PutUint64(saltAndOffset[8:], uint64(off))
+	return crc32c.Update(crc32c.Sum(saltAndOffset[:]), b[8:RecordHeaderSize])
 }
 
 // tableLen returns the table length of the record whose header is at the start of b, or an error
@@ -214,26 +217,33 @@ func ParseRecord(b []byte, salt uint64, off int64) (Record, error) {
 
 // check returns an error if fields contradict each other, as in a record of a faulty or newer program.
 func (r *Record) check() error {
-	bad := false
+	valid := false
 	switch r.Type {
-	case Data, Whole:
-		bad = len(r.Table) != 4*units(uint64(r.PayloadLen)) || r.PayloadLen > MaxPayload ||
-			(r.Type == Whole &&
-				(r.BlockOffset != 0 || r.BlockLength != uint64(r.PayloadLen) || r.BlockCRC != r.PayloadCRC))
+	case Data:
+		valid = r.isValidChunk()
+	case Whole:
+		coversBlock := r.BlockOffset == 0 && r.BlockLength == uint64(r.PayloadLen)
+		isWholeBlock := coversBlock && r.BlockCRC == r.PayloadCRC
+		valid = r.isValidChunk() && isWholeBlock
 	case Commit:
-		rest := len(r.Table) - 4*units(r.BlockLength)
-		bad = r.BlockLength > MaxBlock || rest < 0 || rest%pieceSize != 0 || r.PayloadLen != 0
+		pieceBytes := len(r.Table) - sumSize*units(r.BlockLength) // the pieces follow the checksums
+		hasWholePieces := pieceBytes >= 0 && pieceBytes%pieceSize == 0
+		describesBlock := hasWholePieces && r.BlockLength <= MaxBlock
+		valid = describesBlock && r.PayloadLen == 0
 	case Delete:
-		bad = len(r.Table)%8 != 0 || r.PayloadLen != 0
+		valid = len(r.Table)%idSize == 0 && r.PayloadLen == 0
 	case Mark:
-		bad = len(r.Table) != 0 || r.PayloadLen != 0
-	default:
-		bad = true
+		valid = len(r.Table) == 0 && r.PayloadLen == 0
 	}
-	if bad {
+	if !valid {
 		return fmt.Errorf("%w: record of type %d with inconsistent fields", ErrInvalid, r.Type)
 	}
 	return nil
+}
+
+// isValidChunk reports whether the payload is within its limit, and the table has a checksum for each of its units.
+func (r *Record) isValidChunk() bool {
+	return r.PayloadLen <= MaxPayload && len(r.Table) == sumSize*units(uint64(r.PayloadLen))
 }
 
 // units returns how many units n bytes have. For an invalid n the result is larger than any table.

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -60,7 +61,7 @@ func Scan(f vfs.File, salt uint64, from int64, visit func(Found) error) (Result,
 		return Result{}, err
 	}
 	s.size = size
-	if size < from { // new records must not take the places of the lost ones, to which the checkpoint still points
+	if size < from { // new records must not take the offsets of the lost ones, to which the checkpoint still points
 		end := AlignUp(from)
 		return Result{End: end, UncutEnd: end, Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
 	}
@@ -97,11 +98,12 @@ func (s *scanner) step(off int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	s.durable = max(s.durable, min(int64(r.Durable), off))
+	s.durable = max(s.durable, min(int64(r.Durable), off)) // a record can vouch only for the bytes before it
 	s.last = r.End(off)
 	if off < s.durable && len(s.tail) == 0 {
 		return s.last, s.visit(Found{off, r})
 	}
+	// The record waits until a later one vouches for it, or finish verifies it. The next read reuses its table.
 	r.Table = append([]byte(nil), r.Table...)
 	s.tail = append(s.tail, Found{off, r})
 	return s.last, s.flush()
@@ -124,6 +126,7 @@ func (s *scanner) flush() error {
 func (s *scanner) finish(from int64) (Result, error) {
 	res := Result{End: max(from, s.last), Size: s.size, Checked: s.durable}
 	res.UncutEnd = AlignUp(max(s.size, s.tornEnd))
+	// A gap in durable bytes is corruption. The first gap after them begins the torn tail, which is cut off.
 	cut := s.size
 	for _, g := range s.gaps {
 		if g.Off < s.durable {
@@ -137,7 +140,9 @@ func (s *scanner) finish(from int64) (Result, error) {
 	if err != nil {
 		return res, err
 	}
-	if f, ok := s.f.(interface{ FoundBadSector() bool }); ok && f.FoundBadSector() && cut < s.size {
+	f, ok := s.f.(interface{ FoundBadSector() bool })
+	hasBadSector := ok && f.FoundBadSector()
+	if hasBadSector && cut < s.size { // what looks torn may be acknowledged bytes in that sector
 		res.Corrupt = append(res.Corrupt, Gap{cut, s.size})
 		cut = s.size
 	}
@@ -158,7 +163,7 @@ func (s *scanner) finish(from int64) (Result, error) {
 // cutTail returns where the tail ends: at its first incomplete record. The bytes of a
 // deleted block may be missing, but only if its deletion is in the tail too.
 func (s *scanner) cutTail(cut int64) (int64, error) {
-	deleted := map[uint64]int64{}
+	deleted := map[uint64]int64{} // by block: the offset of its delete record
 	for _, r := range s.tail {
 		if r.Type == Delete {
 			for _, local := range r.Deleted() {
@@ -166,7 +171,7 @@ func (s *scanner) cutTail(cut int64) (int64, error) {
 			}
 		}
 	}
-	var excused []Found
+	var excused []Found // records whose payload a later deletion may have punched
 	for _, r := range s.tail {
 		if r.Off >= cut {
 			break
@@ -178,7 +183,7 @@ func (s *scanner) cutTail(cut int64) (int64, error) {
 		if whole {
 			continue
 		}
-		if deleted[r.Local] <= r.Off {
+		if isDeletedLater := deleted[r.Local] > r.Off; !isDeletedLater {
 			cut = r.Off
 			break
 		}
@@ -218,7 +223,8 @@ func (s *scanner) record(off int64) (Record, error) {
 	}
 	r, err := ParseRecord(b, s.salt, off)
 	if err == nil && r.PayloadAt(off)+int64(r.PayloadLen) > s.size {
-		s.tornEnd, err = max(s.tornEnd, r.End(off)), fmt.Errorf("%w: payload cut short", ErrInvalid)
+		s.tornEnd = max(s.tornEnd, r.End(off))
+		err = fmt.Errorf("%w: payload cut short", ErrInvalid)
 	}
 	return r, err
 }
@@ -259,7 +265,7 @@ func (s *scanner) resync(off int64) (int64, error) {
 			}
 		}
 		b := s.buf[off-s.bufAt:]
-		if b[0] != 'm' || b[1] != 'O' || b[2] != 'z' || b[3] != 'R' {
+		if binary.LittleEndian.Uint32(b) != recordMagic {
 			continue
 		}
 		_, err := s.record(off)
@@ -292,12 +298,12 @@ func ReadRecord(f io.ReaderAt, salt uint64, off int64) (Record, error) {
 	if err != nil && err != io.EOF {
 		return Record{}, err
 	}
-	t, err := tableLen(b[:n], salt, off)
+	tableBytes, err := tableLen(b[:n], salt, off)
 	if err != nil {
 		return Record{}, err
 	}
-	if RecordHeaderSize+t > n {
-		b = make([]byte, RecordHeaderSize+t)
+	if RecordHeaderSize+tableBytes > n { // only a large table needs a second read
+		b = make([]byte, RecordHeaderSize+tableBytes)
 		if err := ReadFull(f, b, off); err != nil {
 			return Record{}, err
 		}
