@@ -117,13 +117,14 @@ func (d diskFile) control(op string, f func(fd int) error) error {
 		return closed
 	}
 	var inner error
-	if raw.Control(func(fd uintptr) {
+	err = raw.Control(func(fd uintptr) {
 		for {
 			if inner = f(int(fd)); !errors.Is(inner, unix.EINTR) {
 				return
 			}
 		}
-	}) != nil {
+	})
+	if err != nil {
 		return closed
 	}
 	if inner != nil {

@@ -80,6 +80,7 @@ func (d diskFile) Prefetch(off, n int64) error {
 			err = unix.Fadvise(fd, at, min(step, off+n-at), unix.FADV_WILLNEED)
 		}
 		if err == nil {
+			// The advice only starts the reads. A read of the last byte waits for them.
 			_, err = unix.Pread(fd, make([]byte, 1), off+n-1)
 		}
 		return err

@@ -161,7 +161,9 @@ func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 		return nil, &fs.PathError{Op: "read", Path: name, Err: syscall.EFBIG}
 	}
 	data := make([]byte, size)
-	if _, err := f.ReadAt(data, 0); err != nil && (err != io.EOF || size > 0) {
+	_, err = f.ReadAt(data, 0)
+	isEmptyFile := err == io.EOF && size == 0
+	if err != nil && !isEmptyFile {
 		return nil, err
 	}
 	return data, nil

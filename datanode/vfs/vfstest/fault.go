@@ -112,15 +112,25 @@ func BadSector(name string, off int64) func(Op) error {
 	start := off / vfs.PageSize * vfs.PageSize
 	var replaced atomic.Bool
 	return func(op Op) error {
-		if op.Kind == OpRename && (op.Name == name+".tmp" || op.Name == strings.TrimSuffix(name, ".log")+".new") {
+		isReplacement := op.Name == name+".tmp" || op.Name == strings.TrimSuffix(name, ".log")+".new"
+		if op.Kind == OpRename && isReplacement {
 			replaced.Store(true)
 		}
-		if op.Kind == OpWrite && op.Name == name && op.Off == start && len(op.Data) >= vfs.PageSize {
+		if op.Name != name || op.Off >= start+vfs.PageSize {
+			return nil
+		}
+		coversSector := op.Off == start && len(op.Data) >= vfs.PageSize
+		if op.Kind == OpWrite && coversSector {
 			replaced.Store(true)
 		}
-		reads := op.Kind == OpRead && op.Off+op.Len > start
-		changes := (op.Kind == OpWrite || op.Kind == OpPunch || op.Kind == OpTruncate) && op.Off > start
-		if op.Name == name && !replaced.Load() && op.Off < start+vfs.PageSize && (reads || changes) {
+		readsSector := false
+		switch op.Kind {
+		case OpRead:
+			readsSector = op.Off+op.Len > start
+		case OpWrite, OpPunch, OpTruncate:
+			readsSector = op.Off > start
+		}
+		if readsSector && !replaced.Load() {
 			return syscall.EIO
 		}
 		return nil

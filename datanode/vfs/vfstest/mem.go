@@ -65,6 +65,7 @@ func (m *Mem) Kill() *Mem { return m.clone(nil) }
 // does not change.
 func (m *Mem) Crash(rng *rand.Rand) *Mem { return m.clone(rng) }
 
+// clone implements Crash, or Kill if rng is nil.
 func (m *Mem) clone(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -137,7 +138,8 @@ func (n *memNode) survivors(rng *rand.Rand) []byte {
 	for page := lo; page < hi; page += vfs.PageSize {
 		mode := rng.IntN(5) // 0: old, 1: torn, else new
 		for at := page; at < min(page+vfs.PageSize, hi); at += sector {
-			if mode > 1 || (mode == 1 && rng.IntN(2) == 0) {
+			survivesTear := mode == 1 && rng.IntN(2) == 0
+			if mode > 1 || survivesTear {
 				copy(out[at:min(at+sector, hi)], n.data[at:])
 			}
 		}
@@ -322,8 +324,8 @@ func (m *Mem) used() (sum int64) {
 	return sum
 }
 
-// room returns how many bytes a file may grow.
-func (m *Mem) room() int64 {
+// free returns how many bytes a file may grow.
+func (m *Mem) free() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.capacity == 0 {

@@ -61,18 +61,18 @@ func (*memFile) ReadCached([]byte, int64) (int, error) { return 0, vfs.ErrNotCac
 
 func (f *memFile) ReadUncached(p []byte, off int64) (int, error) { return f.ReadAt(p, off) }
 
-// WriteAt stores as many bytes as there is room for.
+// WriteAt stores as many bytes as there is space for.
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.check("write", true); err != nil {
 		return 0, err
 	}
-	room := f.fs.room()
+	free := f.fs.free()
 	n := f.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	full := false
-	if grow := off + int64(len(p)) - int64(len(n.data)); grow > room {
-		p = p[:max(0, int64(len(p))-(grow-room))]
+	if grow := off + int64(len(p)) - int64(len(n.data)); grow > free {
+		p = p[:max(0, int64(len(p))-(grow-free))]
 		full = true
 	}
 	if end := off + int64(len(p)); end > int64(len(n.data)) && len(p) > 0 {
