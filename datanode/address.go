@@ -20,7 +20,7 @@ func (s *Server) hostname() (string, error) {
 // node returns how clients reach this datanode.
 func (s *Server) node(ctx context.Context) (*commonpb.Node, error) {
 	n := &commonpb.Node{Id: s.id.node, Host: s.host, Machine: s.cfg.Machine, Rack: s.cfg.Rack}
-	if s.rpcAddr == "" {
+	if s.rpcAddr == "" { // it is called only in this process
 		return n, nil
 	}
 	s.mu.Lock()

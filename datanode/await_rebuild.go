@@ -23,7 +23,8 @@ type rebuildProgress struct {
 func (p *rebuildProgress) note(leader *dnpb.HeartbeatResponse) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.done, p.waitsFor = p.done || leader.GetRebuilt(), leader.GetRebuildWaitsFor()
+	p.done = p.done || leader.GetRebuilt()
+	p.waitsFor = leader.GetRebuildWaitsFor()
 }
 
 // pending returns what the rebuild waits for, nil if it is done.

@@ -43,7 +43,8 @@ func (s *Server) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*
 // payloadIn returns the payload of r, in buf if that is large enough, and releases r.
 func payloadIn(buf []byte, r store.Response) []byte {
 	defer r.Release()
-	if len(r.Payload) > 0 && len(buf) > 0 && &r.Payload[0] == &buf[0] {
+	bothHaveBytes := len(r.Payload) > 0 && len(buf) > 0
+	if bothHaveBytes && &r.Payload[0] == &buf[0] { // the store has read directly into buf
 		return r.Payload
 	}
 	return append(buf[:0], r.Payload...)

@@ -52,7 +52,9 @@ func (g *guard) allow(ctx context.Context, token []byte, use blocktoken.Use) err
 	if g == nil {
 		return nil
 	}
-	for timer := (<-chan time.Time)(nil); ; {
+	var timer <-chan time.Time // starts when the key is first missed
+	for {
+		// The channel is taken before the verification, so that no key arrives unnoticed in between.
 		g.mu.Lock()
 		changed := g.changed
 		g.mu.Unlock()
@@ -80,7 +82,7 @@ func (g *guard) allowWrite(ctx context.Context, req *dnpb.WriteRequest, n int) e
 		return nil
 	}
 	length := req.GetOffset() + uint64(n)
-	if length < req.GetOffset() {
+	if length < req.GetOffset() { // the sum has overflowed
 		return ozerr.New(ozerr.InvalidRequest, "offset %d is out of range", req.GetOffset())
 	}
 	return g.allow(ctx, req.GetToken(), blocktoken.Use{Block: req.GetBlock(), Write: true,

@@ -58,10 +58,10 @@ func (c *comparison) addCreated(log store.LogID) {
 
 // noResponse records that an om did not answer a heartbeat.
 func (c *comparison) noResponse() {
-	none := !c.s.connected()
+	lostAllOMs := !c.s.connected() // they may come back with other metadata
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.due = c.due || none
+	c.due = c.due || lostAllOMs
 }
 
 // handleResponse handles a heartbeat response of om. A leader that wants a full report does not know
@@ -73,8 +73,9 @@ func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.due = c.due || response.GetWantFullReport()
-	if now := (leadership{l, response.GetTerm()}); c.leader != now {
-		c.leader = now
+	leader := leadership{om: l, term: response.GetTerm()}
+	if c.leader != leader { // a new leader does not know what the old one was told
+		c.leader = leader
 		for id := range c.incomplete {
 			c.report(id)
 		}
@@ -84,6 +85,7 @@ func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
 	}
 }
 
+// report tells om that a replica is incomplete, in the form of a bad block without a local id.
 func (c *comparison) report(container uint64) {
 	if c.s.bad.add(&commonpb.BlockID{Container: container}, errIncomplete) {
 		c.s.wake()
@@ -151,7 +153,7 @@ func (c *comparison) allContainers(ctx context.Context) {
 		c.container(ctx, store.LogID{Container: r.GetId(), Shard: dnpb.Shard(r.GetShard())})
 	}
 	c.mu.Lock()
-	c.running = ctx.Err() != nil
+	c.running = ctx.Err() != nil // an interrupted comparison must not be reported as finished
 	c.mu.Unlock()
 	c.s.log.Info().Int("containers", len(reports)).
 		Dur("took", time.Since(start)).Msg("containers compared with the metadata server's list")
@@ -192,7 +194,7 @@ func (c *comparison) lacks(ctx context.Context, log store.LogID) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if !c.s.isMember(page.GetContainer(), log.Shard) {
+		if !c.s.isInReplicaSet(page.GetContainer(), log.Shard) {
 			return false, nil
 		}
 		took := time.Since(start)
@@ -202,13 +204,13 @@ func (c *comparison) lacks(ctx context.Context, log store.LogID) (bool, error) {
 		}
 		absent, err := usedButAbsent(ctx, c.s.cfg.Leader, id, after, page, func(b *ompb.ContainerBlock) bool {
 			own, here := stored[b.GetLocal()]
-			return !here || !fromList(b).is(own, log.Shard)
+			return !here || !fromList(b).matches(own, log.Shard)
 		})
 		if err != nil || len(absent) > 0 {
 			return len(absent) > 0, err
 		}
 		after = lastOf(page)
-		if !ticks.Sleep(ctx, took) {
+		if !ticks.Sleep(ctx, took) { // leaves om half of its time for other work
 			return false, ctx.Err()
 		}
 	}

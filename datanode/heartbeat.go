@@ -82,6 +82,8 @@ const maxFails = 2 * maxOrders
 // maxLost is how many lost blocks one failure lists.
 const maxLost = 10_000
 
+// failed reports the failure of an order with the next heartbeat. For a repair it adds which blocks are lost, or that
+// all are readable.
 func (l *link) failed(order uint64, err error) {
 	l.mu.Lock()
 	if len(l.failedOrders) < maxFails {
@@ -99,28 +101,28 @@ func (l *link) failed(order uint64, err error) {
 // run sends heartbeats until ctx ends.
 func (l *link) run(ctx context.Context) {
 	backoff := ticks.Backoff{First: firstRetry, Longest: lastRetry}
-	for warned := false; ctx.Err() == nil; {
+	warned := false
+	for ctx.Err() == nil {
 		again, err := l.sendHeartbeat(ctx)
-		wait := untilHeartbeat(l.s.cfg.Heartbeat)
-		poked := l.wake
-		switch {
-		case err != nil:
-			wait = backoff.Next()
-			poked = nil
-			if l.alive.Swap(false) || (wait == lastRetry && !warned) { // at the start, om may need a moment too
+		if err != nil {
+			wait := backoff.Next()
+			wasAlive := l.alive.Swap(false)
+			// An om that has never answered may be starting too, so that warning waits for the longest pause.
+			staysSilent := wait == lastRetry && !warned
+			if wasAlive || staysSilent {
 				warned = true
 				l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
 			}
 			l.s.compare.noResponse()
-		case again:
-			wait = coalesceTime
+			ticks.Sleep(ctx, wait)
+			continue
 		}
-		if err == nil {
-			backoff.Reset()
-			l.alive.Store(true)
-		}
-		if !ticks.Wait(ctx, wait, poked) || (poked != nil && !again && !ticks.Sleep(ctx, coalesceTime)) {
-			return
+		backoff.Reset()
+		l.alive.Store(true)
+		if again {
+			ticks.Wait(ctx, coalesceTime, l.wake)
+		} else if ticks.Wait(ctx, untilHeartbeat(l.s.cfg.Heartbeat), l.wake) {
+			ticks.Sleep(ctx, coalesceTime) // so that a burst of changes shares one heartbeat
 		}
 	}
 }
@@ -155,7 +157,8 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	foreign, probe := l.refused() != nil, l.s.probes.latest()
+	foreign := l.refused() != nil
+	probe := l.s.probes.latest() // first, because the heartbeat covers only probes that began before it
 	hb, now := l.newHeartbeat(node, foreign)
 	response, err := l.om.Heartbeat(ctx, hb)
 	if errors.Is(err, ozerr.DuplicateNode) {
@@ -188,10 +191,12 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 		l.since = 0
 	}
 	l.mu.Lock()
+	// Orders that have ended during the call stay for the next heartbeat.
 	l.doneOrders = l.doneOrders[len(hb.DoneOrders):]
 	l.failedOrders = l.failedOrders[len(hb.FailedOrders):]
 	l.mu.Unlock()
-	if response.GetLeader() && l.s.latest.leader(omState{response.GetRecovery(), response.GetAcknowledged()}) {
+	reported := omState{recovery: response.GetRecovery(), acknowledged: response.GetAcknowledged()}
+	if response.GetLeader() && l.s.latest.acceptLeader(reported) {
 		l.s.rebuild.note(response)
 		l.s.bad.delivered(hb.BadBlocks, response.GetTerm())
 		l.s.set.KeepQuarantine(response.GetDeletionsStopped())
@@ -217,7 +222,8 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 	reports, now, full := l.s.set.Reports(since)
 	var replicas, shards []*dnpb.ContainerReport
 	if foreign {
-		reports, full = nil, false // om ignores them
+		reports = nil // om ignores them
+		full = false
 	}
 	for _, r := range reports {
 		if r.Shard == 0 {
@@ -239,7 +245,7 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 		TimeNs: time.Now().UnixNano(), BootId: l.s.bootID,
 		AwaitsRebuild: l.s.rebuild.pending() != nil, FeatureLevel: ompb.FeatureLevel,
 	}
-	hb.Comparing = comparing || len(hb.BadBlocks) == maxBadSent
+	hb.Comparing = comparing || len(hb.BadBlocks) == maxBadSent // a full list may have left some out
 	hb.ReportedTerm = term
 	hb.Capacity, hb.Used, hb.Remaining = l.s.space(hb.Disks)
 	hb.MetadataBytes = l.s.set.IndexBytes() + l.s.backupBytes.Load()
@@ -249,7 +255,8 @@ func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat,
 // space returns the space of the disks that work.
 func (s *Server) space(disks []*dnpb.Disk) (capacity, used, remaining uint64) {
 	var space dnpb.Space
-	space.Add(cmp.Or(s.bootID, s.id.node), disks)
+	machine := cmp.Or(s.bootID, s.id.node)
+	space.Add(machine, disks) // counts a file system once, even if several directories are on it
 	for _, d := range disks {
 		if !d.Failed {
 			used += d.Used

@@ -98,6 +98,7 @@ func (id *identity) watch() {
 	}
 }
 
+// claimAll locks the directories, divides them into id.dirs and id.excluded, and initializes the new ones.
 func (id *identity) claimAll(dirs []string, timeout time.Duration) error {
 	var fresh []string
 	for _, dir := range dirs {
@@ -147,7 +148,7 @@ func (id *identity) checkResponds(dir string, timeout time.Duration) error {
 		return err
 	})
 	if isNotExist(err) {
-		return nil
+		return nil // that is an answer too
 	}
 	return err
 }
@@ -186,7 +187,7 @@ func (id *identity) excludeMissing(fresh []string, known map[string]bool) (rest 
 	for _, dir := range fresh {
 		f, err := id.fs.Open(path.Join(dir, newFile))
 		switch {
-		case err == nil:
+		case err == nil: // the operator has declared the directory new
 			err = f.Close()
 		case isNotExist(err) && known[dir]:
 			id.dirs = slices.DeleteFunc(id.dirs, func(d string) bool { return d == dir })
@@ -253,9 +254,9 @@ func (id *identity) examine(dir string) (isNew bool, err error) {
 	return node == "", id.check(dir, version, node, cluster)
 }
 
-// check compares a directory's files with those of the other directories.
+// check compares a directory's files with those of the earlier directories, and adopts its ids if they agree.
 func (id *identity) check(dir, version, node, cluster string) error {
-	if node == "" {
+	if node == "" { // the directory is new, unless it has only lost its id
 		names, err := id.fs.List(dir)
 		if err != nil {
 			return err
@@ -276,7 +277,8 @@ func (id *identity) check(dir, version, node, cluster string) error {
 	if id.node != "" && node != id.node {
 		return refused(dir, "it belongs to datanode %s, the others to %s", node, id.node)
 	}
-	if id.cluster != "" && cluster != "" && cluster != id.cluster {
+	bothHaveJoined := id.cluster != "" && cluster != ""
+	if bothHaveJoined && cluster != id.cluster {
 		return refused(dir, "it belongs to cluster %s, the others to %s", cluster, id.cluster)
 	}
 	id.node = node

@@ -49,9 +49,13 @@ func (id *identity) read(dir, name string) (string, error) {
 	b, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
 	missing := isNotExist(err)
 	saved := id.readCopy(dir, name)
-	replaceable := saved != "" || name == dirsFile
-	if err != nil && !missing && !(replaceable && id.hasBadSector(dir, name)) {
-		return "", err
+	mayBeEmpty := missing || name == dirsFile
+	if err != nil && !missing {
+		// A bad sector costs only this file. Any other error may be a failure of the disk.
+		replaceable := saved != "" || name == dirsFile
+		if !replaceable || !id.hasBadSector(dir, name) {
+			return "", err
+		}
 	}
 	text := strings.TrimSpace(strings.Trim(string(b), "\x00"))
 	switch {
@@ -61,7 +65,7 @@ func (id *identity) read(dir, name string) (string, error) {
 			Str("has", saved).
 			Msg("restored a damaged file from its copy")
 		return saved, nil
-	case text == "" && !missing && name != dirsFile:
+	case text == "" && !mayBeEmpty:
 		return "", refused(dir, "%s is empty; %s", name, remedy)
 	}
 	return text, nil
@@ -105,7 +109,8 @@ func (id *identity) put(dir, name, content string) error {
 func (id *identity) restoreCopies(dir string) {
 	for _, name := range copiedFiles {
 		text, err := id.read(dir, name)
-		if err == nil && text != "" && id.readCopy(dir, name) == "" {
+		exists := err == nil && text != ""
+		if exists && id.readCopy(dir, name) == "" {
 			err = id.put(dir, name+copySuffix, crc32c.FormatLine(text))
 		}
 		if err != nil {

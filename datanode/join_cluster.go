@@ -56,8 +56,8 @@ func (s *Server) joinCluster(ctx context.Context, cluster string, recovery uint6
 		return own, nil
 	}
 	if s.cfg.Cluster != nil {
-		if most, err := s.cfg.Cluster.Cluster(ctx); err != nil || most != cluster {
-			return most, err
+		if ofMajority, err := s.cfg.Cluster.Cluster(ctx); err != nil || ofMajority != cluster {
+			return ofMajority, err // the caller then ignores this om
 		}
 	}
 	if s.joining.LockContext(ctx) != nil {

@@ -62,7 +62,9 @@ func newMetrics(s *Server) *metrics {
 		Help: "Block bytes fetched from other datanodes to repair containers."})
 	m.compacted = prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: "compacted_bytes_total",
 		Help: "Bytes of disks that rewriting containers gave back."})
-	m.writes, m.commits, m.reads = m.operation("write"), m.operation("commit"), m.operation("read")
+	m.writes = m.operation("write")
+	m.commits = m.operation("commit")
+	m.reads = m.operation("read")
 	m.registry.MustRegister(m.ops, m.bytes, m.latency, m.syncs, m.group, m.orders, m.checks, m.bad, m.copied,
 		m.compacted, collector{s})
 	return m
@@ -143,17 +145,21 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	var blocks, used, logs uint64
 	states := map[dnpb.ContainerState]uint64{dnpb.ContainerState_OPEN: 0}
-	shards, shardBytes := map[bool]uint64{}, uint64(0) // by whether they are damaged
+	var healthyShards, damagedShards, shardBytes uint64
 	reports, _, _ := c.s.set.Reports(0)
 	for _, r := range reports {
 		states[r.State]++
 		if r.Shard != 0 {
-			shards[r.State == dnpb.ContainerState_UNHEALTHY]++
+			if r.State == dnpb.ContainerState_UNHEALTHY {
+				damagedShards++
+			} else {
+				healthyShards++
+			}
 			shardBytes += r.DiskBytes
 		}
-		blocks = blocks + r.Blocks
-		used = used + r.UsedBytes
-		logs = logs + r.FileBytes
+		blocks += r.Blocks
+		used += r.UsedBytes
+		logs += r.FileBytes
 	}
 	for state, n := range states {
 		gauge("containers", "Containers by state.", n, "state", state.String())
@@ -161,8 +167,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge("blocks", "Live blocks.", blocks)
 	gauge("block_bytes", "Bytes of live blocks.", used)
 	gauge("log_bytes", "Bytes of container logs, dead ones included.", logs)
-	gauge("shards", "Shards of encoded containers by state.", shards[false], "state", "HEALTHY")
-	gauge("shards", "Shards of encoded containers by state.", shards[true], "state", "DAMAGED")
+	gauge("shards", "Shards of encoded containers by state.", healthyShards, "state", "HEALTHY")
+	gauge("shards", "Shards of encoded containers by state.", damagedShards, "state", "DAMAGED")
 	gauge("shard_bytes", "Bytes of the files of shards.", shardBytes)
 	for _, d := range c.s.set.Disks() {
 		for kind, n := range map[string]uint64{"capacity": d.Capacity, "used": d.Used, "remaining": d.Remaining} {

@@ -30,7 +30,8 @@ func listBlocksAtOM(ctx context.Context, leader client.Submitter, id, after uint
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "asking the metadata server for the blocks of container %d", id)
 	}
 	page := resp.GetContainerBlocks()
-	if page == nil || (page.GetTruncated() && len(page.GetBlocks()) == 0) {
+	cannotBeContinued := page.GetTruncated() && len(page.GetBlocks()) == 0
+	if page == nil || cannotBeContinued {
 		return nil, ozerr.New(ozerr.Internal, "invalid block list of container %d from the metadata server", id)
 	}
 	return page, nil
@@ -55,23 +56,26 @@ func fromList(b *ompb.ContainerBlock) wantedBlock {
 	return wantedBlock{store.Block{Local: b.GetLocal(), Length: b.GetLength(), CRC: b.GetCrc32C()}, b.GetHasCrc()}
 }
 
-// is reports whether the stored block b matches w. For a shard, only the length of the piece can be compared.
-func (w wantedBlock) is(b store.Block, in dnpb.Shard) bool {
+// matches reports whether the stored block b matches w. Of a piece, only the length can be compared.
+func (w wantedBlock) matches(b store.Block, in dnpb.Shard) bool {
 	if in != 0 {
 		return b.Length == stripe.PieceLength(ompb.SchemeOfShard(in), w.Length)
 	}
-	return w.Length == b.Length && (!w.hasCRC || w.CRC == b.CRC)
+	crcDiffers := w.hasCRC && w.CRC != b.CRC
+	return w.Length == b.Length && !crcDiffers
 }
 
 // stillUsed asks om again about blocks that were not found, because they may have been deleted since. It
 // returns the blocks that are still in use, in order.
 func stillUsed(ctx context.Context, leader client.Submitter, id uint64, locals []uint64) (still []uint64, err error) {
 	for _, local := range slices.Sorted(slices.Values(locals)) {
-		page, err := listBlocksAtOM(ctx, leader, id, local-1, 1)
+		page, err := listBlocksAtOM(ctx, leader, id, local-1, 1) // the first block from local on
 		if err != nil {
 			return nil, err
 		}
-		if b := page.GetBlocks(); len(b) > 0 && b[0].GetLocal() == local && !b[0].GetFreed() {
+		blocks := page.GetBlocks()
+		isListed := len(blocks) > 0 && blocks[0].GetLocal() == local
+		if isListed && !blocks[0].GetFreed() {
 			still = append(still, local)
 		}
 	}
@@ -121,18 +125,20 @@ func (s *Server) storedBlocks(ctx context.Context, id store.LogID,
 			return nil, err
 		}
 		for _, b := range page.GetBlocks() {
-			if after = b.GetLocal(); after > last {
+			local := b.GetLocal()
+			if local > last {
 				return blocks, nil
 			}
-			blocks[after] = store.Block{Local: after, Length: b.GetLength(), CRC: b.GetCrc32C()}
+			blocks[local] = store.Block{Local: local, Length: b.GetLength(), CRC: b.GetCrc32C()}
+			after = local
 		}
 		more = page.GetTruncated()
 	}
 	return blocks, nil
 }
 
-// isMember reports whether om lists this datanode's replica or shard as a member of the container.
-func (s *Server) isMember(c *ompb.ContainerInfo, shard dnpb.Shard) bool {
+// isInReplicaSet reports whether om lists this datanode's replica or shard for the container.
+func (s *Server) isInReplicaSet(c *ompb.ContainerInfo, shard dnpb.Shard) bool {
 	i := slices.Index(c.GetNodes(), s.id.node)
 	return i >= 0 && c.Stripes().Shard(i) == shard
 }

@@ -31,7 +31,10 @@ func (o omState) String() string {
 }
 
 func (o omState) before(other omState) bool {
-	return o.recovery < other.recovery || (o.recovery == other.recovery && o.acknowledged < other.acknowledged)
+	if o.recovery != other.recovery {
+		return o.recovery < other.recovery
+	}
+	return o.acknowledged < other.acknowledged
 }
 
 // latestOM is the omState of the latest leader. A file keeps it for the next start.
@@ -56,12 +59,12 @@ func (l *latestOM) sinceLed() time.Duration {
 	if l.led.IsZero() {
 		return 0
 	}
-	return max(time.Since(l.led), 1)
+	return max(time.Since(l.led), time.Nanosecond) // 0 would mean never
 }
 
-// leader records the state that a leader reports. It returns false if the datanode has just been
+// acceptLeader records the state that a leader reports. It returns false if the datanode has just been
 // adopted by another recovery. In this case, the leader's orders must not be carried out.
-func (l *latestOM) leader(reported omState) bool {
+func (l *latestOM) acceptLeader(reported omState) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if reported.recovery != l.now.recovery {

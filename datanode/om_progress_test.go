@@ -14,7 +14,7 @@ func TestProgressOfOMNeverGoesBack(t *testing.T) {
 	}{
 		{omState{2, 9}, true, 10}, {omState{1, 99}, false, 10}, {omState{3, 99}, false, 10}, {omState{2, 11}, true, 11},
 	} {
-		if obeyed := l.leader(step.reported); obeyed != step.obeyed || l.get() != (omState{2, step.want}) {
+		if obeyed := l.acceptLeader(step.reported); obeyed != step.obeyed || l.get() != (omState{2, step.want}) {
 			t.Errorf("after %v: %v; the leader is obeyed: %t", step.reported, l.get(), obeyed)
 		}
 	}

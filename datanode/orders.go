@@ -58,12 +58,14 @@ func (o *orders) add(list []*dnpb.Order, from *link) {
 		}
 		queue := o.small
 		if r := order.GetReconcileContainer(); r != nil {
-			queue, o.repairs[logOf(r)] = o.copies, max(o.repairs[logOf(r)], order.GetId())
+			queue = o.copies
+			log := logOf(r)
+			o.repairs[log] = max(o.repairs[log], order.GetId()) // older orders to remove the log are refused
 		}
 		select {
 		case queue <- order:
 			o.queued[order.GetId()] = true
-		default:
+		default: // the queue is full, and om will repeat the order
 		}
 	}
 }
@@ -94,9 +96,10 @@ func (o *orders) execute(ctx context.Context, order *dnpb.Order, timeout time.Du
 	defer cancel()
 	start := time.Now()
 	err := o.do(ctx, order)
+	wasInterrupted := err != nil && errors.Is(ctx.Err(), context.Canceled)
 	// The result is reported before the order can be queued again, so that it is not done twice.
 	switch {
-	case errors.Is(err, store.ErrClosing), err != nil && errors.Is(ctx.Err(), context.Canceled):
+	case errors.Is(err, store.ErrClosing), wasInterrupted:
 		o.s.log.Debug().Err(err).Uint64("order", order.GetId()).Msg("order not done yet")
 	case err != nil:
 		o.s.metrics.ordered(err)

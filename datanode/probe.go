@@ -17,9 +17,10 @@ func (s *Server) probe(ctx context.Context, req *dnpb.ProbeRequest) (*dnpb.Probe
 	if err := s.set.ProbeDisks(ctx, req.GetWrite()); err != nil {
 		return nil, err
 	}
-	for number := s.probes.begin(); ; {
+	number := s.probes.begin()
+	for {
 		next := s.probes.pending(number, req.GetTerm())
-		if next == nil {
+		if next == nil { // the leader has the heartbeat
 			hostname, _ := os.Hostname() // "" is no name
 			return &dnpb.ProbeResponse{Hostname: hostname}, nil
 		}
@@ -77,7 +78,8 @@ func (p *probes) handleResponse(number uint64, hb *dnpb.Heartbeat, response *dnp
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !response.WantFullReport && hb.ReportedTerm == response.Term && len(hb.BadBlocks) < maxBadSent {
+	knowsAllDamage := hb.ReportedTerm == response.Term && len(hb.BadBlocks) < maxBadSent
+	if knowsAllDamage && !response.WantFullReport {
 		p.reported = number
 		p.term = response.Term
 	}

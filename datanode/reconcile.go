@@ -62,7 +62,8 @@ func (o *orders) repairLog(ctx context.Context, what *dnpb.ReconcileContainer) e
 	}
 	err = o.newReconcile(what, repair).run(ctx)
 	whole := len(what.GetLocals()) == 0
-	if whole && (err == nil || errors.Is(err, ozerr.BlockNotFound)) {
+	hasFinished := err == nil || errors.Is(err, ozerr.BlockNotFound) // the latter: except for lost blocks
+	if whole && hasFinished {
 		// Only closed containers are reconciled as a whole. This replica may be open if om did
 		// not know of it, for example because the datanode came back with another id.
 		err = cmp.Or(o.s.set.CloseLog(ctx, log), err)
@@ -100,17 +101,17 @@ type reconcile struct {
 	converts    bool // the log is of another scheme than the container
 	fenced      bool // no writer could commit a further block when om listed the current page
 
-	mu        sync.Mutex
-	slow      map[string]bool  // sources that failed to answer, which are asked last
-	lost      []uint64         // listed by om, without good bytes at any source that answered
-	doubts    map[uint64]doubt // by the id of a lost block, or anyUnlisted
-	retryable error            // the first error that may not occur again
+	mu         sync.Mutex
+	slow       map[string]bool      // sources that failed to answer, which are asked last
+	lost       []uint64             // listed by om, without good bytes at any source that answered
+	suspicions map[uint64]suspicion // by the id of a lost block, or anyUnlisted
+	retryable  error                // the first error that may not occur again
 }
 
 func (o *orders) newReconcile(what *dnpb.ReconcileContainer, repair *store.Repair) *reconcile {
 	return &reconcile{
 		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
-		doubts: map[uint64]doubt{}, shard: logOf(what).Shard, reader: o.s.reader,
+		suspicions: map[uint64]suspicion{}, shard: logOf(what).Shard, reader: o.s.reader,
 		throttle: o.throttle, fetched: o.s.metrics.fetched, indexFailed: repair.MayLackRows(),
 	}
 }
@@ -130,7 +131,8 @@ func (r *reconcile) run(ctx context.Context) error {
 		r.repair.Abort()
 		return err
 	}
-	err = cmp.Or(err, r.repair.Finish(ctx))
+	finishErr := r.repair.Finish(ctx) // also after an error, to keep what was repaired in place
+	err = cmp.Or(err, finishErr)
 	if err == nil && len(r.lost) > 0 {
 		err = &lostError{r.lost,
 			ozerr.New(ozerr.BlockNotFound, "no source has good bytes of %d blocks of container %d, such as %d",
@@ -139,6 +141,8 @@ func (r *reconcile) run(ctx context.Context) error {
 	return err
 }
 
+// reconcileAll reconciles the blocks that the order names. If it names none, or a new log has to be filled, it goes
+// through om's whole list, page by page.
 func (r *reconcile) reconcileAll(ctx context.Context) error {
 	if locals := r.order.GetLocals(); len(locals) > 0 && !r.repair.WritesNewLog() {
 		return r.singleBlocks(ctx, slices.Sorted(slices.Values(locals)))
@@ -165,7 +169,8 @@ func (r *reconcile) singleBlocks(ctx context.Context, locals []uint64) error {
 		if err != nil {
 			return err
 		}
-		if err := r.reconcilePage(ctx, page, local-1, local, true); err != nil {
+		const verify = true
+		if err := r.reconcilePage(ctx, page, local-1, local, verify); err != nil {
 			return err
 		}
 	}
@@ -175,10 +180,13 @@ func (r *reconcile) singleBlocks(ctx context.Context, locals []uint64) error {
 // listOne returns om's entry for a single block.
 func (r *reconcile) listOne(ctx context.Context, local uint64) (*ompb.ContainerBlocks, error) {
 	page, err := r.list(ctx, local-1, 1)
-	if err == nil && len(page.GetBlocks()) > 0 && page.GetBlocks()[0].GetLocal() != local {
-		page.Blocks = nil
+	if err != nil {
+		return nil, err
 	}
-	return page, err
+	if blocks := page.GetBlocks(); len(blocks) > 0 && blocks[0].GetLocal() != local {
+		page.Blocks = nil // om does not know the block, and has listed the next one
+	}
+	return page, nil
 }
 
 func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb.ContainerBlocks, error) {
@@ -200,7 +208,7 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	var freed []uint64
 	for _, b := range page.GetBlocks() {
 		own, here := stored[b.GetLocal()]
-		delete(stored, b.GetLocal())
+		delete(stored, b.GetLocal()) // what remains are the blocks that om does not list
 		if b.GetFreed() {
 			// A freed block may still have readers. om orders its deletion after the grace period.
 			switch {
@@ -226,8 +234,8 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	for local := range stored {
-		if r.fenced {
+	if r.fenced { // no object can claim the unlisted blocks any more
+		for local := range stored {
 			r.repair.Quarantine(local)
 		}
 	}
@@ -245,9 +253,11 @@ func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[u
 	return stored, err
 }
 
-// reconcileBlock makes sure that the replica holds one block that om lists.
+// reconcileBlock makes sure that the replica holds one block that om lists. If here is set, the old log has the block
+// own with that id, which is used if it is good. Otherwise the block is fetched from the sources.
 func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store.Block, here, verify bool) error {
-	if here = here && w.is(own, r.shard); here {
+	here = here && w.matches(own, r.shard)
+	if here {
 		var err error
 		switch {
 		case r.repair.WritesNewLog():
@@ -275,7 +285,7 @@ func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.retryable = cmp.Or(r.retryable, err)
+	r.retryable = cmp.Or(r.retryable, err) // the order fails in the end, but the other blocks go on
 	return nil
 }
 
@@ -292,7 +302,8 @@ func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, here bool) e
 		}
 	}
 	kept := here && err == nil
-	if !kept && r.repair.WritesNewLog() && w.Length > format.Unit {
+	newLogLacksRemains := !kept && r.repair.WritesNewLog()
+	if newLogLacksRemains && w.Length > format.Unit { // a lost block of one unit has no good unit left
 		if err := r.fetch(ctx, w, false, r.putRemains); err != nil && !isLost(err) {
 			return err
 		}
@@ -300,14 +311,13 @@ func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, here bool) e
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lost = append(r.lost, local)
-	r.doubts[local] = r.doubtAbout(kept, err)
+	r.suspicions[local] = r.suspicionAbout(kept, err)
 	return nil
 }
 
 // isUnreadable reports whether err means that the stored bytes of a block are bad.
 func isUnreadable(err error) bool {
-	return errors.Is(err, ozerr.ChecksumMismatch) || errors.Is(err, ozerr.DiskFailed) ||
-		errors.Is(err, ozerr.BlockNotFound)
+	return isLost(err) || errors.Is(err, ozerr.DiskFailed)
 }
 
 // isLost reports whether err means that a source will never have good bytes of a block.
@@ -327,18 +337,21 @@ func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page
 			all[b.Local] = unlisted(b, r.shard)
 		}
 	}
-	if !r.fenced && (r.repair.WritesNewLog() || len(r.order.GetLocals()) == 0) {
+	coversWholeLog := r.repair.WritesNewLog() || len(r.order.GetLocals()) == 0
+	if coversWholeLog && !r.fenced {
 		listed := make(map[uint64]bool, len(page.GetBlocks()))
 		for _, b := range page.GetBlocks() {
 			listed[b.GetLocal()] = true
 		}
-		if err := r.listSources(ctx, after, last, func(b store.Block, in dnpb.Shard) {
-			_, have := all[b.Local]
-			_, here := stored[b.Local]
-			if !have && !here && !listed[b.Local] {
+		addIfUnknown := func(b store.Block, in dnpb.Shard) {
+			_, isAdded := all[b.Local]
+			_, isStored := stored[b.Local]
+			isKnown := isStored || listed[b.Local]
+			if !isAdded && !isKnown {
 				all[b.Local] = unlisted(b, in)
 			}
-		}); err != nil {
+		}
+		if err := r.listSources(ctx, after, last, addIfUnknown); err != nil {
 			return nil, err
 		}
 	}
@@ -367,7 +380,8 @@ func isDatanode(source *commonpb.Node) bool { return source.GetId() != ompb.Back
 // is skipped with shards too, because the order may be the one that replaces this source.
 func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit func(store.Block, dnpb.Shard)) error {
 	var failed, unreadable error
-	answered := !slices.ContainsFunc(r.order.GetSources(), isDatanode)
+	nobodyToAsk := !slices.ContainsFunc(r.order.GetSources(), isDatanode)
+	answered := nobodyToAsk
 	for i, n := range r.order.GetSources() {
 		if !isDatanode(n) {
 			continue
@@ -386,8 +400,9 @@ func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit f
 			failed = err
 		}
 	}
-	if r.indexFailed && (cmp.Or(failed, unreadable) != nil || !slices.ContainsFunc(r.order.GetSources(), isDatanode)) {
-		r.doubtUnlisted()
+	mayHaveMissedBlocks := cmp.Or(failed, unreadable) != nil || nobodyToAsk
+	if r.indexFailed && mayHaveMissedBlocks {
+		r.suspectUnlisted()
 	}
 	hasBackup := slices.ContainsFunc(r.order.GetSources(), func(n *commonpb.Node) bool { return !isDatanode(n) })
 	switch {
@@ -399,6 +414,7 @@ func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit f
 	return nil
 }
 
+// listSource calls visit with the blocks of one source with ids in (after, last]. A source without the log has none.
 func (r *reconcile) listSource(ctx context.Context, src lister, node string, shard dnpb.Shard, after, last uint64,
 	visit func(store.Block, dnpb.Shard)) error {
 	for {
@@ -437,17 +453,29 @@ func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[
 	_, here := stored[w.Local]
 	var ofOldLog error
 	if here {
-		if ofOldLog = r.repair.Keep(ctx, w.Local); ofOldLog == nil || ctx.Err() != nil || !isUnreadable(ofOldLog) {
+		ofOldLog = r.repair.Keep(ctx, w.Local)
+		if ofOldLog == nil {
+			return nil
+		}
+		if ctx.Err() != nil || !isUnreadable(ofOldLog) {
 			return ofOldLog
 		}
 	}
 	err := r.fetch(ctx, w, here, r.put)
-	if err != nil && (r.indexFailed || errors.Is(ofOldLog, ozerr.DiskFailed)) {
-		r.doubtUnlisted()
+	if err == nil {
+		return nil
 	}
-	mayReturn := r.hasShards() && (errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout))
-	mayReturn = mayReturn || (r.converts && !r.fenced && errors.Is(err, ozerr.DiskFailed))
-	if err != nil && (ctx.Err() != nil || errors.Is(err, errLocalStore) || mayReturn) {
+	if r.indexFailed || errors.Is(ofOldLog, ozerr.DiskFailed) {
+		r.suspectUnlisted()
+	}
+	isSourceSilent := errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout)
+	isLastChance := r.converts && !r.fenced // the block may yet be committed, and the sources will be removed
+	switch {
+	case ctx.Err() != nil, errors.Is(err, errLocalStore):
+		return err
+	case isSourceSilent && r.hasShards(): // the other sources may have too few pieces
+		return err
+	case isLastChance && errors.Is(err, ozerr.DiskFailed):
 		return err
 	}
 	return nil // it was never acknowledged, or is deleted

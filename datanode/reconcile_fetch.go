@@ -39,9 +39,12 @@ type putter func(context.Context, blockSource, *store.Block) error
 // a transient error in preference to a permanent one.
 func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool, put putter) error {
 	var best error
+	// done records the result of an attempt in best, and reports whether no further source should be tried.
 	done := func(err error) bool {
-		final := err == nil || ctx.Err() != nil || errors.Is(err, errLocalStore)
-		if final || best == nil || isLost(best) {
+		isHopeless := ctx.Err() != nil || errors.Is(err, errLocalStore)
+		final := err == nil || isHopeless
+		hasTransientError := best != nil && !isLost(best)
+		if final || !hasTransientError {
 			best = ozerr.Wrap(ozerr.Unavailable, err, "block %d", w.Local)
 		}
 		return final
@@ -58,9 +61,13 @@ func (r *reconcile) fetch(ctx context.Context, w wantedBlock, here bool, put put
 			return best
 		}
 	}
-	return cmp.Or(best, error(ozerr.New(ozerr.BlockNotFound, "no source for block %d", w.Local)))
+	if best == nil {
+		return ozerr.New(ozerr.BlockNotFound, "no source for block %d", w.Local)
+	}
+	return best
 }
 
+// fetchPieces reads a block from the holders of its shards in one scheme, and passes it to put.
 func (r *reconcile) fetchPieces(ctx context.Context, w wantedBlock, s ompb.Scheme, holders []client.Holder,
 	put putter) error {
 	b := &commonpb.Block{Id: &commonpb.BlockID{Container: r.order.GetContainer(), Local: w.Local},
@@ -122,7 +129,9 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	if err != nil {
 		return err
 	}
-	if (len(r.order.GetLocals()) > 0 || r.verifiesInPlace()) && b.Length > fetchStep {
+	// A damaged block may be beyond repair. If it has several chunks, that must show before the first is appended.
+	repairsDamage := len(r.order.GetLocals()) > 0 || r.verifiesInPlace()
+	if repairsDamage && b.Length > fetchStep {
 		if err := r.rehearse(ctx, src, b.Length, sums); err != nil {
 			return err
 		}
@@ -138,7 +147,8 @@ func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) er
 	} else {
 		err = r.repair.PutPiece(ctx, b.Local, length, next)
 	}
-	if err != nil && !sourceFailed.Load() && !errors.Is(err, ozerr.ChecksumMismatch) {
+	isFaultOfSource := sourceFailed.Load() || errors.Is(err, ozerr.ChecksumMismatch)
+	if err != nil && !isFaultOfSource {
 		return errors.Join(errLocalStore, err)
 	}
 	if err == nil {
@@ -195,7 +205,7 @@ type sourceReader struct {
 	first []byte   // its first bytes, which came with the checksums
 }
 
-// Sums implements blockSource. It completes s.w.
+// Sums implements blockSource. It fills in the length and the checksum of s.w, if om has not listed them.
 func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 	resp, data, err := s.ask(ctx, 0, make([]byte, min(fetchStep, s.w.Length)))
 	if err != nil {
@@ -203,7 +213,8 @@ func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 	}
 	s.w.Length = cmp.Or(s.w.Length, resp.GetBlockLength())
 	units := int((s.w.Length + format.Unit - 1) / format.Unit)
-	if resp.GetBlockLength() != s.w.Length || resp.GetUnit() != format.Unit || len(resp.GetChecksums()) != units {
+	hasAllSums := resp.GetUnit() == format.Unit && len(resp.GetChecksums()) == units
+	if resp.GetBlockLength() != s.w.Length || !hasAllSums {
 		return nil, s.mismatch("has %d bytes in %d units, not %d in %d", resp.GetBlockLength(),
 			len(resp.GetChecksums()), s.w.Length, units)
 	}
@@ -220,7 +231,7 @@ func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 // ReadAt implements blockSource.
 func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) (err error) {
 	for part := range slices.Chunk(dst, fetchStep) {
-		data := s.first
+		data := s.first // came with the checksums, and saves a call for the beginning of the block
 		if off > 0 || len(data) != len(part) {
 			if _, data, err = s.ask(ctx, off, part); err != nil {
 				return err
@@ -244,7 +255,8 @@ func (s *sourceReader) ask(ctx context.Context, off uint64, buf []byte) (*dnpb.R
 		Offset: off, Length: uint64(len(buf)), WantChecksums: s.sums == nil, Token: s.r.order.GetToken(),
 		Node: s.node.GetId(), Background: true,
 	}, buf[:len(buf):len(buf)])
-	if err == nil && (resp.GetPayloadOffset() != off || len(data) != len(buf)) {
+	isRequestedRange := resp.GetPayloadOffset() == off && len(data) == len(buf)
+	if err == nil && !isRequestedRange {
 		err = s.mismatch("sent %d bytes from %d, not %d from %d", len(data), resp.GetPayloadOffset(), len(buf), off)
 	}
 	return resp, data, err

@@ -1,4 +1,4 @@
-// A damaged log is replaced by a new one. That needs room for a whole copy, and is not allowed while the only log of a
+// A damaged log is replaced by a new one. That needs space for a whole copy, and is not allowed while the only log of a
 // container hides the bytes of a lost block. Neither obstacle may keep blocks from being healed or reported as lost.
 
 package datanode
@@ -27,9 +27,10 @@ type readableError struct{ error }
 func (e *readableError) Unwrap() error { return e.error }
 
 // repairAndHeal is like repairLog, but also heals a damaged log that has to stay. The only log of a container is healed
-// first, which shows whether the log may go. Any other log is healed if its replacement finds no room.
+// first, which shows whether the log may go. Any other log is healed if its replacement finds no space.
 func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContainer) error {
-	if !slices.ContainsFunc(what.GetSources(), isDatanode) {
+	isOnlyLog := !slices.ContainsFunc(what.GetSources(), isDatanode)
+	if isOnlyLog {
 		healed, err := o.healInPlace(ctx, what)
 		if err != nil {
 			return err
@@ -65,8 +66,9 @@ func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer)
 
 // addTo adds the result to the error of the rewrite, unless that error names lost blocks. err may be nil.
 func (h healing) addTo(err error) error {
-	switch _, names := errors.AsType[*lostError](err); {
-	case err == nil || names:
+	_, namesLostBlocks := errors.AsType[*lostError](err)
+	switch {
+	case err == nil || namesLostBlocks:
 		return err
 	case len(h.lost) > 0:
 		return &lostError{h.lost, err}

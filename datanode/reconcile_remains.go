@@ -34,9 +34,9 @@ func (r *reconcile) putRemains(ctx context.Context, src blockSource, b *store.Bl
 			return nil, nil, err
 		}
 		stored := crc32c.Units(nil, data, format.Unit)
-		if r.shard == 0 {
+		if r.shard == 0 { // a replica keeps the original checksums, which the zeros fail
 			copy(stored, sums[off/format.Unit:])
-		} else if remains.gap { // the right checksums of these cells are unknown
+		} else if remains.gap { // the right checksums of these cells are unknown, so they get wrong ones
 			for i := range stored {
 				stored[i] = ^stored[i]
 			}
@@ -65,6 +65,7 @@ func (r *remainsReader) readAt(ctx context.Context, dst []byte, off uint64) erro
 	if err := r.src.ReadAt(ctx, dst, off); !isLost(err) {
 		return err
 	}
+	// Something in the range is lost. Single units show what is left.
 	for unit := range slices.Chunk(dst, format.Unit) {
 		if err := r.src.ReadAt(ctx, unit, off); isLost(err) {
 			clear(unit)

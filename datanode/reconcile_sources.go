@@ -1,4 +1,4 @@
-// This file combines copies that are damaged in different places into one intact block.
+// This file combines copies that are damaged at different offsets into one intact block.
 
 package datanode
 
@@ -58,7 +58,7 @@ func (r *reconcile) readReplicas(w wantedBlock, nodes []*commonpb.Node) *replica
 
 // Sums implements blockSource. It completes a.w, with which all other replicas must then agree.
 func (a *replicasReader) Sums(ctx context.Context) ([]uint32, error) {
-	if err := a.readFromOne(ctx, nil, 0); err != nil {
+	if err := a.readFromOne(ctx, nil, 0); err != nil { // an empty read fetches the checksums
 		return nil, err
 	}
 	a.w = wantedBlock{a.replicas[0].w.Block, true}
@@ -67,7 +67,10 @@ func (a *replicasReader) Sums(ctx context.Context) ([]uint32, error) {
 
 // ReadAt implements blockSource.
 func (a *replicasReader) ReadAt(ctx context.Context, dst []byte, off uint64) error {
-	if err := a.readFromOne(ctx, dst, off); err == nil || !a.damaged || len(dst) <= format.Unit {
+	err := a.readFromOne(ctx, dst, off)
+	// If no replica has the whole range intact, each unit may still be intact on one of them.
+	mayCombineUnits := a.damaged && len(dst) > format.Unit
+	if err == nil || !mayCombineUnits {
 		return err
 	}
 	for unit := range slices.Chunk(dst, format.Unit) {
@@ -92,6 +95,7 @@ func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64
 			err = s.ReadAt(ctx, dst, off)
 		}
 		if err == nil {
+			// The next read asks this replica first.
 			a.replicas = slices.Insert(slices.Delete(a.replicas, i, i+1), 0, s)
 			return nil
 		}

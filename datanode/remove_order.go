@@ -13,19 +13,19 @@ import (
 
 // remove carries out a DeleteContainer order, unless the replica or shard is still needed. The order may
 // come from a deposed leader or may have waited for a long time, so remove first asks om whether the
-// replica has become a member since. It also refuses if a later order repairs the replica, which may then
-// be about to become a member. Order ids keep increasing across leaders.
+// replica has joined the replica set since. It also refuses if a later order repairs the replica, which may then
+// be about to join that set. Order ids keep increasing across leaders.
 func (o *orders) remove(ctx context.Context, order uint64, id store.LogID) error {
 	c, err := o.beforeRemoval(ctx, id.Container)
 	if err != nil {
 		return err
 	}
-	if o.s.isMember(c, id.Shard) {
+	if o.s.isInReplicaSet(c, id.Shard) {
 		return ozerr.New(ozerr.InvalidRequest, "%v is not removed: this datanode is in its replica set", id)
 	}
 	o.mu.Lock()
 	stale := order < o.repairs[id]
-	o.busy[id] = !stale
+	o.busy[id] = !stale // no repair begins during the removal
 	o.mu.Unlock()
 	if stale {
 		err = ozerr.New(ozerr.InvalidRequest, "%v is not removed: a later order was to repair it", id)
@@ -49,7 +49,9 @@ func (o *orders) beforeRemoval(ctx context.Context, container uint64) (*ompb.Con
 			"removing container %d needs a connection to the metadata server", container)
 	}
 	page, err := listBlocksAtOM(ctx, o.s.cfg.Leader, container, 0, 1)
-	if e, ok := errors.AsType[*ozerr.Error](err); ok && e.Code == ozerr.ContainerNotFound && e.Detail == ozerr.Retired {
+	e, ok := errors.AsType[*ozerr.Error](err)
+	isNotFound := ok && e.Code == ozerr.ContainerNotFound
+	if isNotFound && e.Detail == ozerr.Retired {
 		return nil, nil
 	}
 	return page.GetContainer(), err

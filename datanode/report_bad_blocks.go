@@ -67,14 +67,15 @@ func (b *badBlocks) delivered(list []*dnpb.BadBlock, term uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if term != b.term || b.known == nil {
-		maps.Copy(b.list, b.known)
+		maps.Copy(b.list, b.known) // a new leader must be told what the old one knew
 		b.known = map[blockKey]string{}
 		b.term = term
 	}
 	for _, x := range list {
 		key := blockKey{x.GetBlock().GetContainer(), x.GetBlock().GetLocal()}
 		delete(b.list, key)
-		if key.local != 0 && len(b.known) < maxBad { // the comparison remembers incomplete replicas
+		isWholeReplica := key.local == 0 // an incomplete one, which the comparison remembers
+		if !isWholeReplica && len(b.known) < maxBad {
 			b.known[key] = x.Reason
 		}
 	}

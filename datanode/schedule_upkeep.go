@@ -55,7 +55,8 @@ func (s *Server) scrub(ctx context.Context, x *scrubbing) {
 		if time.Now().Before(x.Due(period)) {
 			continue
 		}
-		needed := float64(x.Bytes()) / period.Seconds() * 1.1
+		const margin = 1.1 // so that the pass ends a little before the next one is due
+		needed := float64(x.Bytes()) / period.Seconds() * margin
 		x.rate.SetLimit(rate.Limit(max(float64(s.cfg.ScrubRate), needed, 1)))
 		x.rate.SetBurst(max(fetchStep, int(x.rate.Limit()))) // to make up for a pause for clients
 		if err := x.Pass(ctx); err != nil && ctx.Err() == nil {
@@ -65,9 +66,11 @@ func (s *Server) scrub(ctx context.Context, x *scrubbing) {
 	}
 }
 
-// compact compacts containers with many dead bytes at each interval, and every second while the disk is short of room.
+// compact compacts containers with many dead bytes at each interval, and every second while the disk is nearly full.
 func (s *Server) compact(ctx context.Context, dir string) {
-	for last := time.Now(); ticks.Sleep(ctx, ticks.UntilNext(min(time.Second, s.cfg.CompactInterval))); {
+	tick := min(time.Second, s.cfg.CompactInterval)
+	last := time.Now() // of the last regular compaction
+	for ticks.Sleep(ctx, ticks.UntilNext(tick)) {
 		compact := s.set.CompactIfShort
 		if time.Since(last) >= s.cfg.CompactInterval {
 			compact = s.set.Compact
@@ -92,11 +95,13 @@ const (
 func (s *Server) checkDisks(ctx context.Context) {
 	again := false
 	for {
-		wait, suspicion := s.cfg.DiskCheckInterval, s.set.CheckRequests()
+		wait := s.cfg.DiskCheckInterval
+		requests := s.set.CheckRequests()
 		if again {
-			wait, suspicion = min(wait, recheckAfter), nil // the next check is soon anyway
+			wait = min(wait, recheckAfter)
+			requests = nil // the next check is soon anyway
 		}
-		if !ticks.Wait(ctx, wait, suspicion) {
+		if !ticks.Wait(ctx, wait, requests) {
 			return
 		}
 		again = s.set.CheckDisks(ctx)
@@ -105,7 +110,8 @@ func (s *Server) checkDisks(ctx context.Context) {
 
 // watchDisks isolates hanging disks, and reports the datanode as failed when too many disks have failed.
 func (s *Server) watchDisks(ctx context.Context) {
-	for now := range ticks.Every(ctx, min(hangCheckTick, s.cfg.DiskCheck.Timeout/4+1)) {
+	tick := min(hangCheckTick, s.cfg.DiskCheck.Timeout/4+time.Nanosecond) // several in each timeout, and never 0
+	for now := range ticks.Every(ctx, tick) {
 		s.set.IsolateHanging(now)
 		if err := s.enoughDisks(); err != nil {
 			s.fail(err) // the loop goes on, because a disk that is still read may begin to hang
@@ -119,7 +125,8 @@ func (s *Server) enoughDisks() error {
 	if failed == 1 && total == 1 {
 		return fmt.Errorf("the disk has failed: %s", s.set.Disks()[0].Reason)
 	}
-	if failed == total || (s.cfg.FailedTolerated >= 0 && failed > s.cfg.FailedTolerated) {
+	exceedsLimit := s.cfg.FailedTolerated >= 0 && failed > s.cfg.FailedTolerated // a negative value is no limit
+	if failed == total || exceedsLimit {
 		return fmt.Errorf("%d of %d disks have failed (hdds.datanode.failed.data.volumes.tolerated is %d)",
 			failed, total, s.cfg.FailedTolerated)
 	}

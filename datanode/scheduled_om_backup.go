@@ -65,6 +65,7 @@ func (a *backupAge) late() time.Duration {
 // that has lost every om can be restored from its datanodes. Copying a new base (a full export) can
 // take hours, so changes are still added to the old base meanwhile.
 func (s *Server) keepBackups(ctx context.Context) {
+	// om may hand out a backup that it made a little earlier for another datanode. The pause is shorter by that age.
 	pause := s.cfg.OMBackup - s.cfg.OMBackup/sharedBackup
 	s.backup.set(time.Now(), pause)
 	if chain, err := ombackup.Newest(s.backupsDir()); err == nil {
@@ -77,8 +78,8 @@ func (s *Server) keepBackups(ctx context.Context) {
 	defer bases.Wait()
 	bases.Go(func() { s.keepBases(ctx, pause, baseDue, baseCopied) })
 	for ticks.Wait(ctx, pause, baseCopied) {
-		long, err := s.copyChanges(ctx)
-		if long || errors.Is(err, ombackup.ErrNeedsBase) {
+		isBaseDue, err := s.copyChanges(ctx)
+		if isBaseDue || errors.Is(err, ombackup.ErrNeedsBase) {
 			signal(baseDue) // unless one is being copied
 		}
 		if !errors.Is(err, ombackup.ErrNeedsBase) {
@@ -90,12 +91,15 @@ func (s *Server) keepBackups(ctx context.Context) {
 // keepBases copies a base whenever one is due, and when the newest one or its changes are damaged.
 func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan struct{}, copied chan<- struct{}) {
 	verifyAfter := pause // the datanode may never run for as long as backupChecked
-	for rest := time.Duration(0); ticks.Sleep(ctx, rest); verifyAfter = backupChecked {
+	rest := time.Duration(0)
+	for ticks.Sleep(ctx, rest) {
+		verifyDue := time.After(verifyAfter)
+		verifyAfter = backupChecked
 		select {
 		case <-ctx.Done():
 			return
 		case <-due:
-		case <-time.After(verifyAfter):
+		case <-verifyDue:
 			if s.verifyBackup() == nil {
 				rest = 0
 				continue
@@ -104,8 +108,9 @@ func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan 
 		start := time.Now()
 		path, err := s.copyBase(ctx)
 		s.noteBackup(ctx, pause, err)
+		// Bases take at most a tenth of the time: a copy of one minute is followed by nine minutes of rest.
 		rest = max(pause/2, (backupShare-1)*time.Since(start))
-		if path == "" {
+		if path == "" { // there is no new base
 			rest = min(rest, longestBackOff)
 		} else {
 			s.log.Debug().Str("file", path).Dur("took", time.Since(start)).Msg("copied the metadata")
@@ -114,7 +119,8 @@ func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan 
 	}
 }
 
-// scrubBackup answers "dn.ScrubBackup".
+// scrubBackup answers "dn.ScrubBackup". It verifies this datanode's backup of om's metadata, and copies a new base if
+// the backup is damaged or missing.
 func (s *Server) scrubBackup(ctx context.Context, req *dnpb.ScrubBackupRequest) (*dnpb.ScrubBackupResponse, error) {
 	use := blocktoken.Use{Block: &commonpb.BlockID{}, Container: true}
 	if err := cmp.Or(s.checkNode(req.GetNode()), s.guard.allow(ctx, req.GetToken(), use)); err != nil {
@@ -183,6 +189,7 @@ func (s *Server) measureBackups() {
 	s.backupBytes.Store(bytes)
 }
 
+// noteBackup records the result of an attempt to copy the metadata, for heartbeats and the log.
 func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error) {
 	s.measureBackups()
 	if err == nil {
@@ -194,8 +201,8 @@ func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error)
 }
 
 // copyChanges adds to the newest base all changes that om had acknowledged before the call, and reports whether a
-// new base is due. It does nothing if other datanodes keep the backups, for example because no disk has room here.
-func (s *Server) copyChanges(ctx context.Context) (long bool, err error) {
+// new base is due. It does nothing if other datanodes keep the backups, for example because no disk has space here.
+func (s *Server) copyChanges(ctx context.Context) (isBaseDue bool, err error) {
 	dir := s.backupsDir()
 	if dir == "" {
 		return false, nil
@@ -271,7 +278,7 @@ func (s *Server) fetchBackup(ctx context.Context, oms []ombackup.Source, want *o
 	return "", ombackup.Header{}, cmp.Or(failed, errors.New("no metadata server answers"))
 }
 
-// backupsDir returns the folder for backups on the first disk that works and has room, "" if there is none.
+// backupsDir returns the folder for backups on the first disk that works and has space, "" if there is none.
 func (s *Server) backupsDir() string {
 	for _, d := range s.set.Disks() {
 		if !d.Failed && d.Remaining >= ombackup.MinRoom {
