@@ -24,7 +24,8 @@ type buffer struct {
 
 // get returns a buffer of n bytes with any content.
 func (p *pool) get(n int) *buffer {
-	class := max(bits.Len(uint(max(n, 1)-1)), minClass)
+	exponent := bits.Len(uint(max(n, 1) - 1)) // of the next power of two: 10 for 513 to 1024 bytes
+	class := max(exponent, minClass)
 	if class > maxClass {
 		return &buffer{b: make([]byte, n)}
 	}

@@ -64,8 +64,8 @@ type Client struct {
 	opts ClientOptions
 	pool pool
 
-	secure   *Credentials // nil without a key
-	insecure error        // why Key is unusable
+	secure *Credentials // nil without a key
+	keyErr error        // why Key is unusable
 
 	control *slot
 	bulk    []*slot
@@ -82,7 +82,7 @@ type Client struct {
 func NewClient(addr string, o ClientOptions) *Client {
 	c := &Client{addr: addr, opts: o.withDefaults()}
 	if o.Key != nil {
-		c.secure, c.insecure = NewCredentials(o.Key, protocol)
+		c.secure, c.keyErr = NewCredentials(o.Key, protocol)
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	backoff := ticks.Backoff{First: minBackoff, Longest: maxBackoff}
@@ -188,6 +188,7 @@ func (s *slot) get(ctx context.Context) (*clientConn, error) {
 			return nil, ozerr.Ended(ctx, "connect to "+s.client.addr)
 		}
 		s.mu.Lock()
+		// The caller gets the result of the dial for which it has waited, instead of starting another one.
 		conn = s.conn
 		err = s.err
 		s.mu.Unlock()
@@ -225,8 +226,8 @@ func (s *slot) ready() (*clientConn, <-chan struct{}, error) {
 
 // connect dials and, with a key, makes the connection secure.
 func (c *Client) connect(ctx context.Context) (net.Conn, error) {
-	if c.insecure != nil {
-		return nil, ozerr.Wrap(ozerr.Internal, c.insecure, "make a certificate")
+	if c.keyErr != nil {
+		return nil, ozerr.Wrap(ozerr.Internal, c.keyErr, "make a certificate")
 	}
 	if c.addr == "" {
 		return nil, ozerr.New(ozerr.Unavailable, "the server has no known address")
@@ -248,6 +249,7 @@ func (c *Client) connect(ctx context.Context) (net.Conn, error) {
 	return sc, nil
 }
 
+// dial connects in the background, stores the result in the slot, and wakes the callers of get.
 func (s *slot) dial() {
 	c := s.client
 	ctx, cancel := context.WithTimeout(c.ctx, c.opts.DialTimeout)

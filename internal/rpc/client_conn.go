@@ -48,7 +48,7 @@ func newClientConn(c *Client, nc net.Conn) *clientConn {
 		_ = cc.send(outgoing{head: hello}) // the first of the queue
 	}
 	c.wg.Go(cc.writeLoop)
-	c.wg.Go(func() { cc.watch(c.opts.PingEvery, c.opts.PingTimeout, true) })
+	c.wg.Go(func() { cc.watch(c.opts.PingEvery, c.opts.PingTimeout, withPings) })
 	c.wg.Go(func() {
 		cc.fail(cc.readLoop(open))
 		cc.lose()
@@ -74,7 +74,7 @@ func (cc *clientConn) readLoop(open bool) error {
 			err = cc.deliver(f)
 		case kindPong:
 			f.content.free()
-			if f.call != 0 {
+			if f.call != 0 { // the server is still receiving the payload of that call
 				cc.client.noteSlowTransfer()
 			}
 		default:
@@ -154,6 +154,7 @@ func (cc *clientConn) remove(id uint64) *call {
 	return c
 }
 
+// do makes one call on this connection, and returns the payload of the response. See Client.CallBulk for in and buf.
 func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, in []byte, resp proto.Message,
 	buf []byte) ([]byte, error) {
 	var left time.Duration
@@ -177,7 +178,7 @@ func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, 
 	head, err := cc.encode(h, method, ids, req, len(in))
 	if err != nil {
 		if cc.remove(id) == nil {
-			<-c.done
+			<-c.done // the connection was lost meanwhile, and lose is failing the call
 		}
 		return nil, err
 	}
@@ -208,7 +209,7 @@ func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method stri
 			break
 		}
 		gaveUp = ozerr.Ended(ctx, method+" on "+cc.client.addr)
-		if !cc.withdraw(id) {
+		if !cc.withdraw(id) { // the request has left the queue, so the server must be told
 			cc.signal(kindCancel, id)
 		}
 	}

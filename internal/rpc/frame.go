@@ -58,8 +58,10 @@ func (h *header) body() int { return h.method + h.requestID + h.message }
 
 // put encodes h into the first headerLen bytes of b.
 func (h *header) put(b []byte) {
-	b[0], b[1] = byte(h.kind), h.flags
-	b[2], b[3] = byte(h.method), byte(h.requestID)
+	b[0] = byte(h.kind)
+	b[1] = h.flags
+	b[2] = byte(h.method)
+	b[3] = byte(h.requestID)
 	binary.BigEndian.PutUint32(b[4:], millis(h.timeLeft))
 	binary.BigEndian.PutUint64(b[8:], h.call)
 	binary.BigEndian.PutUint32(b[16:], uint32(h.message))
@@ -86,7 +88,7 @@ func parseHeader(b []byte) (header, error) {
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of unknown kind %d", b[0])
 	case message > MaxMessage || payload > MaxPayload:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame too large: message %d, payload %d", message, payload)
-	case h.kind > kindResponse && message+payload > 0:
+	case h.kind > kindResponse && message+payload > 0: // a cancel, a ping or a pong
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with content", b[0])
 	case h.kind != kindCall && h.method+h.requestID > 0:
 		return header{}, ozerr.New(ozerr.InvalidRequest, "frame of kind %d with a name", b[0])

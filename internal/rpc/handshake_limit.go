@@ -13,7 +13,7 @@ import (
 const maxHandshakes = 512
 
 // handshakes are the connections whose client has not been authenticated yet. If there are
-// too many, the oldest is closed, because a client with the key needs only moments.
+// too many, the oldest is closed, because a client with the key finishes quickly.
 type handshakes struct {
 	mu  sync.Mutex
 	all list.List // of net.Conn, the oldest first
@@ -24,8 +24,10 @@ func (h *handshakes) add(nc net.Conn) (done func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	e := h.all.PushBack(nc)
-	if h.all.Len() > openfiles.Connections(maxHandshakes, openfiles.RPC/4) {
-		_ = h.all.Remove(h.all.Front()).(net.Conn).Close() // which ends its handshake
+	limit := openfiles.Connections(maxHandshakes, openfiles.RPC/4) // the rest is for clients that have the key
+	if h.all.Len() > limit {
+		oldest := h.all.Remove(h.all.Front()).(net.Conn)
+		_ = oldest.Close() // which ends its handshake
 	}
 	return func() {
 		h.mu.Lock()

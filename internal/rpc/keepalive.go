@@ -8,10 +8,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// watch closes the link when the peer is silent for every + timeout. With ping set, it
-// sends a ping after every.
-func (l *link) watch(every, timeout time.Duration, ping bool) {
-	tick := max(min(every, timeout)/2, time.Millisecond)
+// Values of the parameter ping of watch.
+const (
+	withPings    = true
+	withoutPings = false
+)
+
+// watch closes the link when the peer is silent for pingAfter + timeout. With ping set, it
+// sends a ping after a silence of pingAfter.
+func (l *link) watch(pingAfter, timeout time.Duration, ping bool) {
+	tick := max(min(pingAfter, timeout)/2, time.Millisecond)
 	t := time.NewTimer(tick)
 	defer t.Stop()
 	var seen uint64
@@ -31,11 +37,12 @@ func (l *link) watch(every, timeout time.Duration, ping bool) {
 			continue
 		}
 		silent += tick
+		isPingDue := silent >= pingAfter && !asked
 		switch {
-		case silent >= every+timeout:
+		case silent >= pingAfter+timeout:
 			l.fail(ozerr.New(ozerr.Unavailable, "no data received for %v", silent))
 			return
-		case ping && silent >= every && !asked:
+		case ping && isPingDue:
 			asked = true
 			l.signal(kindPing, 0)
 		}

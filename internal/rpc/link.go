@@ -255,7 +255,7 @@ func (w *frameWriter) writeAll(batch []outgoing) error {
 		if err := w.add(&batch[i]); err != nil {
 			return err
 		}
-		if len(w.buf) == 0 {
+		if len(w.buf) == 0 { // all frames so far are written
 			finish(i + 1)
 		}
 	}

@@ -38,7 +38,8 @@ type lateAnswers struct {
 	reached sync.Map // from a host to the IP address that its last look-up has led to
 }
 
-// dial is dialByName, with the last answer as its fallback.
+// dial is dialByName, but uses the last known IP address of the host if the name servers are slow or fail. If they are
+// slow, it also starts a look-up in the background, for later dials.
 func (l *lateAnswers) dial(ctx context.Context, network, addr string, resolver resolvers) (net.Conn, error) {
 	isLate := false
 	c, err := dialByName(ctx, network, addr, resolver, func() (string, bool) {
@@ -51,7 +52,8 @@ func (l *lateAnswers) dial(ctx context.Context, network, addr string, resolver r
 	if !isLate {
 		l.remember(addr, c, err)
 	}
-	if known, ok := l.lastAnswer(addr); ok && errors.As(err, new(*net.DNSError)) && ctx.Err() == nil {
+	lookUpFailed := errors.As(err, new(*net.DNSError)) && ctx.Err() == nil
+	if known, ok := l.lastAnswer(addr); ok && lookUpFailed {
 		return new(net.Dialer).DialContext(ctx, network, known) // the name servers have failed at once
 	}
 	return c, err
@@ -101,7 +103,7 @@ func dialByName(ctx context.Context, network, addr string, resolver resolvers,
 	var attempts sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var winner atomic.Pointer[net.Dialer]
+	var winner atomic.Pointer[net.Dialer] // of the only attempt that may set conn and failure
 	var conn net.Conn
 	var failure error
 	attempt := func(skip int, addr string) {
@@ -114,7 +116,10 @@ func dialByName(ctx context.Context, network, addr string, resolver resolvers,
 			return nil
 		}
 		c, err := d.DialContext(ctx, network, addr)
-		if winner.Load() == d || (skip == 0 && wins()) {
+		if skip == 0 { // the first attempt can also win with a failed look-up
+			winner.CompareAndSwap(nil, d)
+		}
+		if winner.Load() == d {
 			conn = c
 			failure = err
 			cancel()
@@ -122,8 +127,10 @@ func dialByName(ctx context.Context, network, addr string, resolver resolvers,
 	}
 	for skip := 1; skip <= maxNameServers; skip++ {
 		attempts.Go(func() {
+			if !ticks.Sleep(ctx, time.Duration(skip)*nextServerAfter) || winner.Load() != nil {
+				return
+			}
 			switch {
-			case !ticks.Sleep(ctx, time.Duration(skip)*nextServerAfter) || winner.Load() != nil:
 			case skip < maxNameServers:
 				attempt(skip, addr)
 			case fallback != nil:
@@ -145,6 +152,7 @@ func systemResolver(skip int) *net.Resolver {
 	}
 	var mu sync.Mutex
 	var skipped []string
+	// Go's resolver does not reveal its name servers, but dials them in order. So the first ones seen are refused.
 	isSkipped := func(server string) bool {
 		mu.Lock()
 		defer mu.Unlock()

@@ -29,8 +29,14 @@ func (t *TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
 // or refuses a connection even if the server or its disk hangs.
 func IsUnreachable(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial" && !errors.As(err, new(*net.DNSError)) &&
-		(op.Timeout() || errors.Is(op, syscall.EHOSTUNREACH) || errors.Is(op, syscall.ENETUNREACH))
+	if !ok || op.Op != "dial" {
+		return false
+	}
+	if errors.As(err, new(*net.DNSError)) { // the machine was never asked
+		return false
+	}
+	hasNoRoute := errors.Is(op, syscall.EHOSTUNREACH) || errors.Is(op, syscall.ENETUNREACH)
+	return op.Timeout() || hasNoRoute
 }
 
 // HostOf returns the host of host:port, or "" if the address has another form.
@@ -43,5 +49,6 @@ func HostOf(addr string) string {
 func sameHost(a, b net.Addr) bool {
 	hostA, _, errA := net.SplitHostPort(a.String())
 	hostB, _, errB := net.SplitHostPort(b.String())
-	return errA == nil && errB == nil && hostA == hostB
+	bothValid := errA == nil && errB == nil
+	return bothValid && hostA == hostB
 }

@@ -246,7 +246,9 @@ func (s *Server) run(ctx context.Context, f *frame, in []byte) (m proto.Message,
 		if r := recover(); r != nil {
 			s.log.Error().Interface("panic", r).Bytes("stack", debug.Stack()).
 				Bytes("method", f.methodName()).Str("request_id", RequestID(ctx)).Msg("rpc: handler panicked")
-			m, p, err = nil, Payload{}, ozerr.New(ozerr.Internal, "handler panicked: %v", r)
+			m = nil
+			p = Payload{}
+			err = ozerr.New(ozerr.Internal, "handler panicked: %v", r)
 		}
 	}()
 	h := s.methods[string(f.methodName())]

@@ -27,7 +27,7 @@ func (sc *serverConn) run() error {
 		return err
 	}
 	s.wg.Go(sc.writeLoop)
-	s.wg.Go(func() { sc.watch(s.Idle/2, s.Idle/2, false) })
+	s.wg.Go(func() { sc.watch(s.Idle/2, s.Idle/2, withoutPings) }) // closes it after a silence of s.Idle
 	return sc.readLoop()
 }
 
@@ -75,7 +75,7 @@ func (sc *serverConn) readLoop() error {
 // connection is lost.
 func (sc *serverConn) receive(f frame) error {
 	if err := sc.server.begin(); err != nil {
-		return sc.refuse(f, err, false)
+		return sc.refuse(f, err)
 	}
 	n := f.header.payload
 	if n == 0 {
@@ -86,7 +86,8 @@ func (sc *serverConn) receive(f frame) error {
 	err := sc.server.bytes.Acquire(ctx, int64(n))
 	cancel()
 	if err != nil {
-		return sc.refuse(f, busy("the server has no memory for more payloads"), true)
+		defer sc.server.end()
+		return sc.refuse(f, busy("the server has no memory for more payloads"))
 	}
 	in := sc.pool.get(n)
 	if _, err := io.ReadFull(sc.payload(f.call), in.b); err != nil {
@@ -100,17 +101,14 @@ func (sc *serverConn) receive(f frame) error {
 	return nil
 }
 
-// refuse answers a call with err. begun means that Server.begin has counted it.
-func (sc *serverConn) refuse(f frame, err error, begun bool) error {
+// refuse answers a call with the error why, and skips its payload so that the next frame can be read.
+func (sc *serverConn) refuse(f frame, why error) error {
 	f.content.free()
-	if begun {
-		defer sc.server.end()
-	}
-	if head, encErr := sc.encode(header{kind: kindResponse, flags: flagError, call: f.call}, "", "", ozerr.ToProto(err),
-		0); encErr == nil {
+	h := header{kind: kindResponse, flags: flagError, call: f.call}
+	if head, err := sc.encode(h, "", "", ozerr.ToProto(why), 0); err == nil {
 		_ = sc.send(outgoing{call: f.call, head: head}) // the next read notices a closed link
 	}
-	_, err = io.CopyN(io.Discard, sc.payload(f.call), int64(f.header.payload))
+	_, err := io.CopyN(io.Discard, sc.payload(f.call), int64(f.header.payload))
 	return err
 }
 
@@ -146,7 +144,7 @@ func (sc *serverConn) context(f *frame) (context.Context, context.CancelFunc) {
 	}
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	if sc.cancels == nil {
+	if sc.cancels == nil { // the connection is lost already
 		cancel()
 	} else {
 		sc.cancels[f.call] = cancel

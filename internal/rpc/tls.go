@@ -101,7 +101,7 @@ func certificate(name string, public ed25519.PublicKey, issuer *x509.Certificate
 func (c *Credentials) Client(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Now()) })
 	sc, err := c.dial(nc)
-	if !stop() && err == nil {
+	if !stop() && err == nil { // ctx has ended, so the expired deadline makes the connection useless
 		err = ctx.Err()
 	}
 	if err != nil {
@@ -129,7 +129,7 @@ func (c *Credentials) dial(nc net.Conn) (net.Conn, error) {
 	case errors.As(err, &unknown):
 		return nil, ozerr.New(ozerr.AdminKeyRefused,
 			"the server has a different admin key (ozone.admin.key.file, OZONE_ADMIN_KEY_FILE); "+
-				"the machines of a line need the same OZONE_ADMIN_KEY")
+				"all machines of the command line need the same OZONE_ADMIN_KEY")
 	case errors.As(err, &remote) && remote.Op == "remote error":
 		return nil, ozerr.New(ozerr.AdminKeyRefused, "the server has a different admin key: %v", remote.Err)
 	case err != nil:
