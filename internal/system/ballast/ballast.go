@@ -27,7 +27,7 @@ const (
 	depth = 3
 )
 
-// Keep creates or refills the ballast in a folder, if the disk has plenty of room. A server works without ballast, and
+// Keep creates or refills the ballast in a folder, if the disk has plenty of space. A server works without ballast, and
 // some file systems cannot allocate space in advance, so errors are ignored.
 func Keep(dir string) {
 	root, err := os.OpenRoot(dir)
@@ -52,7 +52,11 @@ func KeepIn(root *os.Root) {
 	capacity := int64(disk.Blocks) * int64(disk.Bsize)
 	free := int64(disk.Bavail) * int64(disk.Bsize)
 	wanted := sizeFor(capacity)
-	if allocated(f) < wanted && free > 4*wanted && f.Truncate(0) == nil {
+	hasPlentyOfSpace := free > 4*wanted // on a nearly full disk, the ballast would take what writes need
+	if allocated(f) >= wanted || !hasPlentyOfSpace {
+		return
+	}
+	if f.Truncate(0) == nil { // shrink has given the file a length
 		allocate(f, wanted)
 	}
 }
@@ -65,7 +69,7 @@ func allocated(f *os.File) int64 {
 	if err != nil {
 		return 0
 	}
-	return info.Sys().(*syscall.Stat_t).Blocks * 512
+	return info.Sys().(*syscall.Stat_t).Blocks * 512 // the unit of stat(2) on every file system
 }
 
 // IsFull reports whether an error says that a disk or a quota is full. It searches the message, because badger and
@@ -88,15 +92,18 @@ func Retry(path string, write func() error) error {
 // Release frees some of the nearest ballast for a write to the file at path, and reports whether there was any.
 // failures counts the earlier calls for the same write.
 func Release(path string, failures int) bool {
+	const maxDoublings = 6 // up to 1 MiB at a time, because another program may take what is freed
+	step := int64(firstStep) << min(failures, maxDoublings)
 	for range depth {
 		path = filepath.Dir(path)
-		if shrink(filepath.Join(path, Name), firstStep<<min(failures, 6)) {
+		if shrink(filepath.Join(path, Name), step) {
 			return true
 		}
 	}
 	return false
 }
 
+// shrink frees up to so many bytes of the ballast file at path, and reports whether it has freed any.
 func shrink(path string, bytes int64) bool {
 	f, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
 	if err != nil {
@@ -107,6 +114,7 @@ func shrink(path string, bytes int64) bool {
 		return false
 	}
 	// Only a truncation to a shorter length frees space, and ext4 hands that space out only after a sync.
+	// An unused file has the length 0, so it is first extended over its allocated bytes.
 	before := allocated(f)
 	err = errors.Join(f.Truncate(before), f.Truncate(max(before-bytes, 0)), f.Sync())
 	return err == nil && allocated(f) < before

@@ -52,7 +52,8 @@ func Acquire(dir string) (*Lock, error) {
 	}
 	l := &Lock{Dir: dir, file: f, stop: func() {}}
 	err = l.sign()
-	if err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) { // the lock holds without the name
+	isDiskFull := errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
+	if err != nil && !isDiskFull { // on a full disk, the lock holds without the name of its process
 		return nil, errors.Join(err, l.Release())
 	}
 	return l, nil
@@ -94,7 +95,7 @@ func Unlock(file *os.File) error {
 	return file.Close()
 }
 
-// Check returns an error if the lock file is no longer in its place, as after the loss of its disk.
+// Check returns an error if the lock file is no longer at its path, as after the loss of its disk.
 func (l *Lock) Check() error {
 	_, err := os.Stat(l.file.Name())
 	return err
@@ -139,8 +140,11 @@ func End(err error) {
 // replaced reports whether another file is in place of an open one. A disk that fails or is removed does not count.
 func replaced(file *os.File) bool {
 	own, err := file.Stat()
-	there, missing := os.Stat(file.Name())
-	return err == nil && missing == nil && !os.SameFile(own, there)
+	if err != nil {
+		return false
+	}
+	atPath, err := os.Stat(file.Name())
+	return err == nil && !os.SameFile(own, atPath)
 }
 
 // Claim locks the first free directory of parent/slot-0, parent/slot-1 and so on, and creates a

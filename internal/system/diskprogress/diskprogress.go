@@ -86,8 +86,10 @@ func (w *Watch) observe(now time.Time, stat string) {
 	}
 	next := sample{at: now, completed: reads + writes, busy: time.Duration(busyMs) * time.Millisecond}
 	interval := now.Sub(w.previous.at)
+	// A device counts as saturated if it has requests now, and was busy for three quarters of the time.
 	saturated := inFlight > 0 && next.busy-w.previous.busy >= interval/4*3
-	if interval <= longestInterval && saturated && next.completed != w.previous.completed {
+	completedRecently := interval <= longestInterval && next.completed != w.previous.completed
+	if saturated && completedRecently {
 		w.progress = now
 	}
 	w.previous = next

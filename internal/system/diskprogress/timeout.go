@@ -14,9 +14,11 @@ func WithTimeout(parent context.Context, silence time.Duration,
 	if deadline, ok := parent.Deadline(); ok && deadline.Before(ctx.latest) {
 		ctx.latest = deadline
 	}
+	// Work that ends within the first silence needs no goroutine. After that, each progress moves the expiry.
 	timer := time.AfterFunc(silence, func() {
 		for running.Err() == nil {
-			left := min(time.Until(progress(running).Add(silence)), time.Until(ctx.latest))
+			expiry := progress(running).Add(silence)
+			left := min(time.Until(expiry), time.Until(ctx.latest))
 			if left <= 0 {
 				end(context.DeadlineExceeded)
 			}

@@ -40,7 +40,8 @@ func ReadFile(path string) ([]byte, error) {
 // It explains the failure of a library that does not read through a Reader.
 func FindBad(top string) error {
 	return filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Type().IsRegular() && hasBadSector(path) {
+		isFile := err == nil && entry.Type().IsRegular()
+		if isFile && hasBadSector(path) {
 			return fmt.Errorf("%s: %w", path, ErrBad)
 		}
 		return nil

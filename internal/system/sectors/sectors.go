@@ -46,12 +46,14 @@ func (r *Reader) ReadAt(p []byte, off int64) (int, error) {
 	if err != nil || !r.diskAnswers(size) {
 		return n, failure
 	}
+	// Read the rest again, one sector at a time and without the page cache, which fails for many sectors at once.
 	for n < len(p) {
 		at := off + int64(n)
 		if at >= size {
 			return n, io.EOF
 		}
-		part := p[n:][:min(int64(len(p)-n), Size-at%Size, size-at)]
+		restOfSector := Size - at%Size
+		part := p[n:][:min(int64(len(p)-n), restOfSector, size-at)]
 		if _, err := r.file.ReadUncached(part, at); errors.Is(err, syscall.EIO) && r.diskAnswers(size) {
 			clear(part)
 			r.found.Store(true)
@@ -69,6 +71,7 @@ func (r *Reader) diskAnswers(size int64) bool {
 	if size <= Size {
 		return true
 	}
+	// The first, the last and the second sector are no holes, which could be read without the disk.
 	for _, at := range []int64{0, size - 1, Size} {
 		if _, err := r.file.ReadUncached(make([]byte, 1), at); err == nil {
 			return true

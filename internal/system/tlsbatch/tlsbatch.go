@@ -39,13 +39,13 @@ func (c *Conn) Read(p []byte) (int, error) {
 			return c.receive(p)
 		}
 		batch := c.emptyBuffer()
-		room := batch.AvailableBuffer()
-		n, err := c.receive(room[:cap(room)])
+		spare := batch.AvailableBuffer()
+		n, err := c.receive(spare[:cap(spare)])
 		if n == 0 { // a connection that returns an error together with bytes returns that error again
 			c.Buffers.Put(batch)
 			return 0, err
 		}
-		batch.Write(room[:n])
+		batch.Write(spare[:n])
 		c.received = batch
 	}
 	n := copy(p, c.received.Next(len(p)))
@@ -79,7 +79,8 @@ func (c *Conn) WriteRecords(secure *tls.Conn, p []byte) (int, error) {
 		return secure.Write(p)
 	}
 	c.more.Store(true)
-	n, err := secure.Write(p[:(len(p)-1)/recordBytes*recordBytes])
+	lastRecordStart := (len(p) - 1) / recordBytes * recordBytes
+	n, err := secure.Write(p[:lastRecordStart])
 	c.more.Store(false)
 	if err != nil {
 		return n, err

@@ -27,7 +27,7 @@ func ReadFileIn(root *os.Root, name string) ([]byte, error) {
 
 // ReadAt is like f.ReadAt. It leaves the mode of f unchanged, so others can use the file meanwhile.
 func ReadAt(f *os.File, p []byte, off int64) (int, error) {
-	skip := int(off % alignment)
+	skip := int(off % alignment) // direct I/O must begin at an aligned offset
 	buffer := alignedBuffer(skip + len(p))
 	n, err := readDirect(f, buffer, off-int64(skip))
 	if errors.Is(err, syscall.EIO) {
@@ -47,6 +47,7 @@ func Evict(path string) {
 	}
 }
 
+// read returns up to limit bytes from the start of a file, with direct I/O where that is possible.
 func read(open func(string) (*os.File, error), name string, limit int64) ([]byte, error) {
 	f, err := open(name)
 	if err != nil {
@@ -68,7 +69,7 @@ func read(open func(string) (*os.File, error), name string, limit int64) ([]byte
 		setDirect(f, false)
 		n, err = f.ReadAt(buffer, 0)
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // the file is shorter than the buffer
 		err = nil
 	}
 	return buffer[:min(n, size)], err
