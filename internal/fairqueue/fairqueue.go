@@ -1,5 +1,5 @@
 // Package fairqueue shares something scarce among users: bytes of memory, or the bytes that may be in flight to a disk
-// or a peer. Work that finds no room waits, and users take turns. docs/internals/overload.md lists the queues of a
+// or a peer. Work that does not fit waits, and users take turns. docs/internals/overload.md lists the queues of a
 // store.
 package fairqueue
 
@@ -17,7 +17,7 @@ const Patience = 2 * time.Minute
 // ErrBusy is the error for work that is refused before it has begun.
 var ErrBusy = errors.New("too many requests of the same user are waiting")
 
-// Class is the work that waits in one line, in order of arrival.
+// Class is the work that waits in one queue, in order of arrival.
 type Class struct {
 	// User is "" for all anonymous callers, and Background for the work of the store itself.
 	User string
@@ -36,16 +36,16 @@ const Background = "\x00background"
 //
 // Invariants:
 //   - Among the classes that wait, the class that holds the least is served next. Equal classes take turns.
-//   - A class leaves room for others: it takes at most three quarters of what the other classes have left.
+//   - A class leaves capacity for others: it takes at most three quarters of what the other classes have left.
 //   - The last sixteenth of the capacity is for small requests.
 //   - Every request fits eventually, because none counts as more than a third of the capacity.
 type Queue struct {
 	mu       sync.Mutex
 	capacity int64
 	used     int64
-	kept     int64           // the part of used that paused grants keep, see Grant.Yield
-	lines    map[Class]*line // of the classes that hold something or wait
-	turns    []*line         // those with waiters, in the order of their next turn
+	kept     int64                 // the part of used that paused grants keep, see Grant.Yield
+	classes  map[Class]*classQueue // of the classes that hold something or wait
+	turns    []*classQueue         // those with waiters, in the order of their next turn
 
 	waiting   int
 	refused   uint64
@@ -53,8 +53,8 @@ type Queue struct {
 	since     time.Time     // when waiting last rose above zero
 }
 
-// line is the state of one class.
-type line struct {
+// classQueue is the state of one class.
+type classQueue struct {
 	Class
 	held    int64
 	waiters []*waiter
@@ -80,41 +80,41 @@ func (q *Queue) Resize(capacity int64) {
 
 // Acquire waits for n units, for work that has begun. The only error is that of ctx.
 func (q *Queue) Acquire(ctx context.Context, class Class, n int64) (*Grant, error) {
-	grant, l, w := q.join(class, n)
+	grant, cq, w := q.join(class, n)
 	if grant != nil {
 		return grant, nil
 	}
-	return q.await(ctx, l, w)
+	return q.await(ctx, cq, w)
 }
 
-// await waits for the grant of a waiter. If ctx ends first, the waiter leaves its line.
-func (q *Queue) await(ctx context.Context, l *line, w *waiter) (*Grant, error) {
+// await waits for the grant of a waiter. If ctx ends first, the waiter leaves its queue.
+func (q *Queue) await(ctx context.Context, cq *classQueue, w *waiter) (*Grant, error) {
 	select {
 	case grant := <-w.granted:
 		return grant, nil
 	case <-ctx.Done():
-		q.leave(l, w)
+		q.leave(cq, w)
 		return nil, ctx.Err()
 	}
 }
 
-// Admit is like Acquire, for work that has not begun. It returns ErrBusy if the line has not moved for Patience.
+// Admit is like Acquire, for work that has not begun. It returns ErrBusy if the queue has not moved for Patience.
 func (q *Queue) Admit(ctx context.Context, class Class, n int64) (*Grant, error) {
-	grant, l, w := q.join(class, n)
+	grant, cq, w := q.join(class, n)
 	if grant != nil {
 		return grant, nil
 	}
-	for left := Patience; left > 0; left = q.patienceLeft(l) {
+	for left := Patience; left > 0; left = q.patienceLeft(cq) {
 		select {
 		case grant := <-w.granted:
 			return grant, nil
 		case <-ctx.Done():
-			q.leave(l, w)
+			q.leave(cq, w)
 			return nil, ctx.Err()
 		case <-time.After(left):
 		}
 	}
-	q.leave(l, w)
+	q.leave(cq, w)
 	return nil, q.refuse()
 }
 
@@ -130,47 +130,50 @@ func (q *Queue) Borrow(n int64) *Grant {
 	return &Grant{queue: q, n: n}
 }
 
-// join returns a grant if nobody waits and there is room. Otherwise it returns a place in the line of the class.
-func (q *Queue) join(class Class, n int64) (*Grant, *line, *waiter) {
+// join returns a grant if nobody waits and the units are free. Otherwise it adds a waiter to the queue of the class.
+func (q *Queue) join(class Class, n int64) (*Grant, *classQueue, *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	l := q.lines[class]
-	if l == nil {
-		if q.lines == nil {
-			q.lines = map[Class]*line{}
+	cq := q.classes[class]
+	if cq == nil {
+		if q.classes == nil {
+			q.classes = map[Class]*classQueue{}
 		}
-		l = &line{Class: class}
-		q.lines[class] = l
+		cq = &classQueue{Class: class}
+		q.classes[class] = cq
 	}
-	if q.waiting == 0 && q.withinShare(l, n) && q.fits(l, n) {
-		return q.grant(l, n), nil, nil
+	isAvailable := q.withinShare(cq, n) && q.fits(cq, n)
+	if q.waiting == 0 && isAvailable {
+		return q.grant(cq, n), nil, nil
 	}
 	w := &waiter{n: n, granted: make(chan *Grant, 1)}
-	q.insert(l, len(l.waiters), w)
+	q.insert(cq, len(cq.waiters), w)
 	q.serve()
-	return nil, l, w
+	return nil, cq, w
 }
 
-// leave takes a waiter out of its line. If the waiter has just been served, its grant is released.
-func (q *Queue) leave(l *line, w *waiter) {
+// leave takes a waiter out of its queue. If the waiter has just been served, its grant is released.
+func (q *Queue) leave(cq *classQueue, w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if i := slices.Index(l.waiters, w); i >= 0 {
-		q.remove(l, i)
-		q.release(l, 0)
+	if i := slices.Index(cq.waiters, w); i >= 0 {
+		q.remove(cq, i)
+		q.release(cq, 0) // forgets an idle class, and serves those that waited behind w
 		return
 	}
-	q.release(l, (<-w.granted).n)
+	grant := <-w.granted
+	q.release(cq, grant.n)
 }
 
-func (q *Queue) patienceLeft(l *line) time.Duration {
+// patienceLeft returns how much longer Admit waits if no waiter of the class is served.
+func (q *Queue) patienceLeft(cq *classQueue) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	patience := Patience
-	if slices.ContainsFunc(l.waiters, func(w *waiter) bool { return w.paused }) {
+	if slices.ContainsFunc(cq.waiters, func(w *waiter) bool { return w.paused }) {
 		patience *= 1 + pausedPerRunning // work that takes turns lasts so many times as long
 	}
-	return time.Until(l.served.Add(patience))
+	return time.Until(cq.served.Add(patience))
 }
 
 func (q *Queue) refuse() error {

@@ -104,8 +104,8 @@ func TestRandomUseStaysWithinTheCapacityAndLeaksNothing(t *testing.T) {
 			})
 		}
 		users.Wait()
-		if s := q.Stats(); s.Used != 0 || s.Waiting != 0 || len(q.lines)+len(q.turns) != 0 {
-			t.Errorf("want an empty queue, got %+v with %d lines", s, len(q.lines))
+		if s := q.Stats(); s.Used != 0 || s.Waiting != 0 || len(q.classes)+len(q.turns) != 0 {
+			t.Errorf("want an empty queue, got %+v with %d lines", s, len(q.classes))
 		}
 	})
 }

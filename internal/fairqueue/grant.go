@@ -3,8 +3,8 @@ package fairqueue
 // Grant is the right to use some units of a queue. It is safe for concurrent use. A nil Grant holds nothing.
 type Grant struct {
 	queue *Queue
-	line  *line // nil if the units are borrowed
-	n     int64 // guarded by queue.mu
+	class *classQueue // nil if the units are borrowed
+	n     int64       // guarded by queue.mu
 }
 
 // Release gives all units back. Further calls do nothing.
@@ -19,9 +19,9 @@ func (g *Grant) Shrink(n int64) {
 	defer g.queue.mu.Unlock()
 	if surplus := g.n - n; surplus > 0 {
 		g.n = n
-		g.queue.release(g.line, surplus)
+		g.queue.release(g.class, surplus)
 	}
 }
 
 // Borrowed reports whether the units come from Queue.Borrow.
-func (g *Grant) Borrowed() bool { return g != nil && g.line == nil }
+func (g *Grant) Borrowed() bool { return g != nil && g.class == nil }

@@ -11,63 +11,75 @@ import (
 func (q *Queue) counted(n int64) int64 { return max(min(n, q.capacity/3), 1) }
 
 // withinShare reports whether a class would leave enough for other classes if it got n more units.
-func (q *Queue) withinShare(l *line, n int64) bool {
+func (q *Queue) withinShare(cq *classQueue, n int64) bool {
 	n = q.counted(n)
-	return l.held == 0 || l.held+n <= 3*(q.capacity-q.used-n)
+	leftFree := q.capacity - q.used - n
+	return cq.held == 0 || cq.held+n <= 3*leftFree // three quarters for the class, one quarter stays free
 }
 
 // fits reports whether n units are free for a class.
-func (q *Queue) fits(l *line, n int64) bool {
-	room := max(q.capacity, 1) - q.used
-	if !l.Small {
-		room -= q.capacity / 16
+func (q *Queue) fits(cq *classQueue, n int64) bool {
+	free := max(q.capacity, 1) - q.used
+	if !cq.Small {
+		free -= q.capacity / 16 // kept for small requests, so that large transfers cannot block them
 	}
-	return q.counted(n) <= room
+	return q.counted(n) <= free
 }
 
 // serve gives grants to as many waiters as possible.
 func (q *Queue) serve() {
 	for {
-		l := q.next(false)
-		if l != nil && !q.fits(l, l.waiters[0].n) {
-			l = q.next(true) // only small requests may pass, so that the room for the request builds up
+		cq := q.next(allClasses)
+		if cq != nil && !q.fits(cq, cq.waiters[0].n) {
+			cq = q.next(smallClasses) // only these may pass, so that free units build up for the request
 		}
-		if l == nil || !q.fits(l, l.waiters[0].n) {
+		if cq == nil || !q.fits(cq, cq.waiters[0].n) {
 			return
 		}
-		w := l.waiters[0]
-		w.granted <- q.grant(l, w.n)
+		w := cq.waiters[0]
+		w.granted <- q.grant(cq, w.n)
 		if !w.paused {
-			l.served = time.Now()
+			cq.served = time.Now()
 		}
-		q.endTurn(l)
-		q.turns = append(q.turns, l)
-		q.remove(l, 0)
+		// The class goes to the back, so that equal classes take turns.
+		q.endTurn(cq)
+		q.turns = append(q.turns, cq)
+		q.remove(cq, 0)
 	}
 }
 
-// next returns the line whose turn it is, or nil if all have used up their shares.
-func (q *Queue) next(onlySmall bool) (best *line) {
-	for _, l := range q.turns {
-		if (l.Small || !onlySmall) && q.withinShare(l, l.waiters[0].n) && (best == nil || l.held < best.held) {
-			best = l
+// Values of the parameter onlySmall of next.
+const (
+	smallClasses = true
+	allClasses   = false
+)
+
+// next returns the queue whose turn it is, or nil if all have used up their shares.
+func (q *Queue) next(onlySmall bool) (best *classQueue) {
+	for _, cq := range q.turns {
+		if onlySmall && !cq.Small {
+			continue
+		}
+		holdsLeast := best == nil || cq.held < best.held
+		if holdsLeast && q.withinShare(cq, cq.waiters[0].n) {
+			best = cq
 		}
 	}
 	return best
 }
 
-func (q *Queue) grant(l *line, n int64) *Grant {
+func (q *Queue) grant(cq *classQueue, n int64) *Grant {
 	n = q.counted(n)
 	q.used += n
-	l.held += n
-	return &Grant{queue: q, line: l, n: n}
+	cq.held += n
+	return &Grant{queue: q, class: cq, n: n}
 }
 
-// insert puts a waiter into a line at position i.
-func (q *Queue) insert(l *line, i int, w *waiter) {
-	l.waiters = slices.Insert(l.waiters, i, w)
-	if len(l.waiters) == 1 {
-		q.turns = append(q.turns, l)
+// insert puts a waiter into a queue at position i.
+func (q *Queue) insert(cq *classQueue, i int, w *waiter) {
+	cq.waiters = slices.Insert(cq.waiters, i, w)
+	if len(cq.waiters) == 1 {
+		q.turns = append(q.turns, cq)
 	}
 	q.waiting++
 	if q.waiting == 1 {
@@ -75,26 +87,29 @@ func (q *Queue) insert(l *line, i int, w *waiter) {
 	}
 }
 
-// remove takes the waiter at position i out of a line.
-func (q *Queue) remove(l *line, i int) {
-	if l.waiters = slices.Delete(l.waiters, i, i+1); len(l.waiters) == 0 {
-		q.endTurn(l)
+// remove takes the waiter at position i out of a queue.
+func (q *Queue) remove(cq *classQueue, i int) {
+	cq.waiters = slices.Delete(cq.waiters, i, i+1)
+	if len(cq.waiters) == 0 {
+		q.endTurn(cq)
 	}
-	if q.waiting--; q.waiting == 0 {
+	q.waiting--
+	if q.waiting == 0 {
 		q.saturated += time.Since(q.since)
 	}
 }
 
-func (q *Queue) endTurn(l *line) {
-	q.turns = slices.DeleteFunc(q.turns, func(other *line) bool { return other == l })
+func (q *Queue) endTurn(cq *classQueue) {
+	q.turns = slices.DeleteFunc(q.turns, func(other *classQueue) bool { return other == cq })
 }
 
-// release takes back n units from a line, or borrowed units if l is nil.
-func (q *Queue) release(l *line, n int64) {
+// release frees n units of a class, or borrowed units if cq is nil.
+func (q *Queue) release(cq *classQueue, n int64) {
 	q.used -= n
-	if l != nil {
-		if l.held -= n; l.held == 0 && len(l.waiters) == 0 {
-			delete(q.lines, l.Class)
+	if cq != nil {
+		cq.held -= n
+		if cq.held == 0 && len(cq.waiters) == 0 {
+			delete(q.classes, cq.Class)
 		}
 	}
 	q.serve()

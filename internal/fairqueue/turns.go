@@ -10,8 +10,8 @@ const maxWaiting = 32
 func (q *Queue) Wait(ctx context.Context, user string) (done func(), err error) {
 	class := Class{User: user}
 	q.mu.Lock()
-	l := q.lines[class]
-	full := l != nil && len(l.waiters) >= maxWaiting
+	cq := q.classes[class]
+	full := cq != nil && len(cq.waiters) >= maxWaiting
 	q.mu.Unlock()
 	if full {
 		return nil, q.refuse()

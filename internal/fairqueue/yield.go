@@ -6,7 +6,7 @@ import (
 )
 
 // pausedPerRunning is how many waiters of its class a yielding grant lets pass, for each grant that the class holds.
-// So a pause lasts about this many turns, however long the line is. The other waiters move up when work ends.
+// So a pause lasts about this many turns, however long the queue is. The other waiters move up when work ends.
 const pausedPerRunning = 4
 
 // Yield ends the turn of long work if anybody waits. It gives back all but keep units, and waits until it has them
@@ -21,7 +21,7 @@ func (g *Grant) Yield(ctx context.Context, keep int64) error {
 	if w == nil {
 		return nil
 	}
-	rest, err := q.await(ctx, g.line, w)
+	rest, err := q.await(ctx, g.class, w)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.kept -= keep
@@ -30,7 +30,7 @@ func (g *Grant) Yield(ctx context.Context, keep int64) error {
 		return err
 	}
 	g.n = keep + rest.n
-	g.line.held += keep
+	g.class.held += keep
 	return nil
 }
 
@@ -38,27 +38,32 @@ func (g *Grant) Yield(ctx context.Context, keep int64) error {
 func (q *Queue) pause(g *Grant, keep int64) *waiter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	slowWaits := slices.ContainsFunc(q.turns, func(l *line) bool { return l.Slow }) // and would not give the units back
-	if q.waiting == 0 || slowWaits || keep >= g.n || q.kept+keep > q.capacity/2 {
+	switch {
+	case q.waiting == 0, keep >= g.n: // nobody would gain anything
+		return nil
+	case slices.ContainsFunc(q.turns, func(cq *classQueue) bool { return cq.Slow }): // it would not give the units back
+		return nil
+	case q.kept+keep > q.capacity/2: // paused grants could block each other
 		return nil
 	}
-	l := g.line
+	cq := g.class
 	w := &waiter{n: g.n - keep, paused: true, granted: make(chan *Grant, 1)}
-	q.insert(l, l.placeAfterTurn(g.n), w)
+	q.insert(cq, cq.positionAfterTurn(g.n), w)
 	g.n = 0
 	q.kept += keep
-	l.held -= keep
-	q.release(l, w.n)
+	cq.held -= keep
+	q.release(cq, w.n)
 	return w
 }
 
-// placeAfterTurn returns the position at which a grant of n units waits. It never passes another paused grant.
-func (l *line) placeAfterTurn(n int64) int {
-	place := min(pausedPerRunning*int(l.held/n), len(l.waiters))
-	for i, w := range slices.Backward(l.waiters) {
+// positionAfterTurn returns the position at which a grant of n units waits. It never passes another paused grant.
+func (cq *classQueue) positionAfterTurn(n int64) int {
+	running := int(cq.held / n) // grants of the class, if all have this size
+	position := min(pausedPerRunning*running, len(cq.waiters))
+	for i, w := range slices.Backward(cq.waiters) {
 		if w.paused {
-			return max(place, i+1)
+			return max(position, i+1)
 		}
 	}
-	return place
+	return position
 }

@@ -66,8 +66,8 @@ func TestPausedGrantsDoNotBlockEachOther(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if q.used != 0 || q.kept != 0 || len(q.lines) != 0 {
-			t.Errorf("%d units are still used and %d kept, in %d lines", q.used, q.kept, len(q.lines))
+		if q.used != 0 || q.kept != 0 || len(q.classes) != 0 {
+			t.Errorf("%d units are still used and %d kept, in %d lines", q.used, q.kept, len(q.classes))
 		}
 	})
 }
