@@ -46,13 +46,16 @@ func Whole(sums []uint32, unit, length int64) uint32 {
 	if len(sums) == 0 {
 		return 0
 	}
-	by := ring.Shift(uint64(unit))
+	last := len(sums) - 1
+	if last == 0 {
+		return sums[0]
+	}
+	// This is Combine for each unit, except that the full units share one computation of the shift.
+	unitShift := ring.Shift(uint64(unit))
 	crc := uint64(sums[0])
-	for _, s := range sums[1 : max(2, len(sums))-1] {
-		crc = ring.Multiply(by, crc) ^ uint64(s)
+	for _, sum := range sums[1:last] {
+		crc = ring.Multiply(unitShift, crc) ^ uint64(sum)
 	}
-	if len(sums) > 1 {
-		return Combine(uint32(crc), sums[len(sums)-1], length-unit*int64(len(sums)-1))
-	}
-	return uint32(crc)
+	lastLength := length - unit*int64(last)
+	return Combine(uint32(crc), sums[last], lastLength)
 }

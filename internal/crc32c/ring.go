@@ -13,7 +13,8 @@ func NewRing(size int, poly uint64) *Ring {
 	r := &Ring{one: 1 << (8*size - 1), poly: poly}
 	shift := r.one >> 8 // x^8
 	for k := range r.shifts {
-		r.shifts[k], shift = shift, r.Multiply(shift, shift)
+		r.shifts[k] = shift
+		shift = r.Multiply(shift, shift) // by twice as many bytes
 	}
 	return r
 }
@@ -24,7 +25,9 @@ func (r *Ring) Multiply(a, b uint64) (product uint64) {
 		if a&bit != 0 {
 			product ^= b
 		}
-		b = b>>1 ^ r.poly&-(b&1)
+		// Multiply b by x, which is a right shift. If a term falls out, reduce by the polynomial, without a branch.
+		overflowMask := -(b & 1) // all ones, or zero
+		b = (b >> 1) ^ (r.poly & overflowMask)
 	}
 	return product
 }
@@ -32,10 +35,11 @@ func (r *Ring) Multiply(a, b uint64) (product uint64) {
 // Shift returns x^(8n): multiplying by it has the effect of n zero bytes.
 func (r *Ring) Shift(n uint64) uint64 {
 	shift := r.one
-	for k := 0; n != 0; n, k = n>>1, k+1 {
+	for k := 0; n != 0; k++ { // bit k of n stands for a shift by 2^k bytes
 		if n&1 != 0 {
 			shift = r.Multiply(r.shifts[k], shift)
 		}
+		n >>= 1
 	}
 	return shift
 }
