@@ -80,7 +80,7 @@ func (k *call) run(caller context.Context, send func(context.Context) error) (er
 	if k.peer.begin(k) && k.c.cfg.SpinUp > 0 {
 		limit = max(limit, k.c.cfg.SpinUp)
 	} else { // a disk that spins up is not slow
-		k.paced = k.c.Pace().Begin(outlier.Source{Member: k.node.GetId(), Kind: k.kind})
+		k.paced = k.c.Pace().Begin(outlier.Source{Node: k.node.GetId(), Kind: k.kind})
 	}
 	k.mu.Lock()
 	k.timer = time.AfterFunc(limit, func() { k.checkSilence(limit, cancel) })

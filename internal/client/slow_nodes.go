@@ -15,7 +15,7 @@ import (
 // Pace returns the judge of the datanodes' speed, so that other users of the same disks can share it.
 func (c *Client) Pace() *outlier.Watch { return c.health.pace }
 
-// pacedNodes implements outlier.Members.
+// pacedNodes implements outlier.Nodes.
 type pacedNodes struct{ c *Client }
 
 func (p pacedNodes) find(id string) Blocks {

@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	slowFactor = 3   // how many times as long as the typical member a slow member needs
-	leastBusy  = 0.5 // the share of the time in which callers wait for a slow member
+	slowFactor = 3   // how many times as long as the typical node a slow node needs
+	leastBusy  = 0.5 // the share of the time in which callers wait for a slow node
 
-	// A member that reaches one of these values is never slow, so a healthy hard disk can work beside SSDs.
+	// A node that reaches one of these values is never slow, so a healthy hard disk can work beside SSDs.
 	goodLatency = 75 * time.Millisecond
 	goodSpeed   = 25e6 // bytes per second
 
 	memory     = 5                // intervals, after which a measurement counts about a third as much
 	leastCalls = 16               // that stay in memory, because a few long calls say little about a speed
-	comparedIn = 30 * time.Second // a member without an answer in this time is no yardstick for others
+	comparedIn = 30 * time.Second // a node without an answer in this time is no yardstick for others
 )
 
 // Kind is a sort of calls. Only calls of the same kind are compared.
@@ -29,10 +29,10 @@ const (
 	Journal
 )
 
-// Source identifies the calls of one kind on one member.
+// Source identifies the calls of one kind on one node.
 type Source struct {
-	Member string
-	Kind   Kind
+	Node string
+	Kind Kind
 }
 
 // meter holds the recent calls of a Source, as sums that fade.
@@ -60,51 +60,61 @@ func (m *meter) advance(now time.Time) {
 	m.updated = now
 }
 
-// fade is called once in each interval.
+// fade lowers the weight of the calls so far. It is called once in each interval.
 func (m *meter) fade() {
 	const kept = 1 - 1.0/memory
 	m.lately *= kept
-	if m.calls > leastCalls {
-		m.busy = m.busy * kept
-		m.waited = m.waited * kept
-		m.calls = m.calls * kept
-		m.bytes = m.bytes * kept
+	if m.calls > leastCalls { // a few long calls say little about a speed, so that many stay
+		m.busy *= kept
+		m.waited *= kept
+		m.calls *= kept
+		m.bytes *= kept
 	}
 }
 
-// delaysCallers reports whether the member is slow enough to matter, whatever the others do.
+// delaysCallers reports whether the node is slow enough to matter, whatever the others do.
 func (m *meter) delaysCallers() bool {
 	waited := m.waited
 	if m.Kind == Reads { // many readers queue before a healthy hard disk too, while others answer from their caches
 		waited = m.busy
 	}
-	return m.lately >= leastBusy*memory*interval.Seconds() &&
-		waited > m.calls*goodLatency.Seconds() && m.bytes < m.busy*goodSpeed
+	if m.lately < leastBusy*memory*interval.Seconds() {
+		return false // callers seldom wait for it
+	}
+	hasHighLatency := waited > m.calls*goodLatency.Seconds()
+	hasLowThroughput := m.bytes < m.busy*goodSpeed
+	return hasHighLatency && hasLowThroughput
 }
 
-// isBehind reports whether the member needs far more time than another, both for a call and for a byte.
+// isBehind reports whether the node needs far more time than another, both for a call and for a byte.
 //
-// Busy time is compared, not latency. In a saturated store the whole queue forms before the slowest member, so its
+// Busy time is compared, not latency. In a saturated store the whole queue forms before the slowest node, so its
 // latency is many times that of the others even if its speed is nearly the same.
 func (m *meter) isBehind(other *meter) bool {
 	calls := m.calls + float64(m.running) // the running calls may be about to end
-	return m.busy*other.calls > slowFactor*other.busy*calls && m.busy*other.bytes > slowFactor*other.busy*m.bytes
+	// The ratios busy/calls and busy/bytes are cross-multiplied, because a count can be zero.
+	isSlowPerCall := m.busy*other.calls > slowFactor*other.busy*calls
+	isSlowPerByte := m.busy*other.bytes > slowFactor*other.busy*m.bytes
+	return isSlowPerCall && isSlowPerByte
 }
 
-// answersLate reports whether calls take far longer than on another member, although too few bytes are in flight for
-// a queue to explain that. Busy time hides such a delay, because small calls overlap on the quick members too.
+// answersLate reports whether calls take far longer than on another node, although too few bytes are in flight for
+// a queue to explain that. Busy time hides such a delay, because small calls overlap on the quick nodes too.
 func (m *meter) answersLate(other *meter) bool {
 	inFlight := m.waited / m.busy * m.bytes / m.calls // on average, while there are calls
 	return inFlight < TestBytes && m.waited*other.calls > slowFactor*other.waited*m.calls
 }
 
-// typical returns the median of the meters with which m can be compared, or nil if there are none. A member behind a
-// link is not compared with members on the caller's machine, because the caller's own link may be the limit.
+// typical returns the median of the meters with which m can be compared, or nil if there are none. A node behind a
+// link is not compared with nodes on the caller's machine, because the caller's own link may be the limit.
 func (m *meter) typical(all map[Source]*meter) *meter {
 	var others []*meter
 	for _, o := range all {
-		alike := o.Kind == m.Kind && (o.remote || !m.remote)
-		if alike && o.Member != m.Member && time.Since(o.answered) < comparedIn {
+		if o.Kind != m.Kind || o.Node == m.Node {
+			continue
+		}
+		onlyOtherIsLocal := m.remote && !o.remote
+		if !onlyOtherIsLocal && time.Since(o.answered) < comparedIn {
 			others = append(others, o)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package outlier finds the members of a store that are far slower than the others. It judges by how long callers wait,
-// so a dying disk and a bad link are one case.
+// Package outlier finds the datanodes of a store that are far slower than the others. It judges by how long callers
+// wait, so a dying disk and a bad link are one case.
 //
 // Invariant: a verdict never fails a request and never costs a copy. It only says where new work had better not go.
 package outlier
@@ -14,38 +14,38 @@ import (
 
 const (
 	interval  = time.Second     // between two comparisons
-	slowAfter = 8 * time.Second // for which a member must be behind, so that a single pause does not count
+	slowAfter = 8 * time.Second // for which a node must be behind, so that a single pause does not count
 	idleAfter = time.Minute     // without calls, after which nothing is measured or tested, so that disks can sleep
 )
 
-// TestBytes is the size of the work in Members.Test.
+// TestBytes is the size of the work in Nodes.Test.
 const TestBytes = 1 << 20
 
-// Members gives a Watch access to the members, by id.
-type Members interface {
-	// IsRemote reports whether the member is on another machine. It does not block.
+// Nodes gives a Watch access to the nodes, by id.
+type Nodes interface {
+	// IsRemote reports whether the node is on another machine. It does not block.
 	IsRemote(id string) bool
-	// Test gives the member a piece of work that is the same for all members, and waits for it until ctx ends.
+	// Test gives the node a piece of work that is the same for all nodes, and waits for it until ctx ends.
 	Test(ctx context.Context, id string) error
 }
 
-// Watch measures calls, and knows the slow members. It is safe for concurrent use.
+// Watch measures calls, and knows the slow nodes. It is safe for concurrent use.
 type Watch struct {
-	members Members
-	slow    atomic.Pointer[[]string]
-	ctx     context.Context // ends with Close
-	cancel  context.CancelFunc
-	tests   sync.WaitGroup
+	nodes  Nodes
+	slow   atomic.Pointer[[]string]
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	tests  sync.WaitGroup
 
 	mu       sync.Mutex
 	meters   map[Source]*meter
-	verdicts map[string]*verdict // by member
+	verdicts map[string]*verdict // by node
 	timer    *time.Timer         // runs compare; nil while there are no meters
 }
 
 // New returns a Watch, which the caller must close.
-func New(members Members) *Watch {
-	w := &Watch{members: members, meters: map[Source]*meter{}, verdicts: map[string]*verdict{}}
+func New(nodes Nodes) *Watch {
+	w := &Watch{nodes: nodes, meters: map[Source]*meter{}, verdicts: map[string]*verdict{}}
 	w.slow.Store(new([]string))
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
@@ -62,10 +62,10 @@ func (w *Watch) Close() {
 	w.tests.Wait()
 }
 
-// Slow returns the sorted ids of the slow members. The caller must not change the list.
+// Slow returns the sorted ids of the slow nodes. The caller must not change the list.
 func (w *Watch) Slow() []string { return *w.slow.Load() }
 
-// IsSlow reports whether a member is slow.
+// IsSlow reports whether a node is slow.
 func (w *Watch) IsSlow(id string) bool { return slices.Contains(w.Slow(), id) }
 
 // Call is a call that is being measured. The zero value measures nothing.
@@ -102,13 +102,13 @@ func (c Call) End(bytes int, success bool) {
 	m.advance(time.Now())
 	m.running--
 	if success {
-		m.calls = m.calls + 1
-		m.bytes = m.bytes + float64(bytes)
+		m.calls++
+		m.bytes += float64(bytes)
 		m.answered = m.updated
 	}
 }
 
-// compare runs once in each interval while there are calls.
+// compare judges all meters, and publishes which nodes are slow. It runs once in each interval while there are calls.
 func (w *Watch) compare() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -121,7 +121,7 @@ func (w *Watch) compare() {
 		} else if time.Since(m.updated) > idleAfter {
 			delete(w.meters, source)
 		}
-		m.remote = w.members.IsRemote(m.Member)
+		m.remote = w.nodes.IsRemote(m.Node)
 	}
 	for _, m := range w.meters {
 		w.judge(m)
@@ -137,23 +137,30 @@ func (w *Watch) compare() {
 	w.timer.Reset(interval)
 }
 
-// judge declares a member slow if it has been behind for long enough. w.mu is held.
+// judge declares a node slow if it has been behind for long enough. w.mu is held.
 func (w *Watch) judge(m *meter) {
 	var typical *meter
 	if m.delaysCallers() {
 		typical = m.typical(w.meters)
 	}
-	if typical == nil || (!m.isBehind(typical) && !m.answersLate(typical)) {
+	isSuspect := false
+	if typical != nil {
+		isSuspect = m.isBehind(typical) || m.answersLate(typical)
+	}
+	if !isSuspect {
 		m.behindFor = 0
 		return
 	}
 	m.behindFor += interval
-	switch {
-	case m.behindFor <= slowAfter:
-	case m.Kind == Reads || !m.isBehind(typical):
+	if m.behindFor <= slowAfter {
+		return
+	}
+	// Slow reads, and late answers alone, can have other causes: see confirm.
+	needsTest := m.Kind == Reads || !m.isBehind(typical)
+	if needsTest {
 		m.behindFor = 0
-		w.tests.Go(func() { w.confirm(m, typical.Member) })
-	default:
-		w.declareSlow(m, typical.Member)
+		w.tests.Go(func() { w.confirm(m, typical.Node) })
+	} else {
+		w.declareSlow(m, typical.Node)
 	}
 }

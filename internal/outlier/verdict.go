@@ -1,4 +1,4 @@
-// This file decides when a slow member is well again. Such a member gets few calls or none, so it is tested instead,
+// This file decides when a slow node is well again. Such a node gets few calls or none, so it is tested instead,
 // and no client has to wait for the experiment.
 
 package outlier
@@ -12,10 +12,10 @@ import (
 const (
 	testEvery   = 10 * time.Second
 	testTimeout = 5 * time.Second
-	wellFactor  = 2               // a test may take this many times as long as on a typical member
+	wellFactor  = 2               // a test may take this many times as long as on a typical node
 	goodTest    = 2 * goodLatency // passes in any case
 
-	// A member has to pass several tests. Some faults show only under load, so the number grows if the member
+	// A node has to pass several tests. Some faults show only under load, so the number grows if the node
 	// is slow again within relapseIn.
 	fewestPasses  = 3
 	mostPasses    = 90
@@ -23,24 +23,24 @@ const (
 	relapseIn     = 10 * time.Minute
 )
 
-// verdict is the state of a member that is slow, or has recently been.
+// verdict is the state of a node that is slow, or has recently been.
 type verdict struct {
 	evidence       *meter
-	typical        string        // the member that gets the same tests
-	best           time.Duration // of the recent tests of typical members, which have other work too
+	typical        string        // the node that gets the same tests
+	best           time.Duration // of the recent tests of typical nodes, which have other work too
 	passed, needed int
-	tested         time.Time // when the last test began, or calls last showed the member to be slow
+	tested         time.Time // when the last test began, or calls last showed the node to be slow
 }
 
 func (v *verdict) holds() bool { return v.passed < v.needed }
 
 // declareSlow begins or renews a verdict. w.mu is held.
 func (w *Watch) declareSlow(m *meter, typical string) {
-	v := w.verdicts[m.Member]
+	v := w.verdicts[m.Node]
 	if v == nil {
 		v = &verdict{needed: fewestPasses, best: testTimeout}
-		w.verdicts[m.Member] = v
-	} else if !v.holds() {
+		w.verdicts[m.Node] = v
+	} else if !v.holds() { // a relapse: some faults show only under load, so the node has to pass more tests
 		v.needed = min(relapseFactor*v.needed, mostPasses)
 	}
 	v.evidence = m
@@ -49,11 +49,16 @@ func (w *Watch) declareSlow(m *meter, typical string) {
 	v.tested = time.Now() // a test would only lengthen the backlog
 }
 
-// confirm declares a member slow if a test shows the same as calls that leave a doubt. Late answers may have waited for
-// each other. Reads differ in their work: some come from a cache, and some are canceled because another copy answers.
+// confirm tests a typical node and the suspect node of m, and declares the suspect slow if its test takes much longer.
+//
+// It is for calls that prove nothing by themselves. Late answers may have waited for each other. Reads differ in their
+// work: some come from a cache, and some are canceled because another copy answers.
 func (w *Watch) confirm(m *meter, typical string) {
 	limit := max(goodLatency, slowFactor*w.test(typical))
-	if limit < testTimeout && w.test(m.Member) > limit {
+	if limit >= testTimeout {
+		return // the typical node is slow too, and the suspect's test would end before the limit
+	}
+	if w.test(m.Node) > limit {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.declareSlow(m, typical)
@@ -86,42 +91,48 @@ func (w *Watch) isAwake(kind Kind) bool {
 	return false
 }
 
-// testIfDue tests a slow member in the background, and in doubt a typical one too. w.mu is held.
+// testIfDue starts the next test of a slow node in the background. w.mu is held.
 func (w *Watch) testIfDue(id string, v *verdict) {
 	if time.Since(v.tested) < testEvery || !w.isAwake(v.evidence.Kind) {
 		return
 	}
 	if m := v.evidence.typical(w.meters); m != nil {
-		v.typical = m.Member
+		v.typical = m.Node
 	}
 	v.tested = time.Now()
 	typical := v.typical
-	w.tests.Go(func() {
-		took := w.test(id)
-		usual := time.Duration(0)
-		if took >= goodTest && took < testTimeout {
-			usual = w.test(typical)
-		}
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if usual > 0 {
-			v.best = min(v.best+v.best/8, usual)
-		}
-		if took < goodTest || (usual > 0 && took < wellFactor*v.best) {
-			v.passed++
-		} else {
-			v.passed /= 2
-		}
-	})
+	w.tests.Go(func() { w.retest(id, typical, v) })
 }
 
-// test returns how long a member needs for a test, or 0 if the test fails before its timeout. Such a member is down or
+// retest tests the slow node id, and counts the result in its verdict. The node passes if its test is quick, or not
+// much slower than the recent tests of a typical node.
+func (w *Watch) retest(id, typical string, v *verdict) {
+	took := w.test(id)
+	usual := time.Duration(0)                   // the time of the typical node; 0: unknown
+	if took >= goodTest && took < testTimeout { // neither clearly good nor clearly bad
+		usual = w.test(typical)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if usual > 0 {
+		// The baseline rises by at most an eighth per test, because the typical node may only be busy with other work.
+		v.best = min(v.best+v.best/8, usual)
+	}
+	isNearBaseline := usual > 0 && took < wellFactor*v.best
+	if took < goodTest || isNearBaseline {
+		v.passed++
+	} else {
+		v.passed /= 2 // a node that often fails stays out, but one bad test does not undo all passes
+	}
+}
+
+// test returns how long a node needs for a test, or 0 if the test fails before its timeout. Such a node is down or
 // has another address, which is no matter of speed.
 func (w *Watch) test(id string) time.Duration {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(w.ctx, testTimeout)
 	defer cancel()
-	if w.members.Test(ctx, id) != nil && time.Since(began) < testTimeout {
+	if w.nodes.Test(ctx, id) != nil && time.Since(began) < testTimeout {
 		return 0
 	}
 	return time.Since(began)

@@ -29,8 +29,10 @@ func (s *Set) beginAppends(disks []*Disk) map[*Disk]outlier.Call {
 	w := s.pace.Load()
 	calls := map[*Disk]outlier.Call{}
 	for _, d := range disks {
-		if nodes := s.nodesOf(d); w != nil && len(nodes) > 0 && !s.Asleep(d) {
-			calls[d] = w.Begin(outlier.Source{Member: nodes[0], Kind: outlier.Journal})
+		nodes := s.nodesOf(d)
+		isWatched := w != nil && len(nodes) > 0
+		if isWatched && !s.Asleep(d) {
+			calls[d] = w.Begin(outlier.Source{Node: nodes[0], Kind: outlier.Journal})
 		}
 	}
 	return calls
@@ -62,11 +64,13 @@ func (s *Set) quickSpares(now state) []*Disk {
 	return slices.DeleteFunc(s.quick(s.spares(now)), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 }
 
-// slowDiskLeft returns a slow disk that loses its copy in a proposed state and may get that state late, or nil. All
-// appends would otherwise wait for four writes of its label. The caller holds s.writing.
+// slowDiskLeft returns a slow disk that loses its copy of the journal in the state next, if the commit need not wait
+// for that disk's label. Otherwise it returns nil. Waiting would hold up all appends for four writes to the slow disk.
+// The caller holds s.writing.
 func (s *Set) slowDiskLeft(next state) *Disk {
 	for _, d := range s.working(common(s.auth.state.Journal, next.InUse)) {
-		if s.isSlow(d) && !slices.Contains(next.Journal, d.ID()) && next.oneMayBeLate() {
+		isRelieved := s.isSlow(d) && !slices.Contains(next.Journal, d.ID())
+		if isRelieved && next.oneMayBeLate() {
 			return d
 		}
 	}
