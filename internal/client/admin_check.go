@@ -18,7 +18,7 @@ type CheckOptions struct {
 // not errors. If ctx is cancelled, the check continues, and "ozone admin status" reports its result.
 func (c *Client) Check(ctx context.Context, o CheckOptions) (*ompb.CheckReport, error) {
 	req := &ompb.CheckStore{Id: rand.Text(), ReadData: o.ReadData, ResumeDeletions: o.ResumeDeletions}
-	for {
+	for { // requests with the same id ask for the progress of the same check
 		resp, err := c.submit(ctx, ompb.New(req))
 		if err != nil {
 			return nil, err

@@ -55,7 +55,8 @@ func (c *Client) MissingPastVersions(ctx context.Context, f func(MissingObject) 
 }
 
 func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObject) error) error {
-	for after, more := []byte(nil), true; more; {
+	var after []byte
+	for {
 		op := &ompb.ListMissingObjects{After: after, Past: past}
 		resp, err := c.submit(ctx, ompb.New(op))
 		if err != nil {
@@ -77,7 +78,9 @@ func (c *Client) listMissing(ctx context.Context, past bool, f func(MissingObjec
 				return err
 			}
 		}
-		after, more = page.GetNext(), len(page.GetNext()) > 0
+		after = page.GetNext()
+		if len(after) == 0 {
+			return nil
+		}
 	}
-	return nil
 }

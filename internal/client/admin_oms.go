@@ -52,7 +52,9 @@ const transferAttempts = 5
 func (c *Client) TransferLeadership(ctx context.Context, id string) error {
 	for range transferAttempts {
 		resp, err := c.submit(ctx, ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_TRANSFER, Id: id}))
-		if id == "" || resp.GetGroup().GetId() == id || (err != nil && !namesNewLeader(err)) {
+		done := id == "" || resp.GetGroup().GetId() == id
+		failed := err != nil && !namesNewLeader(err)
+		if done || failed {
 			return err
 		}
 	}
@@ -62,7 +64,10 @@ func (c *Client) TransferLeadership(ctx context.Context, id string) error {
 // namesNewLeader reports whether another om was elected before the slow disk of the former leader let it answer.
 func namesNewLeader(err error) bool {
 	e, ok := errors.AsType[*ozerr.Error](err)
-	return ok && e.Code == ozerr.Unavailable && e.Detail != "" && e.Detail != ozerr.Busy
+	if !ok || e.Code != ozerr.Unavailable {
+		return false
+	}
+	return e.Detail != "" && e.Detail != ozerr.Busy // any other detail is the address of the leader
 }
 
 // RemoveOM permanently removes an om from the group. It must not be the leader.

@@ -156,7 +156,8 @@ func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial,
 	return trial, err
 }
 
-// GatewaysShareRootPassword reports whether all running gateways with a root have the password that was new at a time.
+// GatewaysShareRootPassword reports whether every running gateway with root credentials has the password that was set
+// at the time changed. It is false if no gateway runs.
 func (c *Client) GatewaysShareRootPassword(ctx context.Context, changed time.Time) (bool, error) {
 	gateways, err := c.RunningGateways(ctx)
 	for _, g := range gateways {

@@ -155,8 +155,8 @@ func (c *Client) ReportProblems(ctx context.Context, source string, found []prob
 	return err
 }
 
-// Room returns how many bytes of large objects still fit into a bucket with the redundancy of b, and how many would fit
-// if the disks were empty. Quotas are not considered.
+// UsableSpace returns how many bytes of large objects still fit into a bucket with the redundancy of b, and how many
+// would fit if the disks were empty. Quotas are not considered.
 func (c *Client) Room(ctx context.Context, b Bucket) (free, whenEmpty uint64, err error) {
 	redundancy := &ompb.ReplicationConfig{Replication: b.Replication, Scheme: b.Scheme}
 	resp, err := c.submit(ctx, ompb.New(&ompb.GetStatus{RoomFor: redundancy}))

@@ -68,9 +68,7 @@ func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc 
 	f := &r.fetcher
 	block := &commonpb.Block{Id: &commonpb.BlockID{Container: r.ID, Local: local},
 		BlockLength: length, Crc32C: crc, Token: r.token}
-	f.block = block
-	f.list = nil
-	f.stripes = nil
+	f.beginBlock(block)
 	for len(dst) > 0 {
 		n := min(len(dst), f.c.cfg.ChunkSize)
 		ch, err := f.fetch(ctx, piece{block: block, replicas: r.replicas, from: off, to: off + uint64(n)})
@@ -80,7 +78,7 @@ func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc 
 		copy(dst, ch.data)
 		ch.release()
 		dst = dst[n:]
-		off = off + uint64(n)
+		off += uint64(n)
 	}
 	switch {
 	case f.stripes != nil:
@@ -99,5 +97,8 @@ func (c *Client) BlockInUse(ctx context.Context, container, local uint64) (bool,
 		return false, nil
 	}
 	blocks := resp.GetContainerBlocks().GetBlocks()
-	return len(blocks) > 0 && blocks[0].Local == local && !blocks[0].Freed, err
+	if len(blocks) == 0 {
+		return false, err
+	}
+	return blocks[0].Local == local && !blocks[0].Freed, err
 }

@@ -4,7 +4,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"time"
 
@@ -24,8 +23,8 @@ type blockList struct {
 	kept      time.Duration             // how long om keeps the blocks of a deleted object without a call of KeepBlocks
 }
 
-// placedBlock is a block with its place in an object and in the cluster.
-type placedBlock struct {
+// locatedBlock is a block with its offset in an object, and its datanodes.
+type locatedBlock struct {
 	*commonpb.Block
 	start    uint64 // stored bytes of the object before the block
 	replicas *ompb.Replicas
@@ -41,10 +40,11 @@ func (l *blockList) size() uint64 {
 }
 
 // inRange returns the blocks that overlap a range of stored bytes. An error ends the sequence.
-func (l *blockList) inRange(ctx context.Context, from, to uint64) iter.Seq2[placedBlock, error] {
-	return func(yield func(placedBlock, error) bool) {
+func (l *blockList) inRange(ctx context.Context, from, to uint64) iter.Seq2[locatedBlock, error] {
+	return func(yield func(locatedBlock, error) bool) {
 		cursor := blockCursor{blockList: *l}
-		for pos, end := from, min(to, l.size()); pos < end; {
+		end := min(to, l.size())
+		for pos := from; pos < end; {
 			b, err := cursor.blockAt(ctx, pos, end)
 			if !yield(b, err) || err != nil {
 				return
@@ -63,23 +63,25 @@ type blockCursor struct {
 
 // blockAt returns the block with the stored byte pos, which must not be before the block of the previous call.
 // end is where the caller will stop reading.
-func (c *blockCursor) blockAt(ctx context.Context, pos, end uint64) (placedBlock, error) {
+func (c *blockCursor) blockAt(ctx context.Context, pos, end uint64) (locatedBlock, error) {
 	for len(c.blocks) > 0 && c.start+c.blocks[0].GetLength() <= pos {
-		c.start = c.start + c.blocks[0].GetLength()
+		c.start += c.blocks[0].GetLength()
 		c.blocks = c.blocks[1:]
 	}
 	if len(c.blocks) == 0 && c.layout != nil {
 		page, err := c.fetchPage(ctx, pos, end)
 		if err != nil {
-			return placedBlock{}, err
+			return locatedBlock{}, err
 		}
-		c.blocks, c.locations = page.GetBlocks(), page.GetLocations()
-		c.start, c.resume = page.GetOffset(), page.GetResume()
+		c.blocks = page.GetBlocks()
+		c.locations = page.GetLocations()
+		c.start = page.GetOffset()
+		c.resume = page.GetResume()
 	}
 	if len(c.blocks) == 0 {
-		return placedBlock{}, ozerr.New(ozerr.Internal, "the object has no block for byte %d", pos)
+		return locatedBlock{}, ozerr.New(ozerr.Internal, "the object has no block for byte %d", pos)
 	}
-	return placedBlock{c.blocks[0], c.start, c.locations[c.blocks[0].GetId().GetContainer()]}, nil
+	return locatedBlock{c.blocks[0], c.start, c.locations[c.blocks[0].GetId().GetContainer()]}, nil
 }
 
 // fetchPage asks om for the first blocks of a range. A read that has begun outlasts a restart of om: it asks again
@@ -88,8 +90,12 @@ func (c *blockCursor) fetchPage(ctx context.Context, from, to uint64) (*ompb.Blo
 	op := &ompb.GetLayoutBlocks{Layout: c.layout, From: from, To: to, Resume: c.resume}
 	for begun := time.Now(); ; {
 		resp, err := c.c.submit(ctx, ompb.New(op))
-		absent := errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout) || errors.Is(err, ozerr.NotLeader)
-		if !absent || c.resume == nil || time.Since(begun) >= c.kept || !ticks.Sleep(ctx, minKeepPause) {
+		omIsAway := isAnyOf(err, ozerr.Unavailable, ozerr.Timeout, ozerr.NotLeader)
+		hasBegun := c.resume != nil
+		if !omIsAway || !hasBegun {
+			return resp.GetBlockPage(), err
+		}
+		if time.Since(begun) >= c.kept || !ticks.Sleep(ctx, minKeepPause) {
 			return resp.GetBlockPage(), err
 		}
 	}

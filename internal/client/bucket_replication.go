@@ -50,7 +50,12 @@ func (t *Target) Selects(key string, tags map[string]string, anyTags bool) (clas
 // versions that are older than itself.
 func (t *Target) Covers(key string, o *Object) bool {
 	rule := replicationrule.Match(t.row, key, o.Meta.Tags, o.DeleteMarker)
-	return rule != nil && (rule.Existing || o.Generation > rule.Since) && (!o.DeleteMarker || rule.DeleteMarkers)
+	if rule == nil {
+		return false
+	}
+	coversAge := rule.Existing || o.Generation > rule.Since
+	coversKind := !o.DeleteMarker || rule.DeleteMarkers
+	return coversAge && coversKind
 }
 
 // Prefix returns a prefix of all keys that the rules select.

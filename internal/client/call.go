@@ -1,4 +1,4 @@
-// This file makes every call on a datanode, and is the only place that decides that a datanode does not answer.
+// This file makes every call on a datanode, and it alone decides that a datanode does not answer.
 //
 // Invariant: a call has no deadline. It fails only after Config.Silence without progress. Time in the client's own
 // queue does not count. Progress is any of these: bytes move on a slow link; the datanode answers that its disk is
@@ -36,11 +36,11 @@ type call struct {
 
 	begun, heard time.Time // guarded by peer.mu; zero while the call waits in the queue
 
-	mu     sync.Mutex
-	window *fairqueue.Grant
-	timer  *time.Timer
-	paced  outlier.Call
-	ended  bool
+	mu       sync.Mutex
+	window   *fairqueue.Grant
+	timer    *time.Timer
+	measured outlier.Call
+	ended    bool
 }
 
 func (c *Client) newCall(n *commonpb.Node, d direction, bytes int) *call {
@@ -69,7 +69,7 @@ func (k *call) start(ctx context.Context, send func(context.Context) error, done
 	k.c.start(func() { k.abandon(k.run(ctx, send)) })
 }
 
-// run waits for room in the window, and calls send until the datanode gives a final answer or is silent.
+// run waits for capacity in the window, and calls send until the datanode gives a final answer or is silent.
 func (k *call) run(caller context.Context, send func(context.Context) error) (err error) {
 	if k.window, err = k.peer.await(caller, k.bytes); err != nil {
 		return err
@@ -77,10 +77,11 @@ func (k *call) run(caller context.Context, send func(context.Context) error) (er
 	ctx, cancel := context.WithCancelCause(caller)
 	defer cancel(nil)
 	limit := k.c.cfg.Silence
-	if k.peer.begin(k) && k.c.cfg.SpinUp > 0 {
+	maySpinUp := k.peer.begin(k)
+	if maySpinUp && k.c.cfg.SpinUp > 0 {
 		limit = max(limit, k.c.cfg.SpinUp)
-	} else { // a disk that spins up is not slow
-		k.paced = k.c.Pace().Begin(outlier.Source{Node: k.node.GetId(), Kind: k.kind})
+	} else { // only then is the call measured, because a disk that spins up would look like an outlier
+		k.measured = k.c.Pace().Begin(outlier.Source{Node: k.node.GetId(), Kind: k.kind})
 	}
 	k.mu.Lock()
 	k.timer = time.AfterFunc(limit, func() { k.checkSilence(limit, cancel) })
@@ -93,10 +94,12 @@ func (k *call) run(caller context.Context, send func(context.Context) error) (er
 			k.peer.answered(k)
 		}
 		// With ozerr.Timeout, the datanode says that its disk has completed nothing. The clock keeps running then.
-		if (working || errors.Is(err, ozerr.Timeout)) && ticks.Sleep(ctx, k.c.cfg.Hiccup) {
+		askAgain := working || errors.Is(err, ozerr.Timeout)
+		if askAgain && ticks.Sleep(ctx, k.c.cfg.Hiccup) {
 			continue
 		}
-		if err != nil && ctx.Err() != nil && caller.Err() == nil {
+		canceled := err != nil && ctx.Err() != nil
+		if canceled && caller.Err() == nil { // by checkSilence, whose error says more
 			return context.Cause(ctx)
 		}
 		if rpc.IsUnreachable(err) {
@@ -132,7 +135,7 @@ func (k *call) end(success bool, silence error) {
 		k.ended = true
 		k.timer.Stop()
 		k.peer.end(k, silence)
-		k.paced.End(k.bytes, success)
+		k.measured.End(k.bytes, success)
 		k.window.Release()
 	}
 }
@@ -148,10 +151,20 @@ func (k *call) silence() (silent, latency time.Duration) {
 }
 
 // untilLate returns how much longer to wait for a read before another datanode is asked too. A datanode that is merely
-// busy keeps answering at its own pace, so its reads are not late, and hedging adds no load to saturated disks.
+// busy keeps answering at its own rate, so its reads are not late, and hedging adds no load to saturated disks.
 func (k *call) untilLate() time.Duration {
 	silent, latency := k.silence()
 	return max(k.c.cfg.HedgeAfter, lateFactor*latency) - silent
+}
+
+// isAnyOf reports whether errors.Is holds for one of the targets.
+func isAnyOf(err error, targets ...error) bool {
+	for _, target := range targets {
+		if errors.Is(err, target) {
+			return true
+		}
+	}
+	return false
 }
 
 // isBusy reports whether a server refused a call because it has too many calls.

@@ -47,7 +47,7 @@ func (c *chunk) release() {
 	}
 }
 
-// chunkSizes are the capacities of pooled chunks. The largest has room for a cell of a stripe with its trailer.
+// chunkSizes are the capacities of pooled chunks. The largest holds a cell of a stripe with its trailer.
 var chunkSizes = [...]int{16 << 10, SmallBody + 8<<10, 256 << 10, 512 << 10, 1<<20 + 8<<10}
 
 // chunkPool reuses the memory of chunks. It limits nothing: its callers have waited for that memory in a queue.
@@ -56,7 +56,8 @@ type chunkPool [len(chunkSizes)]sync.Pool
 // get returns a chunk with n bytes of memory. The caller must release it.
 func (p *chunkPool) get(n int) *chunk {
 	var c *chunk
-	if class, _ := slices.BinarySearch(chunkSizes[:], n); class == len(chunkSizes) {
+	class, _ := slices.BinarySearch(chunkSizes[:], n) // the smallest size that is enough
+	if class == len(chunkSizes) {                     // too large for the pool
 		c = &chunk{mem: make([]byte, n)}
 	} else if c, _ = p[class].Get().(*chunk); c == nil {
 		c = &chunk{mem: make([]byte, chunkSizes[class]), home: &p[class]}

@@ -54,7 +54,7 @@ func New(om Submitter, nodes Nodes, cfg Config) *Client {
 		reports: make(chan struct{}, maxReports), calls: make(chan func()),
 		uploads: fairqueue.New(cfg.Memory.Uploads()), inTransit: fairqueue.New(cfg.Memory.InTransit()),
 	}
-	c.health.pace = outlier.New(pacedNodes{c})
+	c.health.outliers = outlier.New(watchedNodes{c})
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}
 	c.inFlight.charged = map[UsageScope]int64{}
 	c.buckets, _ = lru.New[BucketRef, bucketEntry](maxBuckets) // fails only for a size below 1

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -39,7 +38,10 @@ func (c *Client) EachDataKey(ctx context.Context, after uint64,
 				return 0, err
 			}
 		}
-		index, from = cmp.Or(index, state.DataKeys.GetIndex()), state.DataKeys.GetNext()
+		if index == 0 { // the first page counts, because its rows may change while the later pages are read
+			index = state.DataKeys.GetIndex()
+		}
+		from = state.DataKeys.GetNext()
 	}
 	return index, nil
 }
@@ -47,7 +49,7 @@ func (c *Client) EachDataKey(ctx context.Context, after uint64,
 // NeedsEncryptionKey reports whether any object, past version or upload needs the encryption key that has wrapped a
 // data key. The call may read the rows of all objects.
 func (c *Client) NeedsEncryptionKey(ctx context.Context, of DataKey) (bool, error) {
-	found := errors.New("found")
+	found := errors.New("found") // ends the search early
 	_, err := c.EachDataKey(ctx, 0, func(key *ompb.DataKey) error {
 		if key.KeyId == of.KeyID && key.KeyChecksum == of.KeyChecksum {
 			return found

@@ -37,7 +37,7 @@ const (
 	shortPayload       // reads: the last unit is missing
 	missing            // reads: NO_SUCH_BLOCK
 	lies               // reads: another block length
-	noRoom             // writes: DISK_OUT_OF_SPACE
+	noSpace            // writes: DISK_OUT_OF_SPACE
 )
 
 var (
@@ -334,8 +334,8 @@ func (n *fakeNode) suffer(ctx context.Context, f fault) (goOn bool, err error) {
 		if !ticks.Sleep(ctx, d) {
 			return false, ozerr.Ended(ctx, "slow")
 		}
-	case noRoom:
-		return false, ozerr.New(ozerr.DiskFull, "no room")
+	case noSpace:
+		return false, ozerr.New(ozerr.DiskFull, "no space")
 	case closedHere:
 		return false, ozerr.New(ozerr.ContainerClosed, "closed")
 	case missing:

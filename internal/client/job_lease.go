@@ -89,20 +89,19 @@ func (l *jobLease) Err() error {
 	return l.Context.Err()
 }
 
+// acquire asks for the lease until om grants it, and returns for how long the lease is valid.
 func (l *jobLease) acquire(ctx context.Context) (period time.Duration, err error) {
 	l.holder = rand.Text()
 	for {
-		limited, cancel := context.WithTimeout(ctx, 3*askForJobEvery) // a later lease would be nearly over
+		// A lease counts from the request, so little of it would be left after a slow answer.
+		limited, cancel := context.WithTimeout(ctx, 3*askForJobEvery)
 		period, err = l.ask(limited, &ompb.LeaseJob{})
 		cancel()
 		if period > 0 {
 			return period, nil
 		}
-		for _, refusal := range []error{ozerr.InvalidArgument, ozerr.InvalidRequest, ozerr.NotSupported,
-			ozerr.PermissionDenied} {
-			if errors.Is(err, refusal) {
-				return 0, fmt.Errorf("ask for the job %s: %w", l.job, err)
-			}
+		if isAnyOf(err, ozerr.InvalidArgument, ozerr.InvalidRequest, ozerr.NotSupported, ozerr.PermissionDenied) {
+			return 0, fmt.Errorf("ask for the job %s: %w", l.job, err)
 		}
 		if !ticks.Sleep(ctx, askForJobEvery) {
 			return 0, ctx.Err()
@@ -123,8 +122,8 @@ func (l *jobLease) renew(ctx context.Context, step time.Duration) {
 		cancel()
 		wait = step
 		if err != nil {
-			wait = step / 10
-		} else if period == 0 {
+			wait = step / 10 // retry soon, because the lease is running out
+		} else if period == 0 { // om has refused
 			l.cancel(ErrJobLeaseLost)
 			return
 		}
@@ -148,6 +147,7 @@ func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, e
 	resp, err := l.c.submit(ctx, ompb.New(op))
 	period := time.Duration(resp.GetJobLease().GetPeriodNs())
 	if period > 0 {
+		// Count from the request, and stop one step early, so that the work ends before om can give the job away.
 		l.until.Store(new(asked.Add(period - period/jobRenewals)))
 	}
 	return period, err

@@ -33,8 +33,12 @@ type Listing struct {
 func (c *Client) ListObjects(ctx context.Context, ref BucketRef, o ListOptions) (Listing, error) {
 	for start := time.Now(); ; {
 		page, err := c.listObjects(ctx, ref, o)
-		late := o.EmptyAfter > 0 && time.Since(start) >= o.EmptyAfter
-		if !page.Truncated || len(page.Objects)+len(page.CommonPrefixes) > 0 || page.Next <= o.After || late {
+		isEmpty := len(page.Objects)+len(page.CommonPrefixes) == 0
+		continues := page.Truncated && page.Next > o.After
+		if !isEmpty || !continues {
+			return page, err
+		}
+		if o.EmptyAfter > 0 && time.Since(start) >= o.EmptyAfter {
 			return page, err
 		}
 		o.After = page.Next
@@ -82,7 +86,9 @@ type VersionListing struct {
 func (c *Client) ListVersions(ctx context.Context, ref BucketRef, o VersionListOptions) (VersionListing, error) {
 	for {
 		page, err := c.listVersions(ctx, ref, o)
-		if !page.Truncated || len(page.Versions)+len(page.CommonPrefixes) > 0 || page.NextKey <= o.AfterKey {
+		isEmpty := len(page.Versions)+len(page.CommonPrefixes) == 0
+		continues := page.Truncated && page.NextKey > o.AfterKey
+		if !isEmpty || !continues {
 			return page, err
 		}
 		o.AfterKey = page.NextKey

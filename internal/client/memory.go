@@ -23,14 +23,14 @@ func isSlowCaller(n int, took time.Duration) bool {
 	return took > time.Duration(max(n, usualUnit))*time.Second/(4<<20)
 }
 
-// classOf returns the line in which a transfer of this size waits. A size below 1 is unknown.
+// classOf returns the queue in which a transfer of this size waits. A size below 1 is unknown.
 func classOf(ctx context.Context, size int64) fairqueue.Class {
 	return fairqueue.Class{User: QueueUser(ctx), Small: size > 0 && size <= smallTransfer}
 }
 
 // admitUpload waits for all the memory that an upload needs to finish: one chunk, or the data of one stripe.
 func (c *Client) admitUpload(ctx context.Context, kind blockKind, source *bodySource) (*fairqueue.Grant, error) {
-	l, err := c.leases.peek(ctx, kind)
+	l, err := c.leases.peek(ctx, kind) // the scheme of the next lease decides how large a stripe is
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,9 @@ func (c *Client) Load() Load {
 	load := Load{Uploads: c.uploads.Stats(), InTransit: c.inTransit.Stats(),
 		Reads: map[string]fairqueue.Stats{}, Writes: map[string]fairqueue.Stats{}}
 	for k, p := range c.peers.Range {
-		if key, stats := k.(peerKey), p.(*peer).queue.Stats(); key.direction == reading {
+		key := k.(peerKey)
+		stats := p.(*peer).queue.Stats()
+		if key.direction == reading {
 			load.Reads[key.node] = stats
 		} else {
 			load.Writes[key.node] = stats

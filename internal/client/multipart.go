@@ -134,7 +134,7 @@ func (c *Client) CreateUpload(ctx context.Context, ref KeyRef, o UploadOptions) 
 		VersionId:         o.VersionID,
 		Initiator:         o.Initiator,
 	}
-	if !CombinesChecksum(o.ChecksumAlgorithm) {
+	if !CombinesChecksum(o.ChecksumAlgorithm) { // om only remembers the name, for the gateway that completes
 		op.GatewayChecksum = o.ChecksumAlgorithm
 		op.ChecksumAlgorithm = ""
 		op.ChecksumType = ""
@@ -186,7 +186,8 @@ func (c *Client) SharePart(ctx context.Context, ref UploadRef, from *Object, off
 		if err != nil {
 			return Part{}, err
 		}
-		if b.start < start || b.start+b.Length > end || len(op.Blocks) == ompb.MaxPartBlocks {
+		isInside := start <= b.start && b.start+b.Length <= end
+		if !isInside || len(op.Blocks) == ompb.MaxPartBlocks {
 			break // om refuses blocks that do not add up to the size
 		}
 		shared := proto.CloneOf(b.Block)
@@ -316,7 +317,8 @@ func uploadFrom(u *ompb.UploadInfo) Upload {
 		Encryption: encryptionFrom(u.GetEncryption()),
 	}
 	if by := u.GetCreatedBy(); by != nil {
-		out.CreatedBy, out.CreatedIndex = by.User, by.Index()
+		out.CreatedBy = by.User
+		out.CreatedIndex = by.Index()
 	}
 	if name := u.GetGatewayChecksum(); name != "" {
 		out.ChecksumAlgorithm = name

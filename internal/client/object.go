@@ -106,7 +106,8 @@ func (c *Client) GetObject(ctx context.Context, ref KeyRef, expectedOwner string
 	if err != nil {
 		return Object{}, err
 	}
-	if bs := o.blocks.blocks; len(bs) > 0 && len(bs[0].GetToken()) > 0 {
+	if blocks := o.blocks.blocks; len(blocks) > 0 && len(blocks[0].GetToken()) > 0 {
+		// Block tokens may expire during a long read. This request gets new ones for the same version.
 		o.blocks.renewal = &ompb.GetKey{
 			Ref:           op.Ref,
 			Key:           op.Key,
@@ -185,6 +186,7 @@ func (c *Client) DeleteObjects(ctx context.Context, ref BucketRef, keys []Delete
 	for err == nil && len(done) < len(keys) {
 		var more []DeleteResult
 		if more, err = c.deleteObjects(ctx, ref, keys[len(done):], expectedOwner); err != nil {
+			// The earlier keys have their results, so the error belongs only to the rest.
 			for _, k := range keys[len(done):] {
 				done = append(done, DeleteResult{Key: k.Key, Err: err})
 			}
@@ -223,7 +225,7 @@ func (c *Client) deleteObjects(ctx context.Context, ref BucketRef, keys []Delete
 			VersionID: r.GetVersionId(), DeleteMarker: r.GetDeleteMarker(), MarkerAdded: r.GetMarkerAdded(),
 		}
 		if len(done) > 0 && errors.Is(result.Err, ozerr.Unavailable) {
-			break
+			break // om's step has ended here, and the caller sends the rest again
 		}
 		done = append(done, result)
 	}
@@ -285,7 +287,7 @@ func (c *Client) CopyObject(ctx context.Context, src, dst KeyRef, o CopyOptions)
 		Checksums:           mapSlice(o.Checksums, checksumTo),
 	}
 	if op.SourceAt = pointInTimeTo(src.At); op.SourceAt != nil {
-		op.SourceVersionId = "" // the moment names the version
+		op.SourceVersionId = "" // the point in time names the version
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
 	return objectFrom(resp.GetKey()), err

@@ -120,10 +120,22 @@ func checksumFrom(s *ompb.Checksum) Checksum {
 	return Checksum{Algorithm: s.GetAlgorithm(), Value: s.GetValue(), Type: s.GetType()}
 }
 
+// isEmpty reports whether no field is set.
+func (c *Condition) isEmpty() bool {
+	switch {
+	case len(c.IfMatch) > 0, len(c.IfNoneMatch) > 0:
+		return false
+	case !c.IfModifiedSince.IsZero(), !c.IfUnmodifiedSince.IsZero(), !c.IfModified.IsZero():
+		return false
+	case c.IfGeneration != 0, c.IfSize != nil, c.KeepVersions:
+		return false
+	}
+	return true
+}
+
 // conditionTo returns nil for an empty condition.
 func conditionTo(c Condition) *ompb.Condition {
-	if len(c.IfMatch) == 0 && len(c.IfNoneMatch) == 0 && c.IfModifiedSince.IsZero() && !c.KeepVersions &&
-		c.IfUnmodifiedSince.IsZero() && c.IfGeneration == 0 && c.IfSize == nil && c.IfModified.IsZero() {
+	if c.isEmpty() {
 		return nil
 	}
 	out := &ompb.Condition{
@@ -171,6 +183,7 @@ func keyFrom(k *ompb.KeyInfo) Object {
 func objectFrom(r *ompb.KeyResult) Object {
 	o := keyFrom(r.GetKey())
 	o.Bucket = bucketFrom(r.GetBucket())
-	o.SourceVersionID, o.ReplicationStatus = r.GetSourceVersionId(), r.GetReplicationStatus()
+	o.SourceVersionID = r.GetSourceVersionId()
+	o.ReplicationStatus = r.GetReplicationStatus()
 	return o
 }

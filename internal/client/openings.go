@@ -40,12 +40,14 @@ func (c *Client) DisableInIAM(ctx context.Context, ifVersion uint64, documents [
 func (c *Client) VisitOpenings(ctx context.Context, ref BucketRef, query *ompb.ListOpenings,
 	visit func(*ompb.Openings)) error {
 	query.ComparesBytes = true
-	for query.Ref, query.From = bucketRefTo(ref), nil; ; {
+	query.Ref = bucketRefTo(ref)
+	query.From = nil
+	for {
 		resp, err := c.submit(ctx, ompb.New(query))
 		if err != nil {
 			return err
 		}
-		if !resp.GetOpenings().GetComparesBytes() {
+		if !resp.GetOpenings().GetComparesBytes() { // an older om has ignored the option
 			return ozerr.New(ozerr.NotSupported, "upgrade all metadata servers first")
 		}
 		visit(resp.GetOpenings())

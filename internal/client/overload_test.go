@@ -138,7 +138,7 @@ func TestStalledUploadsDelayOnlyTheLargeUploadsOfTheirUser(t *testing.T) {
 	})
 }
 
-// The memory has room for the stripes of two uploads, and the slow ones take minutes.
+// The memory has space for the stripes of two uploads, and the slow ones take minutes.
 func TestSlowSendersGiveWayToOtherUploadsOfTheirUser(t *testing.T) {
 	data := testBytes(6*mib+1, 1)
 	inStripeWorld(t, 6, withLittleMemory, func(t *testing.T, w *stripeWorld, c *Client) {
@@ -179,7 +179,7 @@ func (s steadySender) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// The memory has room for the stripes of two uploads, and each video takes 14 seconds.
+// The memory has space for the stripes of two uploads, and each video takes 14 seconds.
 func TestLongUploadsOfOneUserTakeTurns(t *testing.T) {
 	const videos = 3
 	data := testBytes(21*mib, 1)

@@ -55,6 +55,7 @@ func (l PartList) InRange(ctx context.Context, off, n int64) (PartRange, error) 
 	return l.find(ctx, &ompb.GetLayoutParts{From: uint64(off), To: uint64(off + n), Limit: math.MaxInt32})
 }
 
+// find returns the parts that op selects: from om if the list is long, and otherwise from memory.
 func (l PartList) find(ctx context.Context, op *ompb.GetLayoutParts) (found PartRange, err error) {
 	if l.layout.GetParts() > 0 {
 		return l.fetch(ctx, op)
@@ -63,7 +64,7 @@ func (l PartList) find(ctx context.Context, op *ompb.GetLayoutParts) (found Part
 	for _, p := range l.parts {
 		if len(found.Parts) < int(op.Limit) && op.Selects(uint32(p.Number), uint64(offset), uint64(p.Size)) {
 			found.Parts = append(found.Parts, p)
-		} else if len(found.Parts) == 0 {
+		} else if len(found.Parts) == 0 { // the part is before the range
 			found.Offset += p.Size
 			found.StoredOffset += l.encryption.StoredSize(p.Size)
 		}
@@ -72,8 +73,10 @@ func (l PartList) find(ctx context.Context, op *ompb.GetLayoutParts) (found Part
 	return found, nil
 }
 
+// fetch asks om for the parts that op selects, page by page.
 func (l PartList) fetch(ctx context.Context, op *ompb.GetLayoutParts) (found PartRange, err error) {
-	op.Layout, op.Encryption = l.layout, encryptionTo(l.encryption)
+	op.Layout = l.layout
+	op.Encryption = encryptionTo(l.encryption)
 	for more := true; more && op.Limit > 0; {
 		resp, err := l.c.submit(ctx, ompb.New(op))
 		if err != nil {
@@ -81,12 +84,13 @@ func (l PartList) fetch(ctx context.Context, op *ompb.GetLayoutParts) (found Par
 		}
 		page := resp.GetPartPage()
 		if len(found.Parts) == 0 {
-			found.Offset, found.StoredOffset = int64(page.GetOffset()), int64(page.GetStoredOffset())
+			found.Offset = int64(page.GetOffset())
+			found.StoredOffset = int64(page.GetStoredOffset())
 		}
 		for _, p := range page.GetParts() {
 			found.Parts = append(found.Parts, partFrom(p))
 			op.After = p.GetNumber()
-			op.Limit = op.Limit - 1
+			op.Limit--
 		}
 		more = page.GetTruncated()
 	}

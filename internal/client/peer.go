@@ -68,7 +68,7 @@ func (c *Client) peerOf(n *commonpb.Node, d direction) *peer {
 
 // await waits until n more bytes may be in flight. It fails if the datanode falls silent in the meantime.
 func (p *peer) await(ctx context.Context, n int) (*fairqueue.Grant, error) {
-	if n <= SmallBody {
+	if n <= SmallBody { // small calls wait in no queue
 		return nil, nil
 	}
 	p.mu.Lock()
@@ -76,7 +76,8 @@ func (p *peer) await(ctx context.Context, n int) (*fairqueue.Grant, error) {
 	p.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })()
+	stopWatching := context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
+	defer stopWatching()
 	grant, err := p.queue.Acquire(ctx, fairqueue.Class{User: QueueUser(ctx), Small: n < usualUnit}, int64(n))
 	switch {
 	case alive.Err() != nil:
@@ -93,7 +94,7 @@ func (p *peer) begin(k *call) (spinUp bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if len(p.running) == 0 {
+	if len(p.running) == 0 { // an idle time ends, which must not count as silence
 		p.spinUp = now.Sub(p.heard) > spinDownAfter
 		p.heard = now
 	}
@@ -110,12 +111,17 @@ func (p *peer) answered(k *call) {
 	defer p.mu.Unlock()
 	now := time.Now()
 	took := now.Sub(k.begun)
-	p.heard, k.heard, p.spinUp = now, now, false
+	p.heard = now
+	k.heard = now
+	p.spinUp = false
 	load := p.queue.Stats()
+	// The latency follows the slower calls: it falls by only a sixteenth with each answer, but can double at once.
 	if k.bytes > SmallBody || load.Used == 0 { // quick small calls say nothing about the large calls beside them
 		p.latency -= p.latency / 16
 	}
 	p.latency = max(p.latency, min(took, 2*p.latency+targetLatency)) // one outlier must not turn hedging off
+	// The window shrinks after a slow call, and grows after a quick one if other calls wait. The step is half the
+	// call's bytes, so a whole window of calls changes the window by half.
 	if took > targetLatency {
 		for other := range p.running {
 			if other.begun.Add(targetLatency).After(k.begun) { // other may have been waiting behind k
@@ -151,9 +157,9 @@ func (p *peer) lastHeard(k *call) (time.Time, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case !k.begun.IsZero():
+	case !k.begun.IsZero(): // the call has left the queue
 		return k.heard, p.latency
-	case len(p.running) == 0:
+	case len(p.running) == 0: // the datanode owes no answer
 		return time.Now(), p.latency
 	}
 	return p.heard, p.latency

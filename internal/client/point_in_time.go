@@ -11,7 +11,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// PointInTime is a point in time in a bucket's history. At most one of Time, Snapshot and Index is set; the zero value is
+// PointInTime names a state in a bucket's history. At most one of Time, Snapshot and Index is set; the zero value is
 // the present. Operations return ozerr.HistoryExpired or ozerr.SnapshotNotFound if the bucket does not have that state.
 type PointInTime struct {
 	Time     time.Time // stands for the start of its second
@@ -21,7 +21,7 @@ type PointInTime struct {
 	Emptied bool
 }
 
-// emptiedSuffix follows the index in the text of a moment with Emptied.
+// emptiedSuffix follows the index in the text of a PointInTime with Emptied.
 const emptiedSuffix = "-emptied"
 
 // IsZero reports whether m is the present.
@@ -69,7 +69,8 @@ func pointInTimeTo(m PointInTime) *ompb.At {
 // getPast is GetObject for the point in time ref.At. If ref has a version id, the version found must have that id.
 func (c *Client) getPast(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
 	op := &ompb.GetKey{
-		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, At: pointInTimeTo(ref.At), Paged: true,
+		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner,
+		At: pointInTimeTo(ref.At), Paged: true,
 	}
 	o, err := c.lookUp(ctx, op)
 	if err != nil {

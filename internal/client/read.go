@@ -32,11 +32,11 @@ func (c *Client) ReadObject(ctx context.Context, o Object, off, n int64) Reader 
 		r.fetchers[i] = fetcher{c: c, object: o.blocks}
 	}
 	r.ctx, r.cancel = context.WithCancel(ctx)
-	off = max(off, 0)
 	size := o.StoredSize()
-	r.pos = uint64(min(off, size))
+	off = min(max(off, 0), size)
+	r.pos = uint64(off)
 	r.end = uint64(size)
-	if n >= 0 && n < size-min(off, size) {
+	if n >= 0 && n < size-off {
 		r.end = r.pos + uint64(n)
 	}
 	r.size = int64(r.end - r.pos)
@@ -64,7 +64,7 @@ type objectReader struct {
 	rest     []byte          // of the first pending piece; empty if that piece has yet to be fetched
 	err      error           // sticky
 
-	// The pace of the caller.
+	// The speed of the caller.
 	watched  bool      // watch is running
 	offered  time.Time // when rest was last filled
 	consumed int       // bytes since then
@@ -92,10 +92,10 @@ func (r *objectReader) nextPiece() (piece, bool) {
 	return p, true
 }
 
-// advance waits for the next bytes in rest, or returns an error. r.mu is held.
+// advance fills r.rest with the next piece if it is empty, and returns io.EOF after the last piece. r.mu is held.
 func (r *objectReader) advance() error {
 	if len(r.rest) == 0 && r.err == nil {
-		if r.consumed > 0 {
+		if r.consumed > 0 { // the previous piece shows whether reading ahead is worth its memory
 			r.slow = isSlowCaller(r.consumed, time.Since(r.offered))
 		}
 		if !r.plan(0) {
@@ -119,7 +119,8 @@ func (r *objectReader) consume(n int) (ended *pendingPiece) {
 	if r.rest = r.rest[n:]; len(r.rest) > 0 {
 		return nil
 	}
-	r.rest, r.pending = nil, slices.Delete(r.pending, 0, 1)
+	r.rest = nil
+	r.pending = slices.Delete(r.pending, 0, 1)
 	return first
 }
 
@@ -184,9 +185,11 @@ func (r *objectReader) lend() (data []byte, release func(), err error) {
 	if err := r.advance(); err != nil {
 		return nil, nil, err
 	}
-	if first := r.pending[0]; first.memory.Borrowed() || first.memory == nil {
+	first := r.pending[0]
+	if first.memory.Borrowed() || first.memory == nil { // spare memory, or a small object that is in no queue
 		data = r.rest
-		return data, r.consume(len(data)).drop, nil
+		ended := r.consume(len(data))
+		return data, ended.drop, nil
 	}
 	ch := r.c.chunks.get(sliceSize)
 	return ch.mem[:r.copyTo(ch.mem)], ch.release, nil

@@ -49,7 +49,8 @@ func (r *objectReader) plan(i int) bool {
 // fetchFirst returns when the first pending piece is in memory.
 func (r *objectReader) fetchFirst() (err error) {
 	first := r.pending[0]
-	if !r.watched && r.pos == r.end && first.payloadRoom() <= SmallBody { // needs neither a queue nor a goroutine
+	isOnlyPiece := !r.watched && r.pos == r.end
+	if isOnlyPiece && first.payloadSize() <= SmallBody { // needs neither a queue nor a goroutine
 		first.chunk, err = r.fetchers[0].fetchRenewing(r.ctx, first.piece)
 		return err
 	}
@@ -59,7 +60,7 @@ func (r *objectReader) fetchFirst() (err error) {
 		r.wg.Go(func() { r.list.keep(r.ctx) })
 	}
 	if first.done == nil && !r.startInSpareMemory(first) {
-		if r.slow && r.paused {
+		if r.slow && r.paused { // most of a large piece would be dropped at the caller's next pause
 			r.splitFirst()
 		}
 		first.memory, err = r.c.inTransit.Acquire(r.ctx, classOf(r.ctx, r.size), r.c.memoryToFetch(first.piece))
@@ -95,6 +96,7 @@ func (r *objectReader) splitFirst() {
 	}
 }
 
+// startInSpareMemory begins to fetch a piece if the caller is quick and memory is spare. It reports whether it did.
 func (r *objectReader) startInSpareMemory(p *pendingPiece) bool {
 	if r.slow {
 		return false
@@ -114,27 +116,28 @@ func (r *objectReader) start(p *pendingPiece) {
 	}
 	previous := r.fetching[turn]
 	done := make(chan struct{})
-	p.done, r.fetching[turn] = done, done
+	p.done = done
+	r.fetching[turn] = done
 	r.wg.Go(func() {
 		defer close(done)
 		if previous != nil {
 			<-previous
 		}
 		p.chunk, p.failed = r.fetchers[turn].fetchRenewing(r.ctx, p.piece)
-		p.memory.Shrink(chunkMemory(p.payloadRoom()))
+		p.memory.Shrink(chunkMemory(p.payloadSize())) // the ranges of shards are no longer needed
 	})
 }
 
 // memoryToFetch returns the memory for a piece, and for the ranges of shards from which the piece is copied or decoded.
 func (c *Client) memoryToFetch(p piece) int64 {
-	memory := chunkMemory(p.payloadRoom())
+	memory := chunkMemory(p.payloadSize())
 	switch {
 	case !p.encoded():
 		return memory
-	case slices.ContainsFunc(p.replicas.GetNodes(), c.health.isSlow):
+	case slices.ContainsFunc(p.replicas.GetNodes(), c.health.isSlow): // decoding needs a range of Data shards
 		return memory * int64(1+p.replicas.GetEncoding().GetData())
 	}
-	return 2 * memory
+	return 2 * memory // the cells, and the chunk in which they are joined
 }
 
 // watch looks for pauses of the caller until the reader is closed.
@@ -147,6 +150,8 @@ func (r *objectReader) watch() {
 	}
 }
 
+// dropIfPaused frees the pieces that have arrived, if the caller pauses while other transfers wait for memory. They are
+// fetched again when the caller continues. r.mu is held.
 func (r *objectReader) dropIfPaused() {
 	if time.Since(r.lastRead) < pauseAfter {
 		return

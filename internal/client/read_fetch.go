@@ -25,7 +25,7 @@ type fetcher struct {
 	now    map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
 
 	stripes *StripeReader // of block, if its container is encoded
-	renewed placedBlock   // the last block that has needed a new token
+	renewed locatedBlock  // the last block that has needed a new token
 }
 
 // response is the result of a read from one replica.
@@ -37,14 +37,19 @@ type response struct {
 	err   error
 }
 
+// beginBlock forgets the checksums and the stripe reader of the previous block.
+func (f *fetcher) beginBlock(block *commonpb.Block) {
+	f.block = block
+	f.list = nil
+	f.stripes = nil
+}
+
 // fetch returns the verified bytes of p in a chunk, which the caller must release. It tries
 // every replica. It tries again if a replica may become available again, or if om has moved the
 // container.
 func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	if f.block != p.block {
-		f.block = p.block
-		f.list = nil
-		f.stripes = nil
+		f.beginBlock(p.block)
 	}
 	if now := f.now[p.block.GetId().GetContainer()]; now != nil {
 		p.replicas = now
@@ -59,8 +64,12 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 			f.list = a.list
 			return a.chunk, nil
 		}
-		moved := round == 0 && ctx.Err() == nil && f.moved(ctx, &p)
-		if ctx.Err() != nil || (!moved && !errors.Is(err, ozerr.Unavailable)) {
+		if ctx.Err() != nil {
+			break
+		}
+		moved := round == 0 && f.moved(ctx, &p)
+		worthRetrying := moved || errors.Is(err, ozerr.Unavailable)
+		if ctx.Err() != nil || !worthRetrying {
 			break
 		}
 	}
@@ -94,12 +103,12 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 		select {
 		case a := <-responses:
 			if a.err == nil {
-				f.slower(order[:asked], a)
+				f.noteSlower(order[:asked], a)
 				return a, nil
 			}
 			failed++
 			failure = worse(failure, a)
-			if a.node != latest.node {
+			if a.node != latest.node { // this replica was late, so the next one has been asked already
 				continue
 			}
 		case <-hedge.C:
@@ -119,8 +128,8 @@ func (f *fetcher) round(ctx context.Context, p piece) (response, error) {
 	return response{}, failure
 }
 
-// slower records that the replicas that were tried before the winner are slow, unless the winner was slow too.
-func (f *fetcher) slower(asked []*commonpb.Node, winner response) {
+// noteSlower records that the replicas that were tried before the winner are slow, unless the winner was slow too.
+func (f *fetcher) noteSlower(asked []*commonpb.Node, winner response) {
 	f.c.health.nodeWorks(winner.node.GetId())
 	if winner.took >= f.c.cfg.HedgeAfter {
 		return
@@ -144,14 +153,15 @@ func worse(before *ozerr.Error, a response) *ozerr.Error {
 	return e
 }
 
-// ask starts to read p from one replica, and later sends the verified response to a channel that must have room for it.
+// ask starts to read p from one replica, and later sends the verified response to a channel, which must not block.
 // It remembers a fault and reports it to om.
 func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unitList, to chan<- response) *call {
-	want := known == nil && p.block.GetBlockLength() > usualUnit
+	wantList := known == nil && p.block.GetBlockLength() > usualUnit // for one unit, om's checksum is enough
 	begun := time.Now()
 	var a response
 	read := func(ctx context.Context) error {
-		if a = c.readVerified(ctx, n, p, known, want); a.err == errNeedList {
+		a = c.readVerified(ctx, n, p, known, wantList)
+		if a.err == errNeedList { // the datanode has another checksum unit than expected
 			a = c.readVerified(ctx, n, p, nil, true)
 		}
 		if a.err == errNeedList {
@@ -159,7 +169,7 @@ func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unit
 		}
 		return a.err
 	}
-	k := c.newCall(n, reading, p.payloadRoom())
+	k := c.newCall(n, reading, p.payloadSize())
 	k.start(ctx, read, func(err error) {
 		switch {
 		case ctx.Err() != nil: // another replica was faster, or the caller gave up
@@ -174,18 +184,19 @@ func (c *Client) ask(ctx context.Context, n *commonpb.Node, p piece, known *unit
 	return k
 }
 
-func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, known *unitList, want bool) response {
+// readVerified reads p from one replica, and verifies it. wantList also asks for the checksums of the whole block.
+func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, known *unitList, wantList bool) response {
 	req := &dnpb.ReadRequest{
 		Block:         p.block.GetId(),
 		Offset:        p.from,
 		Length:        p.to - p.from,
-		WantChecksums: want,
+		WantChecksums: wantList,
 		Token:         p.block.GetToken(),
 		ProgressMs:    c.progressMs(),
 	}
-	room := p.payloadRoom()
-	ch := c.chunks.get(room)
-	resp, payload, err := c.nodes.Node(n).Read(ctx, req, ch.mem[:room:room])
+	size := p.payloadSize()
+	ch := c.chunks.get(size)
+	resp, payload, err := c.nodes.Node(n).Read(ctx, req, ch.mem[:size:size])
 	if err != nil {
 		ch.release()
 		return response{err: err}
@@ -195,7 +206,7 @@ func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, kn
 		ch.release()
 		return response{err: err}
 	}
-	if &payload[0] != &ch.mem[0] { // the payload is in other memory
+	if &payload[0] != &ch.mem[0] { // Read has not used the buffer, so wrap its memory in a chunk
 		ch.release()
 		ch = &chunk{mem: payload}
 		ch.hold()

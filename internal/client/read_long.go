@@ -25,21 +25,27 @@ const movedTimeout = 2 * time.Second
 func (f *fetcher) moved(ctx context.Context, p *piece) bool {
 	id := p.block.GetId().GetContainer()
 	now := f.c.whereabouts(ctx, id)
+	if now == nil {
+		return false
+	}
 	isNew := func(n *commonpb.Node) bool {
 		return !slices.ContainsFunc(p.replicas.GetNodes(), func(k *commonpb.Node) bool {
 			return k.GetId() == n.GetId() && k.GetAddress() == n.GetAddress()
 		})
 	}
 	sameNode := func(a, b *commonpb.Node) bool { return a.GetId() == b.GetId() }
+	// The order matters only for shards, where it says which datanode has which shard.
 	reordered := now.GetEncoding() != nil && !slices.EqualFunc(now.Nodes, p.replicas.GetNodes(), sameNode)
-	if now == nil ||
-		(!slices.ContainsFunc(now.Nodes, isNew) && !reordered && proto.Equal(now.Encoding, p.replicas.GetEncoding())) {
+	sameNodes := !slices.ContainsFunc(now.Nodes, isNew) && !reordered
+	if sameNodes && proto.Equal(now.Encoding, p.replicas.GetEncoding()) {
 		return false
 	}
 	if f.now == nil {
 		f.now = map[uint64]*ompb.Replicas{}
 	}
-	f.now[id], p.replicas, f.stripes = now, now, nil
+	f.now[id] = now
+	p.replicas = now
+	f.stripes = nil
 	return true
 }
 
@@ -76,12 +82,13 @@ func (f *fetcher) fetchRenewing(ctx context.Context, p piece) (*chunk, error) {
 	}
 	renewable := f.object.renewal != nil || f.object.layout != nil
 	for renewed := false; ; renewed = true {
-		if f.renewed.Block != nil && f.renewed.start == p.start {
+		if f.renewed.Block != nil && f.renewed.start == p.start { // this block has a newer token than p knows
 			p.block = f.renewed.Block
 			p.replicas = f.renewed.replicas
 		}
 		ch, err := f.fetch(ctx, p)
-		if renewed || !errors.Is(err, ozerr.BlockTokenRefused) || !renewable {
+		mayRenew := renewable && !renewed
+		if !mayRenew || !errors.Is(err, ozerr.BlockTokenRefused) {
 			return ch, err
 		}
 		if f.renewed, err = f.object.renew(ctx, p.block, p.start); err != nil {
@@ -92,22 +99,28 @@ func (f *fetcher) fetchRenewing(ctx context.Context, p piece) (*chunk, error) {
 
 // renew asks om again for a block, which begins at the stored byte start of the object. Only the token and the
 // replicas may have changed.
-func (l blockList) renew(ctx context.Context, old *commonpb.Block, start uint64) (placedBlock, error) {
-	if l.layout == nil {
+func (l blockList) renew(ctx context.Context, old *commonpb.Block, start uint64) (locatedBlock, error) {
+	if l.layout == nil { // a short list comes with the object; inRange fetches a long one anyway
 		o, err := l.c.lookUp(ctx, l.renewal)
 		if err != nil {
-			return placedBlock{}, err
+			return locatedBlock{}, err
 		}
 		l = o.blocks
 	}
 	for b, err := range l.inRange(ctx, start, start+1) {
-		same := b.start == start && proto.Equal(b.GetId(), old.GetId()) && b.GetOffset() == old.GetOffset() &&
-			b.GetLength() == old.GetLength() && b.GetCrc32C() == old.GetCrc32C()
+		same := b.start == start && sameBytes(b.Block, old)
 		if same || err != nil {
 			return b, err
 		}
 	}
-	return placedBlock{}, ozerr.New(ozerr.KeyNotFound, "the object was replaced while it was read")
+	return locatedBlock{}, ozerr.New(ozerr.KeyNotFound, "the object was replaced while it was read")
+}
+
+// sameBytes reports whether a and b are the same range of the same block.
+func sameBytes(a, b *commonpb.Block) bool {
+	sameBlock := proto.Equal(a.GetId(), b.GetId()) && a.GetCrc32C() == b.GetCrc32C()
+	sameRange := a.GetOffset() == b.GetOffset() && a.GetLength() == b.GetLength()
+	return sameBlock && sameRange
 }
 
 // minKeepPause is the shortest time between two KeepBlocks requests.
@@ -129,7 +142,7 @@ const blocksPerKeep = 10_000
 
 // keep is KeepBlocks for all blocks of the list.
 func (l *blockList) keep(ctx context.Context) {
-	pause := max(l.kept/3, minKeepPause)
+	pause := max(l.kept/3, minKeepPause) // so that two requests in a row may fail
 	send := func(op *ompb.KeepBlocks) {
 		timed, cancel := context.WithTimeout(ctx, pause)
 		defer cancel()

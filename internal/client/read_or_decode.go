@@ -23,11 +23,11 @@ const anyShard = -1
 
 // shardRange is a range of a data shard. The same range of any Scheme.Data other shards is enough to compute it.
 type shardRange struct {
-	Scheme  Scheme
-	Holders []Holder // a shard may have none, or several
-	Want    int      // the number of the shard
-	Room    int      // bytes that Read needs
-	Length  int      // bytes of the range
+	Scheme     Scheme
+	Holders    []Holder // a shard may have none, or several
+	Want       int      // the number of the shard
+	BufferSize int      // bytes that Read needs
+	Length     int      // bytes of the range
 	// Read sets the data of a chunk to the verified range of a holder's shard, in the chunk's memory if possible.
 	Read func(ctx context.Context, h Holder, into *chunk) error
 	// Failed, if not nil, is called for each error of Read.
@@ -78,13 +78,14 @@ func (c *Client) readOrDecode(ctx context.Context, r shardRange) (*chunk, error)
 	if err != nil {
 		return nil, err
 	}
+	// Later reads avoid the datanodes that are still late, unless the others were no quicker.
 	for i, late := range s.running {
 		if late && !s.waited {
 			c.health.nodeSlow(r.Holders[i].Node.GetId())
 		}
 	}
 	if own != nil {
-		own.hold()
+		own.hold() // for the caller, because the deferred calls release all chunks
 		return own, nil
 	}
 	decoded := c.chunks.get(r.Length)
@@ -100,11 +101,13 @@ func (c *Client) readOrDecode(ctx context.Context, r shardRange) (*chunk, error)
 func (c *Client) bestFirst(r shardRange) []Holder {
 	slow := func(h Holder) bool { return c.health.isSlow(h.Node) }
 	quick := len(slices.DeleteFunc(slices.Clone(r.Holders), slow))
-	rank := func(h Holder) (n int) {
+	canDecodeQuickly := quick >= r.Scheme.Data
+	rank := func(h Holder) (n int) { // 0: wanted, 1: other, 2: wanted but slow, 3: other and slow
 		if h.Number != r.Want {
 			n++
 		}
-		if slow(h) && (h.Number != r.Want || quick >= r.Scheme.Data) {
+		avoidable := h.Number != r.Want || canDecodeQuickly
+		if slow(h) && avoidable {
 			n += 2
 		}
 		return n
@@ -118,8 +121,9 @@ func (s *shardRead) isWanted(h Holder) bool { return s.Want == anyShard || s.Wan
 func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 	hedge := time.NewTimer(s.c.cfg.HedgeAfter)
 	defer hedge.Stop()
-	for !s.enough(false) {
-		for !s.enough(true) && s.asked < len(s.Holders) {
+	const received, expected = false, true
+	for !s.enough(received) {
+		for !s.enough(expected) && s.asked < len(s.Holders) {
 			s.askNext(ctx)
 			hedge.Reset(s.c.cfg.HedgeAfter)
 		}
@@ -173,6 +177,7 @@ func (s *shardRead) enough(expected bool) bool {
 	return len(have) >= s.Scheme.Data
 }
 
+// askNext starts a read from the next holder, unless its shard has arrived already. The result goes to s.answers.
 func (s *shardRead) askNext(ctx context.Context) {
 	index := s.asked
 	h := s.Holders[s.asked]
@@ -180,11 +185,12 @@ func (s *shardRead) askNext(ctx context.Context) {
 	if s.got[h.Number] != nil {
 		return
 	}
-	s.running[index], s.calls[index] = false, s.c.newCall(h.Node, reading, s.Room)
+	s.running[index] = false // not late yet
+	s.calls[index] = s.c.newCall(h.Node, reading, s.BufferSize)
 	begun := time.Now()
 	var ch *chunk
 	read := func(ctx context.Context) (err error) {
-		ch = s.c.chunks.get(s.Room)
+		ch = s.c.chunks.get(s.BufferSize)
 		if err = s.Read(ctx, h, ch); err != nil {
 			ch.release()
 		}
@@ -195,11 +201,13 @@ func (s *shardRead) askNext(ctx context.Context) {
 			s.answers <- shardAnswer{index: index, chunk: ch, took: time.Since(begun)}
 			return
 		}
-		if code := ozerr.CodeOf(err); ctx.Err() == nil && (code == ozerr.Unavailable || code == ozerr.Timeout) {
-			s.c.health.nodeFailed(h.Node.GetId())
-		}
-		if ctx.Err() == nil && s.Failed != nil {
-			s.Failed(h, err)
+		if ctx.Err() == nil { // otherwise the read was canceled, and the datanode is not to blame
+			if code := ozerr.CodeOf(err); code == ozerr.Unavailable || code == ozerr.Timeout {
+				s.c.health.nodeFailed(h.Node.GetId())
+			}
+			if s.Failed != nil {
+				s.Failed(h, err)
+			}
 		}
 		s.answers <- shardAnswer{index: index, err: err}
 	})
@@ -215,16 +223,17 @@ func (s *shardRead) take(a shardAnswer) bool {
 		s.waited = s.waited || a.took >= s.c.cfg.HedgeAfter
 		return s.isWanted(h)
 	}
-	if s.failure == nil || hope(a.err) > hope(s.failure) {
+	// Keep the most hopeful error, so that the caller gives up only if every failure is final.
+	if s.failure == nil || retryChance(a.err) > retryChance(s.failure) {
 		s.failure = worse(nil, response{node: h.Node, err: a.err})
 	}
 	return false
 }
 
-// hope ranks errors by the chance that another attempt succeeds.
-func hope(err error) int {
+// retryChance ranks errors by the chance that another attempt succeeds.
+func retryChance(err error) int {
 	switch {
-	case errors.Is(err, ozerr.BlockTokenRefused):
+	case errors.Is(err, ozerr.BlockTokenRefused): // a new token cures it
 		return 3
 	case errors.Is(err, ozerr.Unavailable), errors.Is(err, ozerr.Timeout):
 		return 2

@@ -23,6 +23,7 @@ func (c *Client) readOrder(nodes []*commonpb.Node) []*commonpb.Node {
 	return order
 }
 
+// readRank returns the sort key of readOrder. The lowest is tried first.
 func (c *Client) readRank(n *commonpb.Node) int {
 	switch {
 	case c.health.hasFailed(n):

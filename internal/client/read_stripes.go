@@ -53,8 +53,8 @@ func (f *fetcher) readStripes(ctx context.Context, p piece) (response, error) {
 	if f.stripes == nil {
 		f.stripes = f.c.stripesOf(p.block, p.replicas)
 	}
-	from := p.from / usualUnit * usualUnit
-	ch, err := f.stripes.read(ctx, blockRange{off: from, n: p.payloadRoom()})
+	from := p.from / usualUnit * usualUnit // only whole units can be verified
+	ch, err := f.stripes.read(ctx, blockRange{off: from, n: p.payloadSize()})
 	if err != nil {
 		return response{}, err
 	}
@@ -91,7 +91,8 @@ func (r *StripeReader) read(ctx context.Context, want blockRange) (*chunk, error
 		return ch, err
 	}
 	ch.release()
-	for i, h := range r.holders { // a piece matches its own checksums, but is wrong: find it
+	// Some piece matches its own checksums, but is wrong. Leave out each holder in turn to find it.
+	for i, h := range r.holders {
 		ch, err := r.readCells(ctx, slices.Delete(slices.Clone(r.holders), i, i+1), want)
 		if err != nil {
 			continue
@@ -164,7 +165,7 @@ func (r *StripeReader) readCells(ctx context.Context, holders []Holder, want blo
 // units may still have enough good ones.
 func (r *StripeReader) readCell(ctx context.Context, holders []Holder, shard int, at uint64, n int) (*chunk, error) {
 	cell, err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, n))
-	isDamaged := err != nil && hope(err) == 0
+	isDamaged := err != nil && retryChance(err) == 0
 	hasSeveralUnits := int(at%usualUnit)+n > usualUnit
 	if !isDamaged || !hasSeveralUnits {
 		return cell, err
@@ -190,7 +191,7 @@ func (r *StripeReader) rangeOf(holders []Holder, shard int, at uint64, n int) sh
 	length := stripe.PieceLength(r.scheme, r.block.GetBlockLength())
 	p := piece{block: &commonpb.Block{BlockLength: length}, from: at, to: at + uint64(n)}
 	return shardRange{
-		Scheme: r.scheme, Holders: holders, Want: shard, Room: p.payloadRoom(), Length: n, Failed: r.failed,
+		Scheme: r.scheme, Holders: holders, Want: shard, BufferSize: p.payloadSize(), Length: n, Failed: r.failed,
 		Read: func(ctx context.Context, h Holder, into *chunk) error {
 			return r.readPiece(ctx, h, length, at, n, into)
 		},
@@ -235,6 +236,7 @@ func (r *StripeReader) Sums(ctx context.Context) ([]uint32, error) {
 		return r.sums, nil
 	}
 	in := r.rangeOf(r.holders, anyShard, stripe.CellsLength(r.scheme, length), int(stripe.TrailerLength(length)))
+	// The trailer is verified as part of each read, so that readOrDecode tries another piece if it is wrong.
 	read := in.Read
 	in.Read = func(ctx context.Context, h Holder, into *chunk) error {
 		if err := read(ctx, h, into); err != nil {
@@ -262,19 +264,21 @@ func (r *StripeReader) Describe(ctx context.Context) error {
 	for _, h := range r.holders {
 		var footer []byte
 		err := r.c.newCall(h.Node, reading, stripe.Footer).run(ctx, func(ctx context.Context) error {
-			resp, _, err := r.ask(ctx, h, 0, 0, nil)
-			if length := max(resp.GetBlockLength(), stripe.Footer); err == nil {
-				footer, err = r.readFooter(ctx, h, length)
+			resp, _, err := r.ask(ctx, h, 0, 0, nil) // an empty read tells the length of the piece
+			if err != nil {
+				return err
 			}
+			footer, err = r.readFooter(ctx, h, max(resp.GetBlockLength(), stripe.Footer))
 			return err
 		})
 		if err != nil {
-			if hope(err) > hope(failure) {
+			if retryChance(err) > retryChance(failure) {
 				failure = err
 			}
 			continue
 		}
-		if votes[string(footer)]++; votes[string(footer)] == r.scheme.Data {
+		votes[string(footer)]++
+		if votes[string(footer)] == r.scheme.Data {
 			r.block.BlockLength, r.block.Crc32C = stripe.ParseFooter(footer)
 			return nil
 		}

@@ -48,8 +48,7 @@ func (p *piece) verify(resp *dnpb.ReadResponse, payload []byte, known *unitList)
 	case resp.GetBlockLength() != p.block.GetBlockLength():
 		return nil, nil, ozerr.New(ozerr.ChecksumMismatch, "the replica has %d bytes, not %d", resp.GetBlockLength(),
 			p.block.GetBlockLength())
-	case unit == 0 || start%unit != 0 || start > p.from || end < p.to || end > p.block.GetBlockLength() ||
-		(end%unit != 0 && end != p.block.GetBlockLength()):
+	case start > p.from, end < p.to, !isWholeUnits(start, end, unit, p.block.GetBlockLength()):
 		return nil, nil, ozerr.New(ozerr.ChecksumMismatch, "asked for bytes %d to %d, got %d to %d in units of %d",
 			p.from, p.to, start, end, unit)
 	}
@@ -72,6 +71,15 @@ func (p *piece) verify(resp *dnpb.ReadResponse, payload []byte, known *unitList)
 	return payload[p.from-start : p.to-start], known, nil
 }
 
+// isWholeUnits reports whether the bytes [start, end) are whole checksum units of a block. Its last unit may be short.
+func isWholeUnits(start, end, unit, blockLength uint64) bool {
+	if unit == 0 || end > blockLength {
+		return false
+	}
+	endsUnit := end%unit == 0 || end == blockLength
+	return start%unit == 0 && endsUnit
+}
+
 // prove checks that the list in resp is complete and combines to the block's CRC32C.
 func (p *piece) prove(resp *dnpb.ReadResponse) (*unitList, error) {
 	unit := uint64(resp.GetUnit())
@@ -89,8 +97,8 @@ func (p *piece) prove(resp *dnpb.ReadResponse) (*unitList, error) {
 	return &unitList{unit: unit, sums: sums}, nil
 }
 
-// payloadRoom returns the size of the response, which consists of whole units.
-func (p *piece) payloadRoom() int {
+// payloadSize returns the size of the response, which consists of whole units.
+func (p *piece) payloadSize() int {
 	from := p.from / usualUnit * usualUnit
 	to := min((p.to+usualUnit-1)/usualUnit*usualUnit, p.block.GetBlockLength())
 	return int(to - from)

@@ -15,7 +15,7 @@ import (
 // longer than a lease can stay in the pool.
 const closedFor = 10 * time.Minute
 
-// fullFor is how long a datanode without room is avoided: a heartbeat interval.
+// fullFor is how long a datanode without space is avoided: a heartbeat interval.
 const fullFor = 3 * time.Second
 
 // recent remembers keys for a limited time. It is safe for concurrent use.
@@ -45,7 +45,8 @@ func (r *recent[K]) claim(k K, d time.Duration) bool {
 // set remembers k, and from time to time removes expired keys. r.mu is held.
 func (r *recent[K]) set(k K, d time.Duration) {
 	now := time.Now()
-	if len(r.until)%64 == 63 {
+	const sweepEvery = 64 // new keys, because a sweep visits the whole map
+	if len(r.until)%sweepEvery == sweepEvery-1 {
 		maps.DeleteFunc(r.until, func(_ K, until time.Time) bool { return now.After(until) })
 	}
 	if r.until == nil {
@@ -91,10 +92,10 @@ func (r *recent[K]) left(k K) time.Duration {
 // preference: a failed datanode is still used if there is no other.
 type health struct {
 	avoidFor time.Duration
-	pace     *outlier.Watch
+	outliers *outlier.Watch
 
 	failed   recent[string] // nodes
-	full     recent[string] // those of the failed nodes that only had no room
+	full     recent[string] // those of the failed nodes that only had no space
 	slow     recent[string] // nodes from which a read took so long that another replica was tried
 	closed   recent[uint64] // containers
 	reported recent[replicaKey]
@@ -143,8 +144,8 @@ func (h *health) failedAgo(nodes []string) map[string]int64 {
 	return ago
 }
 
-// nodeFull records that the node has no room. The client avoids it only until om knows this from
-// its heartbeats. om also notices when it has room again.
+// nodeFull records that the node has no space. The client avoids it only until om knows this from
+// its heartbeats. om also notices when it has space again.
 func (h *health) nodeFull(id string) {
 	h.failed.add(id, min(h.avoidFor, fullFor))
 	h.full.add(id, min(h.avoidFor, fullFor))
@@ -165,5 +166,6 @@ func (h *health) nodeWorks(id string) {
 
 // isSlow reports whether reads should avoid the node: it has failed, was late, or is far slower than the others.
 func (h *health) isSlow(n *commonpb.Node) bool {
-	return h.slow.has(n.GetId()) || h.pace.IsSlow(n.GetId()) || h.hasFailed(n)
+	slow := h.slow.has(n.GetId()) || h.outliers.IsSlow(n.GetId())
+	return slow || h.hasFailed(n)
 }

@@ -17,8 +17,8 @@ import (
 func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
 	dryRun bool) (*ompb.SettingsUndo, error) {
 	resp, err := c.submit(ctx, ompb.New(&ompb.UndoSettings{
-		Ref: bucketRefTo(ref), At: pointInTimeTo(o.At), Until: pointInTimeTo(o.Until), By: o.By, Exact: o.Exact, DryRun: dryRun,
-		DeletedId: o.DeletedID,
+		Ref: bucketRefTo(ref), At: pointInTimeTo(o.At), Until: pointInTimeTo(o.Until), By: o.By, Exact: o.Exact,
+		DryRun: dryRun, DeletedId: o.DeletedID,
 	}))
 	return resp.GetSettingsUndo(), err
 }
@@ -30,7 +30,8 @@ func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptio
 	if o.At.Emptied {
 		o.At = PointInTime{}
 	}
-	found, err := c.UndoSettings(ctx, ref, o, true)
+	const dryRun = true
+	found, err := c.UndoSettings(ctx, ref, o, dryRun)
 	names := found.GetDiffering()
 	for _, step := range found.GetSteps() {
 		names = append(names, step.Setting)
@@ -68,7 +69,8 @@ func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptio
 		for _, count := range page.GetCounts() {
 			sum.Add(count)
 		}
-		sum.Next, sum.DefaultRemains = page.GetNext(), page.GetDefaultRemains()
+		sum.Next = page.GetNext()
+		sum.DefaultRemains = page.GetDefaultRemains()
 	}
 	return sum, nil
 }

@@ -24,7 +24,8 @@ func (c *Client) ResealSecrets(ctx context.Context) (*ompb.ResealedSecrets, erro
 	return resp.GetResealedSecrets(), err
 }
 
-// CountKeyUses returns what needs each encryption key at one moment during the call. om reads the rows of all objects.
+// CountKeyUses returns what needs each encryption key at one point in time during the call. om reads the rows of all
+// objects in the background, and requests with the same id poll for the result.
 func (c *Client) CountKeyUses(ctx context.Context) (*ompb.KeyUses, error) {
 	for id := rand.Text(); ; {
 		resp, err := c.submit(ctx, ompb.New(&ompb.CountKeyUses{Id: id}))
@@ -62,6 +63,7 @@ func (c *Client) Rewrap(ctx context.Context, uses *ompb.KeyUses,
 	return rewrapped, uses, nil
 }
 
+// allCurrent reports whether objects need only the encryption keys in current, which a gateway has found to be newest.
 func allCurrent(uses *ompb.KeyUses, current map[string]bool) bool {
 	for _, key := range uses.Keys {
 		for kind := range key.Objects {

@@ -1,4 +1,4 @@
-// This file connects the client to package pace, which finds the datanodes that are far slower than the others.
+// This file connects the client to package outlier, which finds the datanodes that are far slower than the others.
 
 package client
 
@@ -12,13 +12,14 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// Pace returns the judge of the datanodes' speed, so that other users of the same disks can share it.
-func (c *Client) Pace() *outlier.Watch { return c.health.pace }
+// Outliers returns the detector of slow datanodes, so that other users of the same disks can share it.
+func (c *Client) Pace() *outlier.Watch { return c.health.outliers }
 
-// pacedNodes implements outlier.Nodes.
-type pacedNodes struct{ c *Client }
+// watchedNodes implements outlier.Nodes.
+type watchedNodes struct{ c *Client }
 
-func (p pacedNodes) find(id string) Blocks {
+// find returns the datanode with an id, at the address that calls have last used.
+func (p watchedNodes) find(id string) Blocks {
 	for _, d := range []direction{writing, reading} {
 		if known, ok := p.c.peers.Load(peerKey{id, d}); ok {
 			return p.c.nodes.Node(known.(*peer).node.Load())
@@ -27,12 +28,12 @@ func (p pacedNodes) find(id string) Blocks {
 	return p.c.nodes.Node(&commonpb.Node{Id: id}) // a datanode in this process needs no address
 }
 
-func (p pacedNodes) IsRemote(id string) bool {
+func (p watchedNodes) IsRemote(id string) bool {
 	node, ok := p.find(id).(interface{ Local() bool })
 	return ok && !node.Local()
 }
 
-func (p pacedNodes) Test(ctx context.Context, id string) error {
+func (p watchedNodes) Test(ctx context.Context, id string) error {
 	if node, ok := p.find(id).(TestedBlocks); ok {
 		return node.TestSpeed(ctx, outlier.TestBytes)
 	}
@@ -42,15 +43,16 @@ func (p pacedNodes) Test(ctx context.Context, id string) error {
 // errNodeSlow means that a block was given up before its first bytes were stored, because a datanode has become slow.
 var errNodeSlow = errors.New("a datanode is far slower than the others")
 
-// hasQuickerLease reports whether a datanode has become slow since l was granted, and a new block would be without it.
+// hasQuickerLease reports whether a datanode of l has become slow since l was granted, and the next lease has fewer
+// slow datanodes.
 func (w *writer) hasQuickerLease(ctx context.Context, l *lease) bool {
 	slow := w.c.Pace().Slow()
-	now := countAmong(l.replicas, slow)
-	if now == 0 || slices.Equal(l.knownSlow, slow) {
+	slowReplicas := countAmong(l.replicas, slow)
+	if slowReplicas == 0 || slices.Equal(l.knownSlow, slow) {
 		return false
 	}
 	next, err := w.c.leases.peek(ctx, w.kind)
-	return err == nil && countAmong(next.replicas, slow) < now
+	return err == nil && countAmong(next.replicas, slow) < slowReplicas
 }
 
 // leaveSlowNodes ends the open block if there is a quicker lease. The bytes so far keep all their copies.

@@ -98,7 +98,8 @@ type Difference struct {
 // the first error from f.
 func (c *Client) Diff(ctx context.Context, ref BucketRef, from, to PointInTime, prefix string,
 	f func(Difference) error) error {
-	for after, more := "", true; more; more = after != "" {
+	after := ""
+	for {
 		op := &ompb.DiffKeys{
 			Ref:    bucketRefTo(ref),
 			From:   pointInTimeTo(from),
@@ -116,16 +117,20 @@ func (c *Client) Diff(ctx context.Context, ref BucketRef, from, to PointInTime, 
 			}
 		}
 		after = resp.GetDiff().GetNext()
+		if after == "" {
+			return nil
+		}
 	}
-	return nil
 }
 
 func differenceFrom(change *ompb.KeyChange) (d Difference) {
 	if k := change.GetFrom(); k != nil {
-		d.Key, d.From = k.GetKey(), new(infoFrom(k))
+		d.Key = k.GetKey()
+		d.From = new(infoFrom(k))
 	}
 	if k := change.GetTo(); k != nil {
-		d.Key, d.To = k.GetKey(), new(infoFrom(k))
+		d.Key = k.GetKey()
+		d.To = new(infoFrom(k))
 	}
 	return d
 }

@@ -365,7 +365,7 @@ func TestFullReplicaOnWrite(t *testing.T) {
 		w := newWorld(nodes, 3, 2)
 		w.setFaults(func(node int, write bool) fault {
 			if write && node == 1 {
-				return noRoom
+				return noSpace
 			}
 			return healthy
 		})
@@ -778,7 +778,7 @@ func TestSlowClusterHasNoStragglers(t *testing.T) {
 	})
 }
 
-// One datanode has no room for the end of a block that the two others have committed, until some space is freed.
+// One datanode has no space for the end of a block that the two others have committed, until some space is freed.
 func TestFullReplicaAtTheEndOfABlock(t *testing.T) {
 	w := newWorld(3, 3, 2)
 	w.blockSize = 1 << 20
@@ -786,7 +786,7 @@ func TestFullReplicaAtTheEndOfABlock(t *testing.T) {
 	w.setFaults(func(node int, write bool) fault {
 		if write && node == 1 {
 			if n := writes.Add(1); n == 2 || n == 3 {
-				return noRoom
+				return noSpace
 			}
 		}
 		return healthy

@@ -99,7 +99,7 @@ func (w *stripeWorld) Node(n *commonpb.Node) Blocks {
 
 func (n stripeNode) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
 	f := n.fault(true)
-	if f == noRoom && req.Commit && req.Offset > 0 { // the store has room for that
+	if f == noSpace && req.Commit && req.Offset > 0 { // the store has space for that
 		f = healthy
 	}
 	if ok, err := n.suffer(ctx, f); !ok {
@@ -267,8 +267,8 @@ func TestAShardFailsAWrite(t *testing.T) {
 		from  int // the first of node 0's writes that fails
 		spare []int
 	}{
-		{failBefore, 1, []int{2}}, {hang, 1, []int{2}}, {noRoom, 1, []int{2}},
-		{failBefore, 2, []int{1, 2}}, {hangForever, 2, []int{1, 2}}, {noRoom, 2, []int{2, 2}}, {failBefore, 3, []int{1}},
+		{failBefore, 1, []int{2}}, {hang, 1, []int{2}}, {noSpace, 1, []int{2}},
+		{failBefore, 2, []int{1, 2}}, {hangForever, 2, []int{1, 2}}, {noSpace, 2, []int{2, 2}}, {failBefore, 3, []int{1}},
 	} {
 		inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 			writes := 0
@@ -307,7 +307,7 @@ func TestRandomFaultsOfShards(t *testing.T) {
 				if rng.IntN(7) > 0 {
 					return healthy
 				}
-				return append(writeFaults, noRoom)[rng.IntN(len(writeFaults)+1)]
+				return append(writeFaults, noSpace)[rng.IntN(len(writeFaults)+1)]
 			})
 			if _, err := c.PutObject(t.Context(), key, bytes.NewReader(data), PutOptions{}); err != nil {
 				return

@@ -40,6 +40,7 @@ func (c *Client) submitOnce(ctx context.Context, req *ompb.Request) (*ompb.Respo
 	req.UserAgent = origin.UserAgent
 	req.Actor = origin.Actor
 	req.AccessKey = origin.AccessKey
+	// Replica says that AsReplica was called at all, and Replicated is its argument.
 	req.Replicated, req.Replica = ctx.Value(asReplicaKey{}).(bool)
 	if c.cfg.LocalOM {
 		return c.submit(ctx, req)

@@ -53,14 +53,14 @@ type ChangeSet struct {
 	IsPart      bool // of a longer series, which counts these changes too
 }
 
-// ListChangeSets returns the latest and the largest change sets that can be undone, the latest first. Of the options, it
-// uses Prefix, SingleKey, By, Until, ExpectedOwner and DeletedID. The time that it takes grows with the history of the
-// bucket.
+// ListChangeSets returns the latest and the largest change sets that can be undone, the latest first. Of the options,
+// it uses Prefix, SingleKey, By, Until, ExpectedOwner and DeletedID. Its duration grows with the bucket's history.
 func (c *Client) ListChangeSets(ctx context.Context, ref BucketRef, o UndoOptions) ([]ChangeSet, error) {
 	op := &ompb.ListChangeSets{
 		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, DeletedId: o.DeletedID,
 		Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By, Until: pointInTimeTo(o.Until),
 	}
+	// om reads a part of the history with each request, and continues the list that it gets back.
 	for op.SoFar == nil || op.SoFar.More {
 		resp, err := c.submit(ctx, ompb.New(op))
 		if err != nil {
@@ -80,7 +80,7 @@ func (c *Client) ListChangeSets(ctx context.Context, ref BucketRef, o UndoOption
 // Place describes a folder or an object for an undo.
 type Place struct {
 	Exists         bool        // in the bucket or in its history
-	BeforeLastLoss PointInTime // before the object was last deleted or overwritten; zero: the history has no such change
+	BeforeLastLoss PointInTime // before the object was last deleted or overwritten; zero: not in the history
 }
 
 // FindPlace looks for the keys that an undo selects. Of the options, it uses Prefix, SingleKey, By and DeletedID.
@@ -238,7 +238,7 @@ type Restored struct {
 // deleted version is restored as a noncurrent version.
 func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
 	done, err := c.restore(ctx, ref, steps, expectedOwner)
-	var below []UndoStep
+	var below []UndoStep // these restore a version below the one that a client has written
 	for i, failure := range done.Errs {
 		if s := steps[i]; errors.Is(failure, ozerr.PreconditionFailed) && s.otherwise != nil {
 			below = append(below, UndoStep{restore: s.otherwise, byAdministrator: s.byAdministrator})
@@ -252,6 +252,7 @@ func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, e
 	return done, cmp.Or(err, cmp.Or(more.Errs...))
 }
 
+// restore sends the steps to om, in as many requests as om needs.
 func (c *Client) restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
 	var done Restored
 	for len(done.Errs) < len(steps) {
@@ -269,7 +270,7 @@ func (c *Client) restore(ctx context.Context, ref BucketRef, steps []UndoStep, e
 		done.After.Index = resp.GetRestores().GetBeforeIndex() + 1
 		done.By = ompb.UserName(resp.GetRestores().GetActor())
 		errs := mapSlice(resp.GetRestores().GetErrors(), ozerr.FromProto)
-		// om does a limited amount of work in one step.
+		// om does a limited amount of work for one request. The keys that it has not reached are sent again.
 		if n := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, ozerr.Unavailable) }); n >= 0 {
 			errs = errs[:n]
 		}
@@ -300,7 +301,8 @@ type Purged struct {
 // PurgeHistory drops the past versions of a bucket for good. After an error it can be repeated.
 func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions) (Purged, error) {
 	var sum Purged
-	for after, more := []byte(nil), true; more; more = len(after) > 0 {
+	var after []byte
+	for more := true; more; more = len(after) > 0 {
 		op := &ompb.PurgeHistory{
 			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Prefix: o.Prefix, Snapshots: o.Snapshots, After: after,
 		}
@@ -309,8 +311,12 @@ func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions
 			return sum, err
 		}
 		page := resp.GetDropped()
-		sum = Purged{sum.Objects + page.GetObjects(), sum.Bytes + page.GetBytes(), sum.Kept + page.GetKept(),
-			sum.Locked + page.GetLocked(), sum.Shared + page.GetShared(), page.GetForks()}
+		sum.Objects += page.GetObjects()
+		sum.Bytes += page.GetBytes()
+		sum.Kept += page.GetKept()
+		sum.Locked += page.GetLocked()
+		sum.Shared += page.GetShared()
+		sum.Forks = page.GetForks()
 		after = page.GetNext()
 	}
 	return sum, nil
@@ -320,7 +326,8 @@ func (c *Client) PurgeHistory(ctx context.Context, ref BucketRef, o PurgeOptions
 // arguments match all. A name without a volume is that of an S3 bucket.
 func (c *Client) ListDeletedBuckets(ctx context.Context, ref BucketRef, owner string) ([]Bucket, error) {
 	var all []Bucket
-	for after, more := uint64(0), true; more; {
+	var after uint64
+	for more := true; more; {
 		op := &ompb.ListDeletedBuckets{Volume: ref.Volume, Bucket: ref.Bucket, Owner: owner, AfterId: after}
 		resp, err := c.submit(ctx, ompb.New(op))
 		if err != nil {

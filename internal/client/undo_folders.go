@@ -38,7 +38,8 @@ func parseUndoToken(o UndoOptions) (token undoToken, err error) {
 	}
 	err = json.Unmarshal(o.After, &token)
 	isOutside := func(folder string) bool { return !strings.HasPrefix(folder, o.Prefix) }
-	if err != nil || len(token.Folders) > maxFolders || slices.ContainsFunc(token.Folders, isOutside) {
+	hasBadFolders := len(token.Folders) > maxFolders || slices.ContainsFunc(token.Folders, isOutside)
+	if err != nil || hasBadFolders {
 		return token, ozerr.New(ozerr.InvalidArgument, "the token is not that of the previous page of this undo")
 	}
 	return token, nil
@@ -53,7 +54,9 @@ func (t *undoToken) addFolder(prefix, key string) {
 	case strings.HasSuffix(prefix, "/") || len(folder) <= len(prefix):
 		t.Folders = []string{prefix}
 	case last >= 0 && t.Folders[last] == prefix:
+		return // the prefix stands for all folders already
 	case last >= 0 && len(ompb.CommonFolder(t.Folders[last], folder)) > len(folderOf(prefix)):
+		// For example, sales/2026/jan/ and sales/2026/feb/ become sales/2026/.
 		t.Folders[last] = ompb.CommonFolder(t.Folders[last], folder)
 	case len(t.Folders) == maxFolders:
 		t.Folders = []string{prefix}
@@ -66,7 +69,8 @@ func (t *undoToken) addFolder(prefix, key string) {
 // count if it exists anyway: pyarrow rewrites the markers of all folders above a table.
 func (s *UndoStep) restoresFolder() bool {
 	replacesMarker := s.Replaces && strings.HasSuffix(s.Version.Key, "/")
-	return !s.Deletes && !s.Noncurrent && !replacesMarker
+	becomesCurrent := !s.Deletes && !s.Noncurrent
+	return becomesCurrent && !replacesMarker
 }
 
 // folderOf returns a key up to its last slash, or "".
@@ -75,7 +79,9 @@ func folderOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1
 // canMixStates reports whether an undo can leave the files of a folder in different states. With an incomplete history,
 // even an exact undo keeps the objects that seem to be newer.
 func (o UndoOptions) canMixStates(isIncomplete bool) bool {
-	revertsEverything := o.Exact && o.Until.IsZero() && o.By == "" && !isIncomplete
+	deletesNewer := o.Exact && !isIncomplete
+	selectsAllChanges := o.Until.IsZero() && o.By == ""
+	revertsEverything := deletesNewer && selectsAllChanges
 	return !o.SingleKey && !revertsEverything
 }
 
@@ -97,7 +103,8 @@ func (c *Client) describeFolders(ctx context.Context, op *ompb.PlanUndo, began u
 		hasFurther := folder.Newer > inSubfolders[name]
 		isOutermost := name == op.Prefix
 		mayHaveFurther := folder.Unfinished && isOutermost
-		if !folder.Enclosing || hasFurther || mayHaveFurther {
+		addsInformation := hasFurther || mayHaveFurther
+		if !folder.Enclosing || addsInformation {
 			folders = append(folders, folder)
 		}
 		inSubfolders[parentOf(name, op.Prefix)] += folder.Newer
@@ -137,6 +144,7 @@ type newerCounter struct {
 	pagesLeft int // for all folders together
 }
 
+// count counts the newer objects in a folder. The result is Unfinished if the budget of pages runs out.
 func (n *newerCounter) count(ctx context.Context, name string) (undowarning.Folder, error) {
 	folder := undowarning.Folder{Name: name}
 	op := proto.CloneOf(n.undo)

@@ -38,9 +38,12 @@ func (c *Client) unfinishedUploads(ctx context.Context, ref BucketRef, o UndoOpt
 	for {
 		page, err := c.ListUploads(ctx, ref, next)
 		for _, upload := range page.Uploads {
+			if o.SingleKey && upload.Key != o.Prefix {
+				continue
+			}
 			ofUser := o.By == "" || o.By == ompb.UserName(upload.CreatedBy)
 			inPeriod := plan.GetAtIndex() < upload.CreatedIndex && upload.CreatedIndex <= plan.GetUntilIndex()
-			if ofUser && inPeriod && (!o.SingleKey || upload.Key == o.Prefix) {
+			if ofUser && inPeriod {
 				name := upload.Key + " by " + ompb.UserName(upload.CreatedBy)
 				found.Add(undowarning.Warning{Kind: undowarning.Uploads, Count: 1, First: name})
 			}

@@ -22,11 +22,13 @@ type ReplicaCheck struct {
 // stored piece is compared with the piece computed from the block.
 func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, error) {
 	var all []ReplicaCheck
-	for placed, err := range o.blocks.inRange(ctx, 0, o.blocks.size()) {
+	for located, err := range o.blocks.inRange(ctx, 0, o.blocks.size()) {
 		if err != nil {
 			return all, err
 		}
-		b, id, replicas := placed.Block, placed.GetId(), placed.replicas
+		b := located.Block
+		id := located.GetId()
+		replicas := located.replicas
 		for i, n := range replicas.GetNodes() {
 			var err error
 			if replicas.GetEncoding() != nil {
@@ -34,7 +36,7 @@ func (c *Client) VerifyReplicas(ctx context.Context, o Object) ([]ReplicaCheck, 
 			} else {
 				err = c.verifyReplica(ctx, b, replicas, n)
 			}
-			if ctx.Err() != nil || ozerr.CodeOf(err) == ozerr.BlockTokenRefused {
+			if ctx.Err() != nil || ozerr.CodeOf(err) == ozerr.BlockTokenRefused { // says nothing about the replica
 				return all, err
 			}
 			all = append(all, ReplicaCheck{id.GetContainer(), id.GetLocal(), n.GetAddress(), err})
@@ -61,16 +63,20 @@ func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas 
 	return nil
 }
 
+// verifyPiece compares a holder's piece, cell by cell, with the piece that it computes from the verified block.
 func (r *StripeReader) verifyPiece(ctx context.Context, h Holder) error {
 	sums, err := r.Sums(ctx)
+	if err != nil {
+		return err
+	}
 	want := stripe.Piece{Scheme: r.scheme, Number: h.Number, Length: r.block.GetBlockLength(), Sums: sums,
 		ReadAt: func(dst []byte, off uint64) error { return r.ReadAt(ctx, dst, off) }}
 	length := stripe.PieceLength(r.scheme, want.Length)
 	buf := make([]byte, stripe.Cell)
-	for at := uint64(0); at < length && err == nil; at += stripe.Cell {
-		var cell []byte
-		if cell, err = want.Next(int(min(stripe.Cell, length-at))); err != nil {
-			break
+	for at := uint64(0); at < length; at += stripe.Cell {
+		cell, err := want.Next(int(min(stripe.Cell, length-at)))
+		if err != nil {
+			return err
 		}
 		err = r.c.newCall(h.Node, reading, len(cell)).run(ctx, func(ctx context.Context) error {
 			got := &chunk{mem: buf}
@@ -82,7 +88,8 @@ func (r *StripeReader) verifyPiece(ctx context.Context, h Holder) error {
 		})
 		if err != nil {
 			r.failed(h, err)
+			return err
 		}
 	}
-	return err
+	return nil
 }

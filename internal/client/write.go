@@ -39,7 +39,7 @@ func (c *Client) store(ctx context.Context, bucket BucketRef, kind blockKind, bo
 	var digests Digests
 	if err == nil && o.Finish != nil {
 		digests, err = o.Finish(int64(size))
-		if o.Encryption != nil {
+		if o.Encryption != nil { // the size of an object is that of its plain bytes
 			size = uint64(max(digests.Size, 0))
 		}
 	}
@@ -82,10 +82,12 @@ func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 	w.memory.reserved = memory
 	w.memory.since = time.Now()
 	defer w.memory.release()
-	defer source.start(w.ctx)()
+	stopReading := source.start(w.ctx)
+	defer stopReading()
 	w.alive.mustEnd = make(chan *commonpb.BlockID)
-	defer ticks.Go(w.ctx, func(ctx context.Context) { w.alive.run(ctx, w.c) })()
-	reserved := reservation{c: w.c, bucket: bucket}
+	stopProbing := ticks.Go(w.ctx, func(ctx context.Context) { w.alive.run(ctx, w.c) })
+	defer stopProbing()
+	reserved := reservation{c: w.c, bucket: bucket} // counts the uncommitted bytes against the quotas
 	defer reserved.release()
 	for !w.last {
 		ch, err := w.nextChunk(source)
@@ -145,7 +147,7 @@ type openBlock struct {
 func (w *writer) add(ch *chunk) error {
 	w.waiting = append(w.waiting, ch.data)
 	w.chunks = append(w.chunks, ch)
-	w.bytes = w.bytes + len(ch.data)
+	w.bytes += len(ch.data)
 	w.last = ch.last
 	return w.flush()
 }
@@ -159,7 +161,7 @@ func (w *writer) flush() error {
 		if err := w.open(); err != nil || w.waitsForStripe() {
 			return err
 		}
-		n, err := w.place()
+		n, err := w.writeWithFailover()
 		if err != nil {
 			return err
 		}
@@ -174,7 +176,8 @@ func (w *writer) drop(n int) {
 	for len(w.waiting) > 0 && n >= len(w.waiting[0]) {
 		n -= len(w.waiting[0])
 		w.chunks[0].release()
-		w.waiting, w.chunks = slices.Delete(w.waiting, 0, 1), slices.Delete(w.chunks, 0, 1)
+		w.waiting = slices.Delete(w.waiting, 0, 1)
+		w.chunks = slices.Delete(w.chunks, 0, 1)
 	}
 	if n > 0 {
 		w.waiting[0] = w.waiting[0][n:]
@@ -196,6 +199,7 @@ func (w *writer) open() error {
 	if err != nil {
 		return err
 	}
+	// A full datanode is not left out, and a striped block needs all its datanodes; checkAcks says why.
 	good := slices.DeleteFunc(slices.Clone(l.replicas), func(n *commonpb.Node) bool {
 		return w.c.health.hasFailed(n) && !w.c.health.full.has(n.GetId())
 	})
@@ -210,12 +214,15 @@ func (w *writer) open() error {
 // next returns how many of the waiting bytes go to b with one write, and whether they complete it.
 func (w *writer) next(b *openBlock) (n int, commit bool) {
 	n = len(w.waiting[0])
-	room := int(b.size - b.off)
 	if b.striped() {
 		n = min(w.bytes, b.stripeSize())
 	}
-	n = min(n, room)
-	return n, n == room || (w.last && n == w.bytes) || n < b.stripeSize() // only a last stripe can be short
+	if free := int(b.size - b.off); n >= free {
+		return free, true
+	}
+	endsBody := w.last && n == w.bytes
+	isShortStripe := n < b.stripeSize() // only the last stripe of a block can be short
+	return n, endsBody || isShortStripe
 }
 
 // write appends n of the waiting bytes to b on all its datanodes. It succeeds if enough of them acknowledge
@@ -226,7 +233,7 @@ func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error)
 	if b.striped() {
 		prepare = w.stripe
 	}
-	next := *b
+	next := *b // b keeps its length and checksums until enough datanodes have acknowledged the write
 	out, err := prepare(&next, n, commit)
 	if err != nil {
 		return 0, err
@@ -273,7 +280,7 @@ func (w *writer) copies(b *openBlock, n int, commit bool) (outgoing, error) {
 		data = w.waiting[0][:n]
 	}
 	req := w.request(b, b.off, &b.crc, extent{len(data), crc32c.Sum(data)}, commit)
-	req.Truncate = n == 0
+	req.Truncate = n == 0 // a commit without data drops the bytes after the acknowledged length
 	out.to = func(*commonpb.Node) (*dnpb.WriteRequest, []byte) { return req, data }
 	return out, nil
 }

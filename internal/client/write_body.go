@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"sync"
@@ -67,13 +66,18 @@ func (s *bodySource) readSmall() (*chunk, error) {
 		}
 		return nil, s.peek()
 	}
-	ch := s.c.chunks.get(min(int(cmp.Or(max(s.expected, 0), SmallBody))+sizeSlack, s.c.cfg.ChunkSize))
+	size := SmallBody
+	if s.expected > 0 {
+		size = int(s.expected)
+	}
+	ch := s.c.chunks.get(min(size+sizeSlack, s.c.cfg.ChunkSize))
 	n, err := s.fill(ch, 0)
 	ch.data = ch.mem[:n]
 	ch.last = s.ended
 	if ch.last || err != nil {
 		return ch, err
 	}
+	// The body is large after all. These bytes begin its first chunk, and its size is unknown.
 	s.carry = ch.data
 	s.expected = 0
 	return nil, nil
@@ -87,17 +91,19 @@ func (s *bodySource) chunkSize() int {
 	if s.expected <= 0 {
 		return s.c.cfg.ChunkSize
 	}
-	return int(min((s.expected+sizeSlack)/usualUnit*usualUnit+usualUnit, int64(s.c.cfg.ChunkSize)))
+	units := (s.expected+sizeSlack)/usualUnit + 1
+	return int(min(units*usualUnit, int64(s.c.cfg.ChunkSize)))
 }
 
 // memoryFor returns the memory that collecting a stripe takes. The size of a stripe is 0 for replicas.
 func (s *bodySource) memoryFor(stripe int) int64 {
 	size := int64(s.chunkSize())
-	need := int64(max(stripe, 1))
+	need := int64(max(stripe, 1)) // replicas need one chunk
 	if s.expected > 0 {
 		need = min(need, s.expected)
 	}
-	return (need+size-1)/size*chunkMemory(int(size)) + s.overhead()
+	chunks := (need + size - 1) / size
+	return chunks*chunkMemory(int(size)) + s.overhead()
 }
 
 // overhead returns the memory that the body itself holds.
@@ -126,6 +132,7 @@ func (s *bodySource) order(size int) <-chan readResult {
 	if len(s.borrowed) == 0 {
 		s.orders <- chunkOrder{size: size}
 	} else {
+		// The chunk was ordered in advance. From now on, the upload's own memory covers it.
 		s.borrowed[0].Release()
 		s.borrowed = s.borrowed[1:]
 	}
@@ -134,8 +141,11 @@ func (s *bodySource) order(size int) <-chan readResult {
 
 // readAhead orders the chunks after r in advance, if the sender is quick and there is spare memory.
 func (s *bodySource) readAhead(r readResult) {
-	inUnits := s.delivered%int64(s.chunkSize()) != 0
-	if r.err != nil || r.chunk.last || inUnits || isSlowCaller(len(r.chunk.data), r.took) {
+	if r.err != nil || r.chunk.last {
+		return
+	}
+	inUnits := s.delivered%int64(s.chunkSize()) != 0 // memory is short, see writer.nextChunkSize
+	if inUnits || isSlowCaller(len(r.chunk.data), r.took) {
 		return
 	}
 	for len(s.borrowed) < s.c.cfg.Window {
@@ -193,6 +203,7 @@ func (s *bodySource) peek() error {
 // fill reads into c's memory, from offset n on, until it is full or the body ends, and returns the new offset. Only
 // io.EOF itself is the end. A truncated body returns io.ErrUnexpectedEOF, which io.ReadFull would hide.
 func (s *bodySource) fill(c *chunk, n int) (int, error) {
+	const maxEmptyReads = 100 // in a row, as in package bufio
 	for empty := 0; n < len(c.mem) && !s.ended; {
 		m, err := s.read(c, c.mem[n:])
 		n += m
@@ -204,7 +215,8 @@ func (s *bodySource) fill(c *chunk, n int) (int, error) {
 		case m > 0:
 			empty = 0
 		default:
-			if empty++; empty == 100 {
+			empty++
+			if empty == maxEmptyReads {
 				return n, io.ErrNoProgress
 			}
 		}
@@ -212,7 +224,7 @@ func (s *bodySource) fill(c *chunk, n int) (int, error) {
 	return n, nil
 }
 
-// read reads into p, a slice of c's memory.
+// read reads into p, a slice of c's memory. A SharedReader holds the chunk until it has hashed those bytes.
 func (s *bodySource) read(c *chunk, p []byte) (int, error) {
 	if s.shared == nil {
 		return s.body.Read(p)

@@ -29,17 +29,34 @@ var errLeaseClosed = errors.New("the container has closed")
 // to stop.
 var errNodeStopping = errors.New("a datanode is stopping")
 
-// place writes some of the waiting bytes to the current block, and returns their number. If the block
-// fails, place truncates it at its last acknowledged length, and writes the bytes to another block.
-func (w *writer) place() (int, error) {
+// failedWrites counts the vain attempts to write the same bytes.
+type failedWrites struct {
+	attempts int // those that count against Config.Attempts
+	closed   int // the block had to end, although no datanode failed
+	silent   int // a datanode did not answer
+}
+
+// allowAnother reports whether all counts are below their limits.
+func (f failedWrites) allowAnother(maxAttempts int) bool {
+	if f.closed >= maxClosed || f.silent >= maxSilent {
+		return false
+	}
+	return f.attempts < maxAttempts
+}
+
+// writeWithFailover writes some of the waiting bytes to the current block, and returns their number. If the block
+// fails, it is truncated at its last acknowledged length, and the bytes go to another block.
+func (w *writer) writeWithFailover() (int, error) {
 	var failure error
+	var count failedWrites
 	begun := time.Now()
-	closed := 0
-	silent := 0
-	for i := 0; i < w.c.cfg.Attempts && closed < maxClosed && silent < maxSilent; i++ {
-		if err := w.open(); errors.Is(err, ozerr.Timeout) && errors.Is(failure, ozerr.DiskFull) && w.ctx.Err() == nil {
-			continue // om holds the request while it frees space, which may take several steps
-		} else if err != nil {
+	for ; count.allowAnother(w.c.cfg.Attempts); count.attempts++ {
+		if err := w.open(); err != nil {
+			// om holds the request while it frees space, which may take several steps.
+			omFreesSpace := errors.Is(err, ozerr.Timeout) && errors.Is(failure, ozerr.DiskFull)
+			if omFreesSpace && w.ctx.Err() == nil {
+				continue
+			}
 			return 0, err
 		}
 		if w.cur.tokenExpires() {
@@ -64,23 +81,25 @@ func (w *writer) place() (int, error) {
 		}
 		failure = err
 		if errors.Is(err, ozerr.Timeout) {
-			silent++
+			count.silent++
 		}
 		// If too many datanodes have committed the whole block, it can no longer be truncated. The
 		// write must then be retried until the full datanodes accept it too.
-		mustFinish := commit && w.cur.off > 0 && failed < w.cur.min
-		if errors.Is(err, ozerr.DiskFull) && (i > 0 || mustFinish) {
+		tooManyCommitted := commit && failed < w.cur.min
+		mustFinish := tooManyCommitted && w.cur.off > 0
+		mustWait := count.attempts > 0 || mustFinish // after a first failure, another block is tried at once
+		if errors.Is(err, ozerr.DiskFull) && mustWait {
 			// Wait until om learns that the disk is full. om then either frees space or refuses the write.
 			if ticks.Sleep(w.ctx, fullFor/3) && time.Since(begun) < 4*fullFor {
-				i-- // other writers may have taken the room that om has made
+				count.attempts-- // for four heartbeats, because other writers may take the space that om frees
 			}
 			if mustFinish {
 				continue
 			}
 		}
-		if errors.Is(err, errLeaseClosed) || errors.Is(err, errNodeStopping) || errors.Is(err, errNodeSlow) {
-			closed++
-			i-- // no datanode failed
+		if isAnyOf(err, errLeaseClosed, errNodeStopping, errNodeSlow) {
+			count.closed++
+			count.attempts-- // no datanode failed
 		}
 		if err := w.interrupt(); err != nil {
 			return 0, err
@@ -103,7 +122,7 @@ func (w *writer) interrupt() error {
 		if w.ctx.Err() != nil {
 			return ozerr.Ended(w.ctx, "writing")
 		}
-		if errors.Is(err, ozerr.DiskFull) { // the other disks may have room, so the client should try again
+		if errors.Is(err, ozerr.DiskFull) { // the other disks may have space, so the client should try again
 			err = ozerr.New(ozerr.Unavailable, "%v", err)
 		}
 		return ozerr.Wrap(ozerr.Unavailable, err, "commit block %d/%d", b.id.GetContainer(), b.id.GetLocal())
@@ -142,7 +161,7 @@ func stopping(lost []replicaError) bool {
 }
 
 // checkAcks returns an error if too few replicas acknowledged a write. A replica may be missing because it has
-// failed, but not because it is full: then there may be no room to replace it. If full disks are the only reason,
+// failed, but not because it is full: then there may be no space to replace it. If full disks are the only reason,
 // the error is DiskFull, because a retry would not help soon.
 //
 // A striped block is begun only if all datanodes accept its first stripe. Otherwise om can offer a narrower

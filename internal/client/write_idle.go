@@ -28,7 +28,12 @@ type keepAlive struct {
 // run probes the block whenever it has not grown for a while, until ctx ends.
 func (k *keepAlive) run(ctx context.Context, c *Client) {
 	for last := k.block.Load(); ticks.Sleep(ctx, probeEvery); last = k.block.Load() {
-		if b := k.block.Load(); b != nil && b == last && (!c.probe(ctx, b) || b.tokenExpires()) {
+		b := k.block.Load()
+		isIdle := b != nil && b == last // each write stores a new copy
+		if !isIdle {
+			continue
+		}
+		if !c.probe(ctx, b) || b.tokenExpires() {
 			select {
 			case k.mustEnd <- b.id:
 			default: // the writer is not waiting for its body or its turn
@@ -64,7 +69,9 @@ func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
 	if err != nil {
 		return nil, err
 	}
-	for ready, overdue := source.order(size), w.whenSlow(size); ; {
+	ready := source.order(size)
+	overdue := w.whenSlow(size)
+	for {
 		select {
 		case r := <-ready:
 			source.delivered += int64(len(r.chunk.data))

@@ -14,7 +14,7 @@ import (
 const (
 	// uncheckedBytes may be in flight before the client asks om for quotas.
 	uncheckedBytes = 64 << 20
-	// inFlightPerQuota leaves room for the overhead of encryption, and for a retry beside a broken upload.
+	// inFlightPerQuota allows for the overhead of encryption, and for a retry beside a broken upload.
 	inFlightPerQuota = 2
 )
 
@@ -31,7 +31,8 @@ type inFlight struct {
 func (f *inFlight) charge(scope UsageScope, n int64) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.charged[scope] += n; f.charged[scope] == 0 {
+	f.charged[scope] += n
+	if f.charged[scope] == 0 {
 		delete(f.charged, scope)
 	}
 	return f.charged[scope]
@@ -57,7 +58,7 @@ func (r *reservation) grow(ctx context.Context, n int64) (err error) {
 		}
 	}
 	r.charged += n
-	for scope, quota := range r.quotas {
+	for scope, quota := range r.quotas { // no early return, because release subtracts r.charged from every scope
 		if uint64(r.c.inFlight.charge(scope, n))/inFlightPerQuota > quota {
 			err = ozerr.New(ozerr.QuotaExceeded, "the uploads in progress exceed a quota of %d bytes", quota)
 		}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -76,7 +75,8 @@ func (p *leasePool) take(ctx context.Context, kind blockKind) (lease, error) {
 			return lease{}, ozerr.Ended(ctx, "allocating a block")
 		}
 		if fetch.err != nil {
-			if failures++; fetch.err != errNoUsableLease || failures == p.c.cfg.Attempts {
+			failures++
+			if fetch.err != errNoUsableLease || failures == p.c.cfg.Attempts {
 				return lease{}, fetch.err
 			}
 		}
@@ -113,11 +113,12 @@ func (p *leasePool) pop(kind blockKind) (lease, *leaseFetch) {
 			got = &l
 		}
 	}
-	if q.fetch == nil && (got == nil || len(q.ready) < q.batch/4) {
+	runsLow := got == nil || len(q.ready) < q.batch/4 // refill early, so that writes need not wait for om
+	if q.fetch == nil && runsLow {
 		q.fetch = &leaseFetch{done: make(chan struct{})}
 		count := q.batch
 		p.c.wg.Go(func() { p.fill(q, kind, count) })
-		q.batch = min(2*q.batch, p.c.cfg.LeaseBatch)
+		q.batch = min(2*q.batch, p.c.cfg.LeaseBatch) // only a client that keeps writing gets large batches
 	}
 	if got != nil {
 		return *got, nil
@@ -125,10 +126,12 @@ func (p *leasePool) pop(kind blockKind) (lease, *leaseFetch) {
 	return lease{}, q.fetch
 }
 
+// usable reports whether a new block may still begin with a lease.
 func (p *leasePool) usable(l lease, now time.Time) bool {
 	if !now.Before(l.expires) || p.c.health.closed.has(l.id.GetContainer()) {
 		return false
 	}
+	// If other datanodes are slow by now, om may choose better replicas.
 	if !slices.Equal(l.knownSlow, p.c.Pace().Slow()) {
 		return false
 	}
@@ -188,12 +191,14 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 		if err == errNoUsableLease && p.isOutdated(op) {
 			return p.allocate(ctx, kind, count)
 		}
-		if !errors.Is(err, ozerr.Unavailable) && !errors.Is(err, ozerr.Timeout) && !errors.Is(err, ozerr.DiskFull) {
+		mayNeedFailedNodes := isAnyOf(err, ozerr.Unavailable, ozerr.Timeout, ozerr.DiskFull)
+		if !mayNeedFailedNodes {
 			return nil, err
 		}
 		op.ExcludeNodes = nil
 	}
-	return p.request(ctx, op, len(nodes) > 0)
+	onFailedNodes := len(nodes) > 0
+	return p.request(ctx, op, onFailedNodes)
 }
 
 // isOutdated reports whether the client has learnt more about the datanodes since it made a request.
@@ -212,6 +217,7 @@ func hasOthers[E comparable](now, before []E) bool {
 // errNoUsableLease also occurs if another writer has found a container closed while om was asked for blocks in it.
 var errNoUsableLease = ozerr.New(ozerr.Unavailable, "the metadata server grants no block that can be written")
 
+// request asks om for leases, and returns the usable ones. If there are none, the error is errNoUsableLease.
 func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFailedNodes bool) ([]lease, error) {
 	asked := time.Now()
 	resp, err := p.c.submit(ctx, ompb.New(op))
@@ -236,10 +242,12 @@ func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFail
 			knownSlow: op.SlowNodes,
 		}
 		if valid := time.Duration(granted.GetTokenValidNs()); valid > 0 {
+			// A block begins in the first half of its token's life. The last quarter is spare, as clocks may differ.
 			l.expires = asked.Add(min(time.Duration(granted.GetValidNs()), valid/2))
-			l.ends = asked.Add(valid / 4 * 3) // clocks may differ
+			l.ends = asked.Add(valid / 4 * 3)
 		}
-		if len(l.replicas) >= max(l.scheme.Shards(), 1) && l.size > 0 && p.usable(l, now) {
+		wellFormed := len(l.replicas) >= max(l.scheme.Shards(), 1) && l.size > 0
+		if wellFormed && p.usable(l, now) {
 			out = append(out, l)
 		}
 	}

@@ -64,7 +64,8 @@ type writeResult struct {
 
 var errWriteCanceled error = ozerr.New(ozerr.Canceled, "the write was canceled")
 
-// awaitWrites returns the errors of n writes.
+// awaitWrites returns the errors of n writes. Once ctx has ended, it waits only for cancelGrace, and the writes that
+// are still running get errWriteCanceled.
 func awaitWrites(ctx context.Context, n int, results <-chan writeResult) []error {
 	errs := slices.Repeat([]error{errWriteCanceled}, n)
 	canceled := ctx.Done()
@@ -75,7 +76,8 @@ func awaitWrites(ctx context.Context, n int, results <-chan writeResult) []error
 			errs[r.i] = r.err
 			n--
 		case <-canceled:
-			canceled, grace = nil, time.After(cancelGrace)
+			canceled = nil
+			grace = time.After(cancelGrace)
 		case <-grace:
 			return errs
 		}
@@ -88,7 +90,8 @@ func awaitWrites(ctx context.Context, n int, results <-chan writeResult) []error
 func (c *Client) writeTo(ctx context.Context, n *commonpb.Node, req *dnpb.WriteRequest, data []byte) error {
 	node := c.nodes.Node(n)
 	err := node.Write(ctx, req, data)
-	if errors.Is(err, ozerr.Unavailable) && !isBusy(err) && ticks.Sleep(ctx, c.cfg.Hiccup) {
+	connectionBroke := errors.Is(err, ozerr.Unavailable) && !isBusy(err)
+	if connectionBroke && ticks.Sleep(ctx, c.cfg.Hiccup) {
 		return node.Write(ctx, req, data)
 	}
 	return err

@@ -36,13 +36,15 @@ func (w *writer) nextChunkSize(source *bodySource) (_ int, err error) {
 	unit := min(size, usualUnit)
 	if !w.memory.slow {
 		load := w.c.uploads.Stats()
-		// While memory is short, the first chunk is read in units, because the pace of the sender is unknown.
-		if source.delivered%int64(size) != 0 || (source.delivered == 0 && load.Used > load.Capacity/2) {
+		// While memory is short, the first chunk is read in units, because the speed of the sender is unknown.
+		beginsInUnits := source.delivered == 0 && load.Used > load.Capacity/2
+		continuesInUnits := source.delivered%int64(size) != 0
+		if beginsInUnits || continuesInUnits {
 			return unit, nil
 		}
 		return size, nil
 	}
-	if w.bytes == 0 {
+	if w.bytes == 0 { // all bytes of the last turn are stored, so give up its memory and queue again
 		w.memory.turn.Release()
 		w.memory.reserved.Shrink(source.overhead())
 		need := unit
@@ -72,6 +74,7 @@ func (w *writer) giveWay(source *bodySource, size int) error {
 		return nil
 	}
 	w.memory.slow = true
+	// Without the memory for a stripe, the rest of the body goes into new blocks with copies, as small objects do.
 	w.kind.small = true
 	if w.cur != nil && w.cur.scheme.Data > 1 {
 		if err := w.interrupt(); err != nil {

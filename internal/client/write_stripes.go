@@ -30,18 +30,20 @@ func (w *writer) waitsForStripe() bool {
 	return !w.last && w.bytes < min(w.cur.stripeSize(), int(w.cur.size-w.cur.off))
 }
 
-// stripe is like copies, for the shards of b.
+// stripe prepares the write of n waiting bytes as one stripe: a cell and a request for each shard of b. It updates the
+// checksums of b.
 func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 	length := b.off + uint64(n)
 	rest := n
 	for _, part := range w.waiting { // only the last part of a block can end within a unit
 		part = part[:min(rest, len(part))]
 		b.sums = crc32c.Units(b.sums, part, stripe.Unit)
-		rest = rest - len(part)
+		rest -= len(part)
 	}
 	var trailer []byte
 	if commit {
-		trailer, b.crc = stripe.Trailer(b.sums, length), crc32c.Whole(b.sums, stripe.Unit, int64(length))
+		trailer = stripe.Trailer(b.sums, length)
+		b.crc = crc32c.Whole(b.sums, stripe.Unit, int64(length))
 	}
 	out, cells, err := w.cut(b.scheme, n, trailer)
 	if err != nil {
@@ -49,17 +51,19 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 	}
 	reqs := make([]*dnpb.WriteRequest, len(cells))
 	pieces := make([]uint32, len(cells))
-	copy(pieces, b.pieces)
+	copy(pieces, b.pieces) // the old checksums are needed again if this write fails
 	for i, cell := range cells {
 		data := extent{length: len(cell)}
 		if i < b.scheme.Data && !commit { // the cell consists of whole units of the block, which were just summed
 			const units = stripe.Cell / stripe.Unit
-			data.crc = crc32c.Whole(b.sums[int(b.off/stripe.Unit)+i*units:][:units], stripe.Unit, stripe.Cell)
+			first := int(b.off/stripe.Unit) + i*units
+			data.crc = crc32c.Whole(b.sums[first:first+units], stripe.Unit, stripe.Cell)
 		} else {
 			data.crc = crc32c.Sum(cell)
 		}
 		reqs[i] = w.request(b, stripe.CellsLength(b.scheme, b.off), &pieces[i], data, commit)
-		reqs[i].Shard, reqs[i].Truncate = uint32(b.scheme.Shard(i)), n == 0
+		reqs[i].Shard = uint32(b.scheme.Shard(i))
+		reqs[i].Truncate = n == 0
 	}
 	b.pieces = pieces
 	out.to = func(node *commonpb.Node) (*dnpb.WriteRequest, []byte) {
@@ -72,7 +76,8 @@ func (w *writer) stripe(b *openBlock, n int, commit bool) (outgoing, error) {
 // cut returns what each shard gets of the first n waiting bytes. Chunks that are whole cells are sent without a copy.
 func (w *writer) cut(s Scheme, n int, trailer []byte) (out outgoing, cells [][]byte, err error) {
 	isPartial := func(part []byte) bool { return len(part) != stripe.Cell }
-	inPlace := n == int(stripe.Size(s)) && trailer == nil && !slices.ContainsFunc(w.waiting[:s.Data], isPartial)
+	isPlainStripe := n == int(stripe.Size(s)) && trailer == nil
+	inPlace := isPlainStripe && !slices.ContainsFunc(w.waiting[:s.Data], isPartial)
 	if inPlace {
 		cells = slices.Clone(w.waiting[:s.Data])
 		out.chunks = slices.Clone(w.chunks[:s.Data])
@@ -81,7 +86,7 @@ func (w *writer) cut(s Scheme, n int, trailer []byte) (out outgoing, cells [][]b
 		}
 	}
 	size := int(stripe.CellsLength(s, uint64(n))) + len(trailer)
-	if n > 0 { // a stopping datanode does not wait long for the trailer alone
+	if n > 0 { // a trailer alone skips the queue, because a stopping datanode does not wait long for the commit
 		out.memory, err = w.c.inTransit.Acquire(w.ctx, w.class, int64(s.Shards()-len(cells))*chunkMemory(size))
 		if err != nil {
 			return outgoing{}, nil, ozerr.Ended(w.ctx, "waiting for memory")

@@ -16,8 +16,11 @@ const uploadTurn = 2 * time.Second
 // turnIsOver reports whether the upload should yield its reservation now. It can do so only between two stripes, when
 // it holds no chunk. A slow upload has given up its reservation already.
 func (w *writer) turnIsOver(source *bodySource) bool {
-	return !w.memory.slow && w.bytes == 0 && len(source.borrowed) == 0 &&
-		time.Since(w.memory.since) >= uploadTurn && w.c.uploads.Stats().Waiting > 0
+	holdsChunks := w.bytes != 0 || len(source.borrowed) > 0
+	if w.memory.slow || holdsChunks {
+		return false
+	}
+	return time.Since(w.memory.since) >= uploadTurn && w.c.uploads.Stats().Waiting > 0
 }
 
 // awaitNextTurn lets other uploads use the reservation, and returns when the upload has it again. Meanwhile, it commits

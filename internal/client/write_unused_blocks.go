@@ -25,6 +25,7 @@ type unused struct {
 func (u *unused) add(blocks []*commonpb.Block) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	// Blocks beyond the limit are not reported. om finds them when their container is fenced.
 	if len(blocks) == 0 || len(u.blocks)+len(blocks) > maxUnused {
 		return false
 	}
@@ -40,7 +41,8 @@ func (u *unused) take() []*commonpb.Block {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	blocks := u.blocks
-	u.blocks, u.running = nil, len(blocks) > 0
+	u.blocks = nil
+	u.running = len(blocks) > 0
 	return blocks
 }
 
@@ -52,9 +54,9 @@ func (c *Client) commit(ctx context.Context, blocks []*commonpb.Block, req *ompb
 		c.release(blocks)
 		return nil, ozerr.Ended(ctx, "committing")
 	}
-	deadline, ok := ctx.Deadline()
+	deadline, hasDeadline := ctx.Deadline()
 	ctx = context.WithoutCancel(ctx)
-	if ok {
+	if hasDeadline {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()

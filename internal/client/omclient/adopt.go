@@ -29,8 +29,10 @@ func (c *Client) AdoptDatanodes(ctx context.Context, op *ompb.AdoptDatanodes) (*
 		if info.GetLeader() != "" {
 			code = ozerr.InvalidRequest
 		}
-		isCandidate := info.GetRecovery() > latest || (op.WithoutDatanodes && leader == nil)
-		if err == nil && isCandidate && info.Leader == info.Id {
+		leads := err == nil && info.GetLeader() == info.GetId()
+		anyLeaderWillDo := op.WithoutDatanodes && leader == nil
+		isCandidate := info.GetRecovery() > latest || anyLeaderWillDo
+		if leads && isCandidate {
 			leader = o.beats
 			latest = info.Recovery
 		}

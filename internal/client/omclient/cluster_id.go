@@ -70,6 +70,7 @@ func (c *Client) findCluster(ctx context.Context) (string, error) {
 
 // confirmCluster asks the oms again in the background. Without a response, the choice stays.
 func (c *Client) confirmCluster(old *choice) {
+	// Only the caller who succeeds in updating the time asks, so concurrent requests cause one round of questions.
 	waiting := *old
 	waiting.at = time.Now()
 	if !c.choice.CompareAndSwap(old, &waiting) || !c.begin() {
@@ -83,10 +84,12 @@ func (c *Client) confirmCluster(old *choice) {
 	}()
 }
 
-// served makes the choice final after the trial, because the cluster has just answered a request.
+// served notes that the cluster has answered a request. That makes the choice final, if most oms belong to the cluster
+// and the trial period is over.
 func (c *Client) served() {
 	now := c.choice.Load()
-	if now.final || !now.most || time.Since(now.since) < trial {
+	mayBecomeFinal := !now.final && now.most
+	if !mayBecomeFinal || time.Since(now.since) < trial {
 		return
 	}
 	next := *now
@@ -94,12 +97,22 @@ func (c *Client) served() {
 	c.choice.CompareAndSwap(now, &next)
 }
 
+// outranks reports whether ch is better founded than next.
+func (ch *choice) outranks(next *choice) bool {
+	if ch.final {
+		return true
+	}
+	nextIsWeak := !next.most && !next.final
+	return ch.most && nextIsWeak
+}
+
 // choose uses next from now on, unless the present choice is better founded. If that changes the cluster, all
 // connections are renewed.
 func (c *Client) choose(next *choice) {
-	old := c.choice.Load()
-	for ; ; old = c.choice.Load() {
-		if old != nil && (old.final || (old.most && !next.most && !next.final)) {
+	var old *choice
+	for {
+		old = c.choice.Load()
+		if old != nil && old.outranks(next) {
 			return
 		}
 		if old != nil && old.cluster == next.cluster {
@@ -195,8 +208,16 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 			return &choice{cluster: id, most: true, since: time.Now(), at: time.Now()}, nil
 		}
 	}
-	switch id, oms := ompb.MainCluster(all); {
-	case id != "" && c.opts.Majority && oms <= len(c.given)/2 && !recovered(all, id):
+	return c.chooseWithoutMajority(all, failed)
+}
+
+// chooseWithoutMajority decides when no cluster has more than half of the configured oms. all holds the responses of
+// the oms, and failed the errors of those that have not answered.
+func (c *Client) chooseWithoutMajority(all []*ompb.GroupInfo, failed []error) (*choice, error) {
+	id, oms := ompb.MainCluster(all)
+	needsMajority := c.opts.Majority && !recovered(all, id)
+	switch {
+	case id != "" && needsMajority:
 		return nil, ozerr.New(ozerr.NotLeader,
 			"%d of the %d configured metadata servers must belong to the same cluster, and %d of them do: %s",
 			len(c.given)/2+1, len(c.given), oms, "start the others, or correct their addresses")

@@ -91,7 +91,7 @@ func (c *Client) leaderBeside(ctx context.Context, o *OM) string {
 	leader := ""
 	for range asked {
 		info := <-responses
-		if info == nil || info.Leader == "" || info.Term < term {
+		if info.GetLeader() == "" || info.Term < term {
 			continue
 		}
 		if addr := addressOf(info); addr != "" {

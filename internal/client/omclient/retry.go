@@ -44,7 +44,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		if ctx.Err() != nil {
 			return nil, giveUp(ctx, last, err)
 		}
-		if last == nil || !errors.Is(last, ozerr.NotLeader) || errors.Is(err, ozerr.NotLeader) {
+		if !errors.Is(last, ozerr.NotLeader) || errors.Is(err, ozerr.NotLeader) {
 			last = err // the response of an om says more than a failed connection to another one
 		}
 		leader := c.hinted(err)
@@ -56,10 +56,13 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		} else {
 			target = c.next(target)
 		}
-		if hops++; leader != nil && hops == 1 {
+		hops++
+		if leader != nil && hops == 1 {
 			continue // the first hint is followed at once, further ones after a pause
 		}
-		if half := backoff.Next() / 2; !ticks.Sleep(ctx, half+rand.N(half+1)) {
+		half := backoff.Next() / 2
+		withJitter := half + rand.N(half+1)
+		if !ticks.Sleep(ctx, withJitter) {
 			return nil, giveUp(ctx, last, err)
 		}
 	}
@@ -89,6 +92,8 @@ func mayRepeat(req *ompb.Request) bool {
 	return req.GetClientId() != "" || req.Operation().Idempotent()
 }
 
+// wantsRetry reports whether to send a request again after an error. A request that is not repeatable is sent again
+// only if it cannot have taken effect.
 func wantsRetry(err error, repeatable bool) bool {
 	switch ozerr.CodeOf(err) {
 	case ozerr.NotLeader:
@@ -125,8 +130,12 @@ func giveUp(ctx context.Context, last, err error) error {
 // hinted returns the om that an error names as the leader, or nil.
 func (c *Client) hinted(err error) *OM {
 	var e *ozerr.Error
-	if !errors.As(err, &e) || e.Detail == "" || e.Detail == ozerr.Busy ||
-		(e.Code != ozerr.NotLeader && e.Code != ozerr.Unavailable) {
+	if !errors.As(err, &e) {
+		return nil
+	}
+	mayNameLeader := e.Code == ozerr.NotLeader || e.Code == ozerr.Unavailable
+	hasAddress := e.Detail != "" && e.Detail != ozerr.Busy
+	if !mayNameLeader || !hasAddress {
 		return nil
 	}
 	c.mu.Lock()

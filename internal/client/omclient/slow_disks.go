@@ -39,6 +39,8 @@ func (c *Client) progressInterval() time.Duration { return c.opts.AttemptTimeout
 // attemptContext returns the context for one attempt at o. The attempt gets another AttemptTimeout as long as a slow
 // disk has made progress within the Budget, because a repetition would have to wait for the log all over again.
 func (c *Client) attemptContext(ctx context.Context, o *OM) (context.Context, context.CancelFunc) {
+	// The context ends one interval after the time that the callback returns. So the callback returns the present until
+	// lastInterval, when the attempt's last interval begins, and is thereby called once in each interval.
 	lastInterval := time.Now().Add(c.opts.AttemptTimeout - c.progressInterval())
 	return diskprogress.WithTimeout(ctx, c.progressInterval(), func(ctx context.Context) time.Time {
 		if time.Since(c.progressBehind(ctx, o)) < c.opts.Budget {
@@ -66,7 +68,8 @@ func (c *Client) progressBehind(ctx context.Context, o *OM) time.Time {
 		return time.Time{}
 	}
 	defer p.asking.Unlock()
-	if p.of != o || time.Since(p.at) >= c.opts.SuspectAfter {
+	hasRecentResult := p.of == o && time.Since(p.at) < c.opts.SuspectAfter
+	if !hasRecentResult {
 		last := c.askForProgress(o)
 		p.of = o
 		p.at = time.Now()

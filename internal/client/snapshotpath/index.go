@@ -60,9 +60,10 @@ func Index(ctx context.Context, s Store, bucket client.BucketRef, o client.ListO
 // folders returns a page of the folders in Root: those of the snapshots in names, and a time if the prefix is one.
 // Without snapshots it has the present second, because mounts take a folder without entries for a missing one.
 func folders(names []string, o client.ListOptions) client.Listing {
+	isFirstPageOfRoot := o.Prefix == Root && o.After == ""
 	if _, err := time.Parse(time.RFC3339, strings.TrimPrefix(o.Prefix, Root)); err == nil {
 		names = append(names, o.Prefix+"/")
-	} else if len(names) == 0 && o.Prefix == Root && o.After == "" {
+	} else if len(names) == 0 && isFirstPageOfRoot {
 		names = append(names, Root+time.Now().UTC().Format(time.RFC3339)+"/")
 	}
 	names = slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, o.Prefix) || n <= o.After })
@@ -80,7 +81,10 @@ func keysIn(ctx context.Context, s Store, bucket client.BucketRef, names []strin
 	slices.Sort(names)
 	var all client.Listing
 	for _, name := range names {
-		if n := len(all.Objects); n > 0 && (o.Limit == 0 || n == o.Limit) { // without a limit, om's is the largest page
+		n := len(all.Objects)
+		// Without a limit, a page has keys of only one snapshot, so that it is no larger than a page of om.
+		isFull := o.Limit == 0 || n == o.Limit
+		if n > 0 && isFull {
 			all.Truncated = true
 			all.Next = all.Objects[n-1].Key
 			break
@@ -96,7 +100,8 @@ func keysIn(ctx context.Context, s Store, bucket client.BucketRef, names []strin
 			return client.Listing{}, err
 		}
 		page.Objects = append(all.Objects, page.Objects...)
-		if all = page; all.Truncated {
+		all = page
+		if all.Truncated {
 			break
 		}
 	}

@@ -6,7 +6,6 @@
 package snapshotpath
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -34,7 +33,7 @@ type Folder struct {
 }
 
 // Of returns the folder of the past that a key or a prefix is in, or the zero value. Reads in it fail if
-// the bucket does not have that moment.
+// the bucket does not have that point in time.
 func Of(ctx context.Context, s Store, bucket client.BucketRef, key string) (Folder, error) {
 	f := parse(key)
 	if f.Prefix == "" {
@@ -62,8 +61,8 @@ func parse(key string) Folder {
 	return Folder{}
 }
 
-// stored reports whether keys with the prefix are stored. A missing bucket has none: the operation that follows
-// reports it.
+// stored reports whether keys with the prefix are stored. It is also true for a missing bucket, so that the ordinary
+// operation follows and reports the error.
 func stored(ctx context.Context, s Store, bucket client.BucketRef, prefix string) (bool, error) {
 	page, err := s.ListVersions(ctx, bucket, client.VersionListOptions{Prefix: prefix, Limit: 1})
 	if errors.Is(err, ozerr.BucketNotFound) || errors.Is(err, ozerr.VolumeNotFound) {
@@ -80,7 +79,7 @@ func (f Folder) Narrow(key string) Folder {
 	return f
 }
 
-// Key returns what ref, a key in f, stands for: the real key at the moment of f.
+// Key returns what ref, a key in f, stands for: the real key at the point in time of f.
 func (f Folder) Key(ref client.KeyRef) client.KeyRef {
 	if f.Prefix != "" && ref.Key != f.Prefix { // no object has the empty key
 		ref.Key = strings.TrimPrefix(ref.Key, f.Prefix)
@@ -96,7 +95,7 @@ func (f Folder) List(ctx context.Context, s Store, bucket client.BucketRef,
 		return s.ListObjects(ctx, bucket, o)
 	}
 	after, inside := strings.CutPrefix(o.After, f.Prefix)
-	if !inside && o.After > f.Prefix {
+	if !inside && o.After > f.Prefix { // the page begins after all keys of the folder
 		return client.Listing{}, nil
 	}
 	o.After = after
@@ -126,9 +125,13 @@ func CheckWrite(ctx context.Context, s Store, bucket client.BucketRef, keys ...s
 		if f.Prefix == "" || f.Prefix == checked.Prefix {
 			continue
 		}
-		if past, err := f.exists(ctx, s, bucket); past || err != nil {
-			return cmp.Or(err, error(ozerr.New(ozerr.InvalidRequest,
-				"%s shows an earlier state of the bucket, which cannot be changed", f.Prefix)))
+		past, err := f.exists(ctx, s, bucket)
+		if err != nil {
+			return err
+		}
+		if past {
+			return ozerr.New(ozerr.InvalidRequest,
+				"%s shows an earlier state of the bucket, which cannot be changed", f.Prefix)
 		}
 		checked = f
 	}

@@ -26,7 +26,7 @@ func (p *Piece) Next(n int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(p.rest) == 0 && len(more) == n {
+		if len(p.rest) == 0 && len(more) == n { // saves a copy
 			return more, nil
 		}
 		p.rest = append(p.rest, more...)
@@ -38,7 +38,8 @@ func (p *Piece) Next(n int) ([]byte, error) {
 
 // nextCell returns the cell of the next stripe, and after the last one the trailer.
 func (p *Piece) nextCell() ([]byte, error) {
-	off, n := p.off, min(Size(p.Scheme), p.Length-p.off)
+	off := p.off
+	n := min(Size(p.Scheme), p.Length-p.off)
 	p.off += n
 	if n == 0 {
 		return Trailer(p.Sums, p.Length), nil
@@ -46,6 +47,7 @@ func (p *Piece) nextCell() ([]byte, error) {
 	if p.data == nil { // the first stripe is the largest
 		p.data = make([]byte, n)
 	}
+	// A data cell of a full stripe is just a range of the block. Any other cell is computed from the whole stripe.
 	if n == Size(p.Scheme) && p.Number < p.Scheme.Data {
 		return p.data[:Cell], p.ReadAt(p.data[:Cell], off+uint64(p.Number)*Cell)
 	}

@@ -51,9 +51,12 @@ func PieceLength(s ompb.Scheme, block uint64) uint64 {
 // Locate returns the data shard with the byte at offset off of a block, its offset in the piece, and how many bytes
 // of the block its cell has from there on.
 func Locate(s ompb.Scheme, block, off uint64) (shard int, at, n uint64) {
-	before, in := off/Size(s), off%Size(s)
-	cell := CellsLength(s, min(Size(s), block-before*Size(s)))
-	return int(in / cell), before*Cell + in%cell, min(cell-in%cell, block-off)
+	stripesBefore := off / Size(s)
+	inStripe := off % Size(s)
+	stripeLength := min(Size(s), block-stripesBefore*Size(s)) // the last stripe may be short
+	cellLength := CellsLength(s, stripeLength)
+	inCell := inStripe % cellLength
+	return int(inStripe / cellLength), stripesBefore*Cell + inCell, min(cellLength-inCell, block-off)
 }
 
 // Trailer returns the trailer of a block with these checksums of its units.
@@ -83,7 +86,7 @@ func ParseTrailer(b []byte, block uint64, crc uint32) (sums []uint32, ok bool) {
 }
 
 // Cut fills out with what each shard gets of a stripe of n bytes: its cell, and then the trailer, which is empty unless
-// the stripe ends the block. The bytes are the first n of parts. Each element of out must have room for both.
+// the stripe ends the block. The bytes are the first n of parts. Each element of out must be able to hold both.
 func Cut(s ompb.Scheme, parts [][]byte, n int, trailer []byte, out [][]byte) error {
 	size := int(CellsLength(s, uint64(n)))
 	cells := make([][]byte, s.Shards())
@@ -94,7 +97,8 @@ func Cut(s ompb.Scheme, parts [][]byte, n int, trailer []byte, out [][]byte) err
 	if size == 0 {
 		return nil
 	}
-	data := io.LimitReader(new(net.Buffers(slices.Clone(parts))), int64(n))
+	joined := net.Buffers(slices.Clone(parts)) // a clone, because reading consumes the list
+	data := io.LimitReader(&joined, int64(n))
 	for _, cell := range cells[:s.Data] {
 		filled, _ := io.ReadFull(data, cell) // the only error is the end of the data
 		clear(cell[filled:])
@@ -119,7 +123,8 @@ func Decode(s ompb.Scheme, ranges [][]byte, want int, dst []byte) error {
 		return err
 	}
 	required := make([]bool, s.Shards())
-	ranges[want], required[want] = dst[:0], true
+	required[want] = true
+	ranges[want] = dst[:0] // the library takes an empty shard for a missing one, and decodes into its capacity
 	return code.ReconstructSome(ranges, required)
 }
 
