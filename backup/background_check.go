@@ -22,10 +22,12 @@ type backgroundCheck struct {
 // advanceCheck begins a check if one is due, and takes over the results of a check that has ended. The check runs until
 // ctx is done at most.
 func (s *Service) advanceCheck(ctx context.Context, w *Writer) {
-	if s.checking == nil && ctx.Err() == nil && w.CheckDue() {
+	mayBegin := s.checking == nil && ctx.Err() == nil
+	if mayBegin && w.CheckDue() {
 		c := w.beginCheck()
 		done := make(chan struct{})
-		c.renewal = w.dueLocks(c.packs, w.checkPeriod()*3/2) // for all bases until the next check has ended
+		// The locks must do for all bases until the next check has ended: one period, and half a period for that check.
+		c.renewal = w.dueLocks(c.packs, w.checkPeriod()*3/2)
 		s.checking = &backgroundCheck{c, done, ticks.Go(ctx, func(ctx context.Context) {
 			defer close(done)
 			c.run(ctx)

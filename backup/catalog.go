@@ -42,18 +42,22 @@ func (p piece) sumsLength() uint64 {
 
 func (p piece) stored() uint64 { return p.sumsLength() + p.length() }
 
-// appendPiece adds a piece at the end of a pack. The pieces must come in order.
+// appendPiece adds a piece at the end of a pack. The pieces must come in order. count is how many the pack has already.
 func appendPiece(pack *backuppb.Pack, p wanted, count int) {
-	if n := len(pack.Runs); n == 0 || pack.Runs[n-1].Container != p.container || count%runPieces == 0 {
+	n := len(pack.Runs)
+	sameContainer := n > 0 && pack.Runs[n-1].Container == p.container
+	if !sameContainer || count%runPieces == 0 {
 		pack.Runs = append(pack.Runs,
 			&backuppb.Run{Container: p.container, First: p.local, Last: p.local, Offset: pack.Size})
 	}
 	r := pack.Runs[len(pack.Runs)-1]
-	for _, v := range [...]uint64{p.local - r.Last, p.blockLength, p.number} {
-		r.Pieces = binary.AppendUvarint(r.Pieces, v)
-	}
+	r.Pieces = binary.AppendUvarint(r.Pieces, p.local-r.Last) // the difference takes fewer bytes than the id
+	r.Pieces = binary.AppendUvarint(r.Pieces, p.blockLength)
+	r.Pieces = binary.AppendUvarint(r.Pieces, p.number)
 	r.Crcs = append(r.Crcs, p.crc)
-	r.Last, r.Size, pack.Size = p.local, r.Size+p.stored(), pack.Size+p.stored()
+	r.Last = p.local
+	r.Size += p.stored()
+	pack.Size += p.stored()
 }
 
 // run is a run and its pack.
@@ -89,7 +93,8 @@ func (c *Catalog) add(packs ...*backuppb.Pack) {
 	changed := map[uint64]bool{}
 	for _, p := range packs {
 		for _, r := range p.Runs {
-			c.runs[r.Container], changed[r.Container] = append(c.runs[r.Container], run{r, p}), true
+			c.runs[r.Container] = append(c.runs[r.Container], run{r, p})
+			changed[r.Container] = true
 		}
 	}
 	for id := range changed {
@@ -111,27 +116,35 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
 			if r.First > last {
 				return
 			}
-			at := located{piece{container: container, local: r.First}, runs, i, r.pack, r.Offset, nil}
+			if r.Last < first {
+				continue
+			}
+			at := located{
+				piece: piece{container: container, local: r.First}, runs: runs, run: i, pack: r.pack, offset: r.Offset,
+			}
 			crcs := r.Crcs
-			for rest := r.Pieces; len(rest) > 0 && r.Last >= first; at.offset += at.stored() {
-				var v [3]uint64
-				for j := range v {
-					value, n := binary.Uvarint(rest)
-					v[j], rest = value, rest[n:]
-				}
-				at.local = at.local + v[0]
-				at.blockLength = v[1]
-				at.number = v[2]
+			for rest := r.Pieces; len(rest) > 0; at.offset += at.stored() { // decodes what appendPiece has written
+				at.local += takeUvarint(&rest)
+				at.blockLength = takeUvarint(&rest)
+				at.number = takeUvarint(&rest)
 				if len(crcs) > 0 {
 					at.crc = &crcs[0]
 					crcs = crcs[1:]
 				}
-				if at.local >= first && at.local <= last && !yield(at) {
+				inRange := first <= at.local && at.local <= last
+				if inRange && !yield(at) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// takeUvarint removes a number from the start of encoded, and returns it.
+func takeUvarint(encoded *[]byte) uint64 {
+	value, n := binary.Uvarint(*encoded)
+	*encoded = (*encoded)[n:]
+	return value
 }
 
 // listed yields the pieces that have the id of a block in om's list, each with that block.

@@ -32,10 +32,21 @@ type Checked struct {
 // also due while rounds fail, because the repository may be full and need pruning.
 func (w *Writer) CheckDue() bool {
 	period := w.checkPeriod()
-	ends := time.Since(w.chainBegan()) >= period && w.verified.Before(w.last.Time) && !w.last.InFuture()
-	rested := time.Since(w.checked).Abs() >= min(w.checkPause, period/24)
-	due := w.header.Index > 0 && (ends || time.Since(w.verified).Abs() > period)
-	return rested && (due || w.verified.Before(w.checked) || (w.failed && !w.last.Time.IsZero()))
+	pause := min(w.checkPause, period/24)    // at most an hour for a daily check
+	if time.Since(w.checked).Abs() < pause { // Abs, because the clock may have been set back
+		return false
+	}
+	checkFailed := w.verified.Before(w.checked)
+	mayNeedPruning := w.failed && !w.last.Time.IsZero()
+	if checkFailed || mayNeedPruning {
+		return true
+	}
+	if w.header.Index == 0 { // there is no chain to continue, so a base comes first
+		return false
+	}
+	hasUnverifiedPoint := w.verified.Before(w.last.Time) && !w.last.InFuture()
+	chainEndsUnverified := hasUnverifiedPoint && time.Since(w.chainBegan()) >= period
+	return chainEndsUnverified || time.Since(w.verified).Abs() > period
 }
 
 func (w *Writer) checkPeriod() time.Duration { return min(day, w.keep/4) }
@@ -73,6 +84,7 @@ func (w *Writer) Check(ctx context.Context) (Checked, error) {
 
 func (w *Writer) beginCheck() *check {
 	w.checked = time.Now()
+	// Each check reads many packs, so the pause doubles until endCheck resets it after a success.
 	w.checkPause = min(max(2*w.checkPause, 30*time.Second), day)
 	w.checking = true
 	return &check{store: w.store, at: w.at, keep: w.keep, last: w.last, knownSince: w.knownSince,
@@ -103,27 +115,32 @@ func (c *check) run(ctx context.Context) {
 	}
 }
 
+// verifyAndPrune reads the metadata of the last point and a sample of its packs. It prunes, and sets c.passed, only if
+// nothing is damaged or hidden.
 func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	if c.MendedKeys, err = c.at.MendKey(ctx, c.last.Name()); err != nil {
 		return err
 	}
-	files, ofPacks := c.at.List(ctx, packsFolder)
-	points, ofPoints := Points(ctx, c.at)
-	if err := cmp.Or(backend.UnlessHidden(ofPacks), backend.UnlessHidden(ofPoints)); err != nil {
+	files, packsErr := c.at.List(ctx, packsFolder)
+	points, pointsErr := Points(ctx, c.at)
+	if err := cmp.Or(backend.UnlessHidden(packsErr), backend.UnlessHidden(pointsErr)); err != nil {
 		return err
 	}
 	metadata, err := c.verifyChain(ctx, points)
 	if err == nil {
 		err = c.read(ctx, slices.Concat(c.sample(files), metadata))
 	}
-	if err = cmp.Or(err, ofPoints, ofPacks); err != nil || c.incomplete || len(c.Damage) > 0 {
-		return err // older points may be the last intact ones
+	if err = cmp.Or(err, pointsErr, packsErr); err != nil {
+		return err
+	}
+	if c.incomplete || len(c.Damage) > 0 {
+		return nil // older points may be the last intact ones
 	}
 	if points, err = c.prune(ctx, points, files); err != nil {
 		return err
 	}
 	c.passed = true
-	c.Pruned = len(files)
+	c.Pruned = len(files) // prune has reduced the listing to what it has deleted
 	if i := slices.IndexFunc(points, func(p Point) bool { return p.IsBase() && c.decrypts(ctx, p) }); i >= 0 {
 		c.Oldest = points[i].Time
 	}
@@ -138,8 +155,10 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 	}
 	if newest == nil || newest.Name() != c.last.Name() { // the point is damaged, or there is a newer one by now
 		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
-		newest, err = nil, fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), backend.ErrDamaged)
-		if own >= 0 {
+		if own < 0 {
+			newest = nil
+			err = fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), backend.ErrDamaged)
+		} else {
 			newest, err = load(ctx, c.at, points, points[own], withoutBlocks)
 		}
 	}
@@ -155,8 +174,10 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 
 // sample returns some random packs, and all that the listing lacks.
 func (c *check) sample(listed backend.Files) (sample []*backuppb.Pack) {
-	for n, i := range rand.Perm(len(c.packs)) {
-		if p := c.packs[i]; n < max(len(c.packs)/checkedShare, leastChecked) || !listed.Has(p.Name, p.Size) {
+	sampleSize := max(len(c.packs)/checkedShare, leastChecked)
+	for drawn, i := range rand.Perm(len(c.packs)) {
+		p := c.packs[i]
+		if drawn < sampleSize || !listed.Has(p.Name, p.Size) {
 			sample = append(sample, p)
 		}
 	}

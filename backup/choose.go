@@ -48,7 +48,8 @@ func Choose(ctx context.Context, at *backend.Place, all []Point, wish Wish) (_ *
 		return nil, nil, err
 	}
 	if len(points) == 0 {
-		return nil, nil, cmp.Or(cmp.Or(slices.Collect(maps.Values(junk))...), ErrNoSuchPoint)
+		anyDamage := cmp.Or(slices.Collect(maps.Values(junk))...)
+		return nil, nil, cmp.Or(anyDamage, ErrNoSuchPoint)
 	}
 	order, err := readSuccession(ctx, at, points)
 	if err != nil {
@@ -62,9 +63,14 @@ func Choose(ctx context.Context, at *backend.Place, all []Point, wish Wish) (_ *
 	if err != nil || point == nil {
 		return nil, nil, cmp.Or(err, cmp.Or(damage...), ErrNoSuchPoint)
 	}
+	// Also warn of the unreadable files that might have been a better choice.
 	for _, p := range all {
+		if junk[p] == nil {
+			continue
+		}
 		newer := comparePoints(p, chosen) > 0 || p.Time.After(chosen.Time)
-		if junk[p] != nil && newer && (wish.At.IsZero() || !p.Time.After(wish.At)) {
+		fitsWish := wish.At.IsZero() || !p.Time.After(wish.At)
+		if newer && fitsWish {
 			damage = append(damage, junk[p])
 		}
 	}
@@ -89,7 +95,8 @@ func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, war
 			}
 			// If the point after p is beyond the limit but older than the youngest lineage, a clock was wrong.
 			misdated := slices.ContainsFunc(lineage, func(later Point) bool {
-				return later.serial > p.serial && !later.InFuture() && order.supersedes(youngest[0], later)
+				follows := later.serial > p.serial && !later.InFuture()
+				return follows && order.supersedes(youngest[0], later)
 			})
 			if misdated || !order.supersedes(youngest[0], p) {
 				candidates = append(candidates, p)
@@ -103,11 +110,14 @@ func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, war
 		return candidates[0], warnings, nil
 	case sameLineage(candidates[0], candidates[1]) || order.supersedes(candidates[0], candidates[1]):
 		return Point{}, nil, &AmbiguousError{"a clock was wrong, so several restore points fit that time", candidates}
-	case len(candidates) == 2 && !limit.IsZero() && candidates[1].Time.After(candidates[0].Time) &&
-		wroteAlone(youngest, points):
-		// The original store wrote nothing while the restored store was writing, so the time identifies one lineage.
-		return candidates[1], append(warnings, fmt.Errorf("this restore point is of the original store. "+
-			"A restored copy had written to the backup before, up to restore point %s", candidates[0].ShortName())), nil
+	case len(candidates) == 2 && !limit.IsZero():
+		ofCopy := candidates[0]
+		ofOriginal := candidates[1]
+		// If the original store wrote nothing while its restored copy was writing, the time identifies one lineage.
+		if ofOriginal.Time.After(ofCopy.Time) && wroteAlone(youngest, points) {
+			return ofOriginal, append(warnings, fmt.Errorf("this restore point is of the original store. "+
+				"A restored copy had written to the backup before, up to restore point %s", ofCopy.ShortName())), nil
+		}
 	}
 	return Point{}, nil, &AmbiguousError{"a store and its restored copy have both continued this backup", candidates}
 }
@@ -118,9 +128,11 @@ func lastUpTo(lineage []Point, limit time.Time) (last []Point) {
 	if limit.IsZero() {
 		return lineage[len(lineage)-1:]
 	}
+	// A date in the future is wrong, and does not show that the limit had passed.
 	dated := slices.DeleteFunc(slices.Clone(lineage), func(p Point) bool { return p.InFuture() && p.Time.After(limit) })
 	for i, p := range dated {
-		if !p.Time.After(limit) && (i+1 == len(dated) || dated[i+1].Time.After(limit)) {
+		nextFits := i+1 < len(dated) && !dated[i+1].Time.After(limit)
+		if !p.Time.After(limit) && !nextFits {
 			last = append(last, p)
 		}
 	}
@@ -132,6 +144,7 @@ func wroteAlone(lineage, all []Point) bool {
 	first := lineage[0]
 	last := lineage[len(lineage)-1]
 	return !slices.ContainsFunc(all, func(p Point) bool {
-		return !sameLineage(p, first) && p.Time.After(first.Time) && !p.Time.After(last.Time)
+		isBetween := p.Time.After(first.Time) && !p.Time.After(last.Time)
+		return isBetween && !sameLineage(p, first)
 	})
 }

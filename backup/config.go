@@ -45,7 +45,8 @@ type Config struct {
 func FromConf(c *conf.Config) (cfg Config, err error) {
 	c.Fill(&cfg)
 	cfg.Memory = memory.FromConf(c)
-	cfg.From, cfg.KeepIsDefault = cmp.Or(cfg.From, cfg.To), !c.IsSet("mini.backup.keep")
+	cfg.From = cmp.Or(cfg.From, cfg.To)
+	cfg.KeepIsDefault = !c.IsSet("mini.backup.keep")
 	cfg.Authorities, err = authorities.FromConf(c)
 	return cfg, err
 }

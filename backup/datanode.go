@@ -76,22 +76,24 @@ func (d *datanode) wait() {
 // because that error makes om treat the block as lost.
 func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	id := req.GetBlock()
-	from := req.Offset / unit * unit
+	from := req.Offset / unit * unit // a response consists of whole checksum units
 	at, found := d.catalog.Load().find(id.GetContainer(), id.GetLocal(), from/pieceSize)
 	if !found || req.Shard != 0 {
 		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks block %d/%d", id.GetContainer(),
 			id.GetLocal())
 	}
-	to := min((req.Offset+min(req.Length, maxRead)+unit-1)/unit*unit, at.blockLength, from+maxRead)
+	end := req.Offset + min(req.Length, maxRead)
+	alignedEnd := (end + unit - 1) / unit * unit
+	to := min(alignedEnd, at.blockLength, from+maxRead)
 	resp := &dnpb.ReadResponse{PayloadOffset: from, BlockLength: at.blockLength, Unit: unit}
 	var sums []byte
 	var err error
-	if req.WantChecksums {
+	if req.WantChecksums { // those of the whole block are stored in front of each piece
 		sums, err = d.append(ctx, nil, at, 0, at.sumsLength())
 	}
 	data := buf[:0]
 	for from < to && err == nil {
-		if from/pieceSize != at.number {
+		if from/pieceSize != at.number { // the range continues in the next piece
 			if at, found = d.catalog.Load().find(at.container, at.local, from/pieceSize); !found {
 				return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks a piece of a block")
 			}
@@ -100,7 +102,7 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 		data, err = d.append(ctx, data, at, at.sumsLength()+from%pieceSize, n)
 		from += n
 	}
-	if len(sums) == 0 {
+	if len(sums) == 0 { // they were not wanted, or the block has only one unit
 		resp.Checksums = crc32c.Units(nil, data, unit)
 	}
 	for ; len(sums) >= 4; sums = sums[4:] {
@@ -111,10 +113,13 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 
 // append appends n bytes of a piece as it is stored, from an offset on.
 func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n uint64) ([]byte, error) {
-	for offset += at.offset; n > 0; {
+	offset += at.offset // from here on, it is an offset in the pack
+	for n > 0 {
 		s := d.segment(segmentID{at.pack, int64(offset / backend.Segment)})
-		if !s.used.Swap(true) && (at.blockLength > backend.Segment || d.isScanned(at, offset)) {
-			d.readAhead(at, offset)
+		if isFirstUse := !s.used.Swap(true); isFirstUse {
+			if at.blockLength > backend.Segment || d.isScanned(at, offset) {
+				d.readAhead(at, offset)
+			}
 		}
 		if err := await(ctx, s.done); err != nil {
 			return nil, err
@@ -127,8 +132,8 @@ func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n 
 		part := s.data[offset%backend.Segment:]
 		part = part[:min(n, uint64(len(part)))]
 		to = append(to, part...)
-		offset = offset + uint64(len(part))
-		n = n - uint64(len(part))
+		offset += uint64(len(part))
+		n -= uint64(len(part))
 	}
 	return to, nil
 }
@@ -136,12 +141,14 @@ func (d *datanode) append(ctx context.Context, to []byte, at located, offset, n 
 // isScanned reports whether the container is being read sequentially, that is, whether the preceding segment was
 // read recently. Small blocks trigger read-ahead only then, so that one small GET does not fetch many megabytes.
 func (d *datanode) isScanned(at located, offset uint64) bool {
-	runs := at.runs
-	id := segmentID{at.pack, int64(offset/backend.Segment) - 1}
-	if before := runs[max(at.run-1, 0)]; offset/backend.Segment == runs[at.run].Offset/backend.Segment {
-		id = segmentID{before.pack, int64((before.Offset + before.Size - 1) / backend.Segment)}
+	preceding := segmentID{at.pack, int64(offset/backend.Segment) - 1}
+	beginsRun := offset/backend.Segment == at.runs[at.run].Offset/backend.Segment
+	if beginsRun { // the container's preceding bytes end its previous run, which may be in another pack
+		previous := at.runs[max(at.run-1, 0)]
+		lastByte := previous.Offset + previous.Size - 1
+		preceding = segmentID{previous.pack, int64(lastByte / backend.Segment)}
 	}
-	s, ok := d.cache.Peek(id)
+	s, ok := d.cache.Peek(preceding)
 	return ok && s.used.Load()
 }
 
@@ -154,13 +161,16 @@ func (d *datanode) readAhead(at located, offset uint64) {
 			offset = r.Offset
 		}
 		for n := offset / backend.Segment; n*backend.Segment < r.Offset+r.Size; n++ {
-			if id := (segmentID{r.pack, int64(n)}); id != last {
-				if left--; left < 0 {
-					return
-				}
-				last = id
-				d.segment(id)
+			id := segmentID{r.pack, int64(n)}
+			if id == last { // neighbouring runs can share a segment
+				continue
 			}
+			if left <= 0 {
+				return
+			}
+			left--
+			last = id
+			d.segment(id)
 		}
 	}
 }
@@ -191,6 +201,7 @@ func (d *datanode) segment(id segmentID) *segment {
 			d.failure.Store(nil)
 			return
 		}
+		// Unlike damage, an outage is not cached, so that the next read tries again.
 		d.failure.Store(&s.err)
 		d.cache.Remove(id)
 	})

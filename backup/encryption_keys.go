@@ -100,7 +100,9 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	}
 	index, err := s.store.Client.EachDataKey(ctx, after, s.store.tryKey)
 	if isMissingKey(err) {
-		s.keys.missing, s.keys.next = err, time.Now().Add(searchRest*time.Since(began))
+		// The same rows must be searched until the key is back. The pause limits that to a tenth of the time.
+		s.keys.missing = err
+		s.keys.next = time.Now().Add(searchRest * time.Since(began))
 		s.keys.checkedUpTo = after
 		s.note(func() { s.complete = time.Time{} })
 	}
@@ -108,7 +110,8 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 		return err
 	}
 	s.keys = keySearch{checkedUpTo: index, chain: current}
-	_, err = s.store.compareFirstKeys(ctx, 1) // that key encrypts; the others differ while a key is being changed
+	// A gateway encrypts new objects with its first key. Its other keys may differ while a key is being changed.
+	_, err = s.store.compareFirstKeys(ctx, 1)
 	return err
 }
 

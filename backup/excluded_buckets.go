@@ -36,6 +36,6 @@ func (w *Writer) lacksBucket(ctx context.Context, name string) bool {
 		ref.Volume, ref.Bucket, _ = strings.Cut(name[1:], "/")
 	}
 	_, err := w.store.Client.StatBucket(ctx, ref, "")
-	return errors.Is(err, ozerr.BucketNotFound) || errors.Is(err, ozerr.VolumeNotFound) ||
-		errors.Is(err, ozerr.InvalidBucketName)
+	notFound := errors.Is(err, ozerr.BucketNotFound) || errors.Is(err, ozerr.VolumeNotFound)
+	return notFound || errors.Is(err, ozerr.InvalidBucketName)
 }

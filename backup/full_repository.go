@@ -1,5 +1,5 @@
 // A round that fills the repository leaves packs that belong to no restore point. Pruning deletes such packs only after
-// a later base, for which there is no room.
+// a later base, for which there is no space.
 
 package backup
 
@@ -52,7 +52,7 @@ func (n *needs) update(ctx context.Context, at *backend.Place) error {
 // Invariant: the points are listed after the packs, and all of them are read, so a point of another Writer keeps its
 // packs. An unfinished round of another Writer may lose packs. That Writer looks for them after its point (commit).
 func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
-	if w.checking {
+	if w.checking { // the check would take deleted packs for damage
 		return false, nil
 	}
 	files, err := w.at.List(ctx, packsFolder)
@@ -86,7 +86,8 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 	return freed, nil
 }
 
-// spareUseful takes the packs out of a listing of which the next point needs more than two thirds.
+// spareUseful removes the useful packs from files, the candidates for deletion. A pack is useful if the next point
+// needs more than two thirds of its bytes, which is the limit of Writer.retire.
 func (w *Writer) spareUseful(ctx context.Context, files backend.Files) error {
 	return w.withChanges(ctx, func(_ ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
 		live := map[*backuppb.Pack]uint64{}
@@ -105,7 +106,7 @@ func (w *Writer) spareUseful(ctx context.Context, files backend.Files) error {
 // forgetPacks stops using files that are about to be deleted. The next point is a base, which lists all its packs.
 func (w *Writer) forgetPacks(files backend.Files) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != nil })
-	w.header = ombackup.Header{}
+	w.endChain()
 	w.unsaved = 0
 	w.packs.Store(new(w.catalog.packs))
 	w.at.Forget(files)

@@ -31,6 +31,7 @@ type heartbeat struct {
 // is due after one and a half intervals at most, and a restored store waits for two.
 func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 	var h heartbeat
+	// One period of tolerance, and one until the delay is noticed, make half an interval.
 	period := min(s.cfg.Interval/4, heartbeatEvery/2)
 	stopWriting := ticks.Go(ctx, func(ctx context.Context) {
 		failing := false
@@ -38,15 +39,20 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 			s.mu.Lock()
 			late := time.Since(s.complete) > s.cfg.Interval+period
 			s.mu.Unlock()
-			if w := s.writer.Load(); !late {
+			if !late {
 				h.remove(ctx)
-			} else if w != nil && time.Since(h.written) >= heartbeatEvery {
-				err := h.renew(ctx, w.at)
-				if err != nil && !failing && ctx.Err() == nil {
-					s.log.Warn().Err(err).Msg("could not record in the backup that this store is still running")
-				}
-				failing = err != nil
+				continue
 			}
+			w := s.writer.Load()
+			if w == nil || time.Since(h.written) < heartbeatEvery {
+				continue
+			}
+			err := h.renew(ctx, w.at)
+			beginsToFail := err != nil && !failing
+			if beginsToFail && ctx.Err() == nil {
+				s.log.Warn().Err(err).Msg("could not record in the backup that this store is still running")
+			}
+			failing = err != nil
 		}
 	})
 	return func() {
@@ -55,7 +61,7 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 	}
 }
 
-// renew replaces the file.
+// renew writes a heartbeat file with a new name, and then removes the old one.
 func (h *heartbeat) renew(ctx context.Context, at *backend.Place) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatSilence/2)
 	defer cancel()
@@ -86,11 +92,12 @@ func (w progressWatch) silenceLeft(ctx context.Context, at *backend.Place) (left
 	if err != nil {
 		return 0, err
 	}
-	seen := map[string]time.Time{}
+	known := w[at.String()]
+	firstSeen := map[string]time.Time{}
 	for name := range files {
-		seen[name] = cmp.Or(w[at.String()][name], time.Now())
-		left = max(left, heartbeatSilence-time.Since(seen[name]))
+		firstSeen[name] = cmp.Or(known[name], time.Now())
+		left = max(left, heartbeatSilence-time.Since(firstSeen[name]))
 	}
-	w[at.String()] = seen
+	w[at.String()] = firstSeen
 	return left, nil
 }

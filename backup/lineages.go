@@ -45,11 +45,12 @@ func LastPoints(ctx context.Context, at *backend.Place, points []Point) (last []
 	return last, err
 }
 
-// supersededBy returns backuppb.Point.Supersedes for the next point. A restored store supersedes the points that its
-// restore has seen, and a store with recovered metadata those that it has written before.
+// supersededBy returns, for each older lineage, the last serial number that the next point supersedes. A restored store
+// supersedes the points that its restore has seen. A store with recovered metadata supersedes its own earlier points.
 func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
 	serials := map[uint64]uint64{}
-	if restored == nil || restored.Recovery != next.chain.recovery {
+	beganWithRestore := restored != nil && restored.Recovery == next.chain.recovery
+	if !beganWithRestore {
 		maps.Copy(serials, w.supersedes)
 		if !sameLineage(w.last, next) {
 			serials[w.last.chain.recovery] = w.last.serial
@@ -91,13 +92,15 @@ func (s succession) supersedes(young, old Point) bool {
 func (w *Writer) noticeSuccessor(ctx context.Context) error {
 	folders, err := w.at.Folders(ctx, pointsFolder)
 	younger := slices.DeleteFunc(folders, func(name string) bool {
-		number, _, _ := strings.Cut(name, "-")
+		number, _, _ := strings.Cut(name, "-") // the name is RECOVERY-START-PARENT
 		recovery, err := strconv.ParseUint(number, 10, 64)
-		return err != nil || recovery <= w.last.chain.recovery || w.examined[name]
+		isYounger := err == nil && recovery > w.last.chain.recovery
+		return !isYounger || w.examined[name]
 	})
 	if err != nil || len(younger) == 0 {
 		return err
 	}
+	// Anybody with access to the bucket can create such a folder, so only a point that decrypts is proof.
 	points, err := Points(ctx, w.at)
 	if backend.UnlessHidden(err) != nil {
 		return err
@@ -212,8 +215,12 @@ func checkNoPointFollows(ctx context.Context, at *backend.Place, last []Point, s
 		if err != nil {
 			return err
 		}
-		switch left := 2*time.Duration(file.IntervalNs) - silent; {
-		case file.Stopped:
+		if file.Stopped {
+			continue
+		}
+		// Within two intervals, a running writer adds a point or a heartbeat; see startHeartbeats.
+		left := 2*time.Duration(file.IntervalNs) - silent
+		switch {
 		case file.IntervalNs == 0 && i == len(last)-1:
 			return errors.New(`the last restore point was made by "ozone backup run", ` +
 				`so the backup cannot show whether ` +

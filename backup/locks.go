@@ -17,6 +17,7 @@ func (w *Writer) lockUntil() time.Time {
 	if !w.locks {
 		return time.Time{}
 	}
+	// Later points need the file too. The reserve of one retention period makes renewals rare.
 	return time.Now().Add(2 * w.keep)
 }
 
@@ -24,7 +25,8 @@ func (w *Writer) lockUntil() time.Time {
 // bucket, because the copies do not have those locks.
 func (w *Writer) forgetForeignLocks(ctx context.Context) error {
 	versions, err := w.at.KeyVersions(ctx)
-	if err != nil || slices.Contains(versions, w.keyVersion) {
+	isSameBucket := slices.Contains(versions, w.keyVersion) // copied files get new version ids
+	if err != nil || isSameBucket {
 		return err
 	}
 	for _, p := range w.catalog.packs {
@@ -60,8 +62,10 @@ type renewal struct {
 // dueLocks returns the renewal of the packs whose locks will be too short for a new base within some time.
 func (w *Writer) dueLocks(packs []*backuppb.Pack, within time.Duration) renewal {
 	r := renewal{until: w.lockUntil()}
+	// A new lock lasts two retention periods. It is too short for a base once half a period has passed.
+	needed := r.until.Add(within - w.keep/2)
 	for _, p := range packs {
-		if w.locks && p.LockedUntilNs < r.until.Add(within-w.keep/2).UnixNano() {
+		if w.locks && p.LockedUntilNs < needed.UnixNano() {
 			r.packs = append(r.packs, p)
 			r.done = append(r.done, false)
 		}

@@ -43,8 +43,12 @@ func (w *Writer) retryLost(ctx context.Context) {
 			return
 		}
 		from, err := w.store.Client.ReadContainer(ctx, p.container)
-		if !used || (err == nil && readPiece(ctx, from, p, make([]byte, p.stored())) == nil) {
-			w.header = ombackup.Header{}
+		if used && err == nil {
+			err = readPiece(ctx, from, p, make([]byte, p.stored()))
+		}
+		stillLost := used && err != nil
+		if !stillLost {
+			w.endChain()
 			return
 		}
 	}

@@ -27,7 +27,9 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 	if err := w.at.CheckSame(ctx); err != nil {
 		return err
 	}
-	if w.sinceListing++; w.sinceListing*listedPerRound < w.listed && !w.stopped {
+	w.sinceListing++
+	listingDue := w.sinceListing*listedPerRound >= w.listed // with 50,000 files, after every tenth round
+	if !listingDue && !w.stopped {
 		return w.noticeSuccessor(ctx)
 	}
 	listing := ctx
@@ -37,12 +39,14 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 		defer cancel()
 	}
 	files, err := w.at.Inventory(listing, w.last.Name(), packsFolder, pointsFolder)
-	if listing.Err() != nil {
+	if listing.Err() != nil { // if only the time for the listing is up, the cheap check must do
 		return cmp.Or(ctx.Err(), w.noticeSuccessor(ctx))
 	} else if err != nil {
 		return err
 	}
-	w.listed, w.listedBytes, w.sinceListing = len(files), bytesOf(files), 0
+	w.listed = len(files)
+	w.listedBytes = bytesOf(files)
+	w.sinceListing = 0
 	points := pointsAmong(files)
 	if len(points) > 0 && !sameLineage(points[len(points)-1], w.last) {
 		if err := w.noticeSuccessor(ctx); err != nil {
@@ -64,6 +68,7 @@ func (w *Writer) dropUnlisted(ctx context.Context, files backend.Files) error {
 	if len(missing) == 0 {
 		return nil
 	}
+	// Reading one of the files shows whether they are gone or only hidden.
 	_, err := w.at.ReadAll(ctx, missing[0].Name, int64(missing[0].Size))
 	if err == nil { // sending hidden files again would never end
 		w.listed = 0 // so the next round lists the files again

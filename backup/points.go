@@ -1,5 +1,5 @@
 // Package backup keeps a backup of a whole store in a folder or an S3 bucket, and serves its blocks
-// while a store is restored from it. In this package, a point is a restore point, and a place is a
+// while a store is restored from it. In this package, a point is a restore point, and repo is the backend of a
 // backup repository. DESIGN.md describes the files, and why they can be pruned.
 package backup
 
@@ -101,6 +101,7 @@ func (p Point) Recovery() time.Time {
 	return time.UnixMicro(int64(p.chain.recovery))
 }
 
+// parsePoint is the inverse of Point.Name. ok is false for the names of other files.
 func parsePoint(name string, size int64) (p Point, ok bool) {
 	var at stamp
 	fields := strings.NewReplacer("/", " ", "-", " ").Replace(strings.TrimPrefix(name, pointsFolder))
@@ -136,8 +137,10 @@ func Genuine(ctx context.Context, at *backend.Place, points []Point) (_ []Point,
 	var mu sync.Mutex
 	points = slices.Clone(points)
 	junk = map[Point]error{}
-	for read, left := map[Point]bool{}, -1; len(points) != left; {
-		numbered := map[Point]int{}
+	read := map[Point]bool{}
+	// A point may have been accepted only because junk follows it. So repeat until no more junk is found.
+	for {
+		numbered := map[Point]int{} // how many files have each chain and number
 		for _, p := range points {
 			numbered[Point{chain: p.chain, number: p.number}]++
 		}
@@ -145,7 +148,9 @@ func Genuine(ctx context.Context, at *backend.Place, points []Point) (_ []Point,
 		g.SetLimit(parallel)
 		for _, p := range points {
 			alone := numbered[Point{chain: p.chain, number: p.number}] == 1
-			if read[p] || (alone && numbered[Point{chain: p.chain, number: p.number + 1}] > 0) {
+			isContinued := numbered[Point{chain: p.chain, number: p.number + 1}] > 0
+			accepted := alone && isContinued
+			if read[p] || accepted {
 				continue
 			}
 			read[p] = true
@@ -154,7 +159,8 @@ func Genuine(ctx context.Context, at *backend.Place, points []Point) (_ []Point,
 				mu.Lock()
 				defer mu.Unlock()
 				if errors.Is(err, backend.ErrDamaged) || errors.Is(err, backend.ErrRefused) {
-					junk[p], err = err, nil
+					junk[p] = err
+					return nil
 				}
 				return err
 			})
@@ -162,9 +168,12 @@ func Genuine(ctx context.Context, at *backend.Place, points []Point) (_ []Point,
 		if err := g.Wait(); err != nil {
 			return nil, nil, err
 		}
-		left, points = len(points), slices.DeleteFunc(points, func(p Point) bool { return junk[p] != nil })
+		before := len(points)
+		points = slices.DeleteFunc(points, func(p Point) bool { return junk[p] != nil })
+		if len(points) == before {
+			return points, junk, nil
+		}
 	}
-	return points, junk, nil
 }
 
 // Loaded is a point with the files that it consists of.
@@ -198,6 +207,7 @@ func Newest(ctx context.Context, at *backend.Place, points []Point) (newest *Loa
 	return loadNewest(ctx, at, points, withBlocks)
 }
 
+// loadNewest implements Newest. It loads each chain at most once, as far as the chain is intact.
 func loadNewest(ctx context.Context, at *backend.Place, points []Point, d detail) (_ *Loaded, damage []error, _ error) {
 	tried := map[chain]*Loaded{}
 	ends := chainEnds(points)
@@ -212,7 +222,7 @@ func loadNewest(ctx context.Context, at *backend.Place, points []Point, d detail
 			}
 			tried[p.chain] = l
 		}
-		if l != nil && l.Point == p {
+		if l != nil && l.Point == p { // p is the last intact point of its chain
 			return l, damage, nil
 		}
 	}
@@ -251,6 +261,7 @@ func load(ctx context.Context, at *backend.Place, all []Point, last Point, d det
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
+	// Take one readable file for each number, from the base up to the first gap.
 	l := &Loaded{}
 	for i, p := range points {
 		if files[i] != nil && p.number == len(l.Files) {

@@ -29,7 +29,7 @@ const tinyPacks = 16
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
 	live := map[*backuppb.Pack]uint64{}
 	tiny := 0
-	tinyPack := w.packSize / 24
+	tinyPack := w.packSize / 24 // about 1 MiB with packs of the usual size
 	for at := range w.catalog.listed(pages) {
 		live[at.pack] += at.stored()
 	}
@@ -40,14 +40,22 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 	}
 	retired := map[*backuppb.Pack]bool{}
 	for _, p := range w.catalog.packs {
-		if dead := live[p] < p.Size; dead && purged {
-			p.DeadSinceNs = 1 // overdue, also if this round cannot replace it
-		} else if dead && (p.DeadSinceNs == 0 || p.DeadSinceNs > now.UnixNano()) {
+		hasDead := live[p] < p.Size
+		needsDate := p.DeadSinceNs == 0 || p.DeadSinceNs > now.UnixNano() // a future date is from a wrong clock
+		if hasDead && purged {
+			p.DeadSinceNs = 1 // 1970, so that the pack stays overdue if this round cannot replace it
+		} else if hasDead && needsDate {
 			p.DeadSinceNs = now.UnixNano()
 		}
 		overdue := p.DeadSinceNs != 0 && now.Sub(time.Unix(0, p.DeadSinceNs)) > w.keep
-		wasteful := 3*live[p] <= 2*p.Size || (p.Size < tinyPack && tiny >= tinyPacks)
-		retired[p] = live[p] == 0 || (!w.failed && (overdue || wasteful))
+		isThirdDead := 3*live[p] <= 2*p.Size
+		worthJoining := p.Size < tinyPack && tiny >= tinyPacks
+		wasteful := isThirdDead || worthJoining
+		if live[p] == 0 {
+			retired[p] = true
+		} else if !w.failed {
+			retired[p] = overdue || wasteful
+		}
 	}
 	return retired
 }
@@ -69,6 +77,7 @@ func (c *check) prune(ctx context.Context, points []Point, files backend.Files) 
 	if err != nil {
 		return nil, err
 	}
+	// Packs from limit on are kept. Of the older ones, each that is still needed is removed from files.
 	limit := cmp.Or(oldest.chain.start, stampOf(time.Now().Add(-c.keep)))
 	if points, err = c.pruneChains(ctx, points, oldest); err != nil {
 		return nil, err
@@ -111,7 +120,9 @@ func (c *check) prune(ctx context.Context, points []Point, files backend.Files) 
 func (c *check) hasRelative(ctx context.Context, base Point, points []Point) bool {
 	return slices.ContainsFunc(points, func(p Point) bool {
 		sibling := p.chain.parent == base.chain.parent && p.chain.parent != noParent
-		return (p.chain == base.chain || p.chain.parent == base.chain.start || sibling) && c.decrypts(ctx, p)
+		continues := p.chain == base.chain || p.chain.parent == base.chain.start
+		related := continues || sibling
+		return related && c.decrypts(ctx, p)
 	})
 }
 
@@ -119,7 +130,11 @@ func (c *check) hasRelative(ctx context.Context, base Point, points []Point) boo
 func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
 	points, _, err := Genuine(ctx, c.at, points)
 	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(c.knownSince), c.keep)) {
-		if p.IsBase() && time.Since(p.Time) > c.keep && p.chain.start <= c.last.chain.start && c.decrypts(ctx, p) {
+		if !p.IsBase() || time.Since(p.Time) <= c.keep {
+			continue
+		}
+		// Everything before the result is pruned, so it must be readable, and not follow the chain that was verified.
+		if p.chain.start <= c.last.chain.start && c.decrypts(ctx, p) {
 			return p, nil
 		}
 	}
@@ -133,16 +148,17 @@ func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, er
 // more than keep/3, and a longer gap cannot be distinguished from a clock jump. The most recent long gap is
 // therefore ignored. Each earlier long gap counts as keep/3, so that infrequent backups are pruned too.
 func expired(points []Point, now time.Time, waited, keep time.Duration) []Point {
-	age, later := waited, now.Add(-waited)
-	var longGap time.Duration
+	age := waited
+	later := now.Add(-waited)
+	var longGap time.Duration // what the next long gap counts as; nothing for the most recent one
 	for i, p := range slices.Backward(points) {
 		switch gap := later.Sub(p.Time); {
 		case gap > keep/3:
-			age = age + longGap
+			age += longGap
 			later = p.Time
 			longGap = keep / 3
 		case gap > 0:
-			age = age + gap
+			age += gap
 			later = p.Time
 		}
 		if age > keep {
@@ -158,7 +174,8 @@ func (c *check) pruneChains(ctx context.Context, points []Point, base Point) ([]
 	stays := map[chain]bool{c.last.chain: true}
 	for _, p := range points {
 		// A point made by a clone, or by the original of a restored store, may be newer than its sort order suggests.
-		later := comparePoints(p, base) >= 0 || (p.Time.After(base.Time) && !p.InFuture())
+		hasLaterDate := p.Time.After(base.Time) && !p.InFuture()
+		later := comparePoints(p, base) >= 0 || hasLaterDate
 		stays[p.chain] = stays[p.chain] || later
 	}
 	for _, p := range slices.Backward(points) {
@@ -167,7 +184,7 @@ func (c *check) pruneChains(ctx context.Context, points []Point, base Point) ([]
 			if err != nil {
 				return nil, err
 			}
-			stays[p.chain] = !removed
+			stays[p.chain] = !removed // a locked point needs all points before it
 		}
 	}
 	return slices.DeleteFunc(points, func(p Point) bool { return !stays[p.chain] }), nil

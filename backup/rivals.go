@@ -48,8 +48,10 @@ func (r *rivals) cloneWarning() error {
 func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 	r := &w.rivals
 	for _, p := range points {
-		last, known := r.known[p.chain]
-		if !sameLineage(p, w.last) || r.junk[p] || (known && p.number <= last.number) {
+		if !sameLineage(p, w.last) || r.junk[p] {
+			continue
+		}
+		if last, known := r.known[p.chain]; known && p.number <= last.number {
 			continue
 		}
 		file, err := readPoint(ctx, w.at, p.Name(), p.size, withoutBlocks)
@@ -63,8 +65,8 @@ func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 		if comparePoints(p, r.newest) > 0 {
 			r.newest = p
 		}
-		if file.IntervalNs > 0 {
-			r.scheduled = r.scheduled + 1
+		if file.IntervalNs > 0 { // a server has written it; "ozone backup run" is no sign of a clone
+			r.scheduled++
 			r.seen = time.Now()
 		}
 	}
@@ -79,9 +81,9 @@ func (w *Writer) confirmNewest() error {
 		return nil
 	}
 	if r.cloneWarning() == nil || w.stopped {
-		w.header = ombackup.Header{}
+		w.endChain()
 	} else if time.Since(r.overtaken) >= shortestChain {
-		w.header = ombackup.Header{}
+		w.endChain()
 		r.overtaken = time.Now()
 	}
 	return errOvertaken
@@ -93,6 +95,7 @@ func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 	if next.IsBase() {
 		return nil
 	}
+	// The listing of this one number is normally empty. Only otherwise are all points listed, and the new ones read.
 	files, err := w.at.WithPrefix(ctx, fmt.Sprintf("%s/%06d-", path.Dir(next.Name()), next.number))
 	if err == nil && len(files) > 0 {
 		files, err = w.at.WithPrefix(ctx, pointsFolder)
@@ -103,7 +106,7 @@ func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 	if err != nil || w.rivals.known[next.chain].number < next.number {
 		return err
 	}
-	w.header = ombackup.Header{}
+	w.endChain()
 	return errOvertaken
 }
 
@@ -112,7 +115,8 @@ func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 func (w *Writer) dropRivalPacks(pages []ombackup.BlockPage) bool {
 	packs := map[string]error{}
 	for at, block := range w.catalog.listed(pages) {
-		if at.blockLength != block.Length || (at.crc != nil && *at.crc != block.CRC) {
+		hasOtherCRC := at.crc != nil && *at.crc != block.CRC
+		if at.blockLength != block.Length || hasOtherCRC {
 			packs[at.pack.Name] = errOvertaken
 		}
 	}

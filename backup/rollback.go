@@ -15,16 +15,21 @@ const examinedBases = 10
 // points are sorted. Files that cannot be read are skipped.
 func BeforeRollback(ctx context.Context, at *backend.Place, points []Point, chosen Point) (_ Point, found bool) {
 	bases := 0
-	for i := slices.Index(points, chosen); i > 0 && bases < examinedBases && sameLineage(points[i-1], chosen); i-- {
+	for i := slices.Index(points, chosen); i > 0 && bases < examinedBases; i-- {
 		earlier := points[i-1]
 		later := points[i]
+		if !sameLineage(earlier, chosen) {
+			break
+		}
+		// Within a chain the index only grows, so a rollback shows only at a base.
 		if !later.IsBase() || earlier.Time.After(later.Time) {
 			continue
 		}
 		bases++
 		before, errBefore := readPoint(ctx, at, earlier.Name(), earlier.size, withoutBlocks)
 		after, errAfter := readPoint(ctx, at, later.Name(), later.size, withoutBlocks)
-		if errBefore == nil && errAfter == nil && before.Index > after.Index {
+		readable := errBefore == nil && errAfter == nil
+		if readable && before.Index > after.Index {
 			return earlier, true
 		}
 	}

@@ -64,7 +64,8 @@ func (c *Catalog) lacking(pages iter.Seq[ombackup.BlockPage], retired map[*backu
 			}
 			for _, b := range blocks {
 				for n := range piecesOf(b.Length) {
-					if p := (piece{page.Container, b.Local, b.Length, n}); !have[p] && !yield(wanted{p, b.CRC}) {
+					p := piece{container: page.Container, local: b.Local, blockLength: b.Length, number: n}
+					if !have[p] && !yield(wanted{p, b.CRC}) {
 						return
 					}
 				}
@@ -105,29 +106,31 @@ type sending struct {
 func (w *Writer) sendBlocks(ctx context.Context, r round, p Point, pages []ombackup.BlockPage,
 	retired map[*backuppb.Pack]bool) (lost []wanted, err error) {
 	s := &sending{Writer: w, point: p, savedAt: time.Now()}
-	defer w.keepBlocks(ctx, w.catalog.lacking(slices.Values(pages), retired), time.Duration(r.KeptNs))()
+	stopKeeping := w.keepBlocks(ctx, w.catalog.lacking(slices.Values(pages), retired), time.Duration(r.KeptNs))
+	defer stopKeeping()
 	g, running := errgroup.WithContext(ctx)
 	plans := make(chan []wanted)
 	for range packers {
 		g.Go(func() error { return s.sendPacks(running, plans) })
 	}
+planning:
 	for plan := range planPacks(w.catalog.lacking(drain(pages), retired), w.packSize) {
 		select {
 		case plans <- plan:
-			continue
 		case <-running.Done():
+			break planning
 		}
-		break
 	}
 	close(plans)
-	stopped := running.Err()
+	stopped := running.Err() // before Wait, which always cancels that context
 	err = cmp.Or(g.Wait(), stopped)
-	w.catalog.add(s.packs...)
+	w.catalog.add(s.packs...) // also after an error, so that the next round need not send them again
 	w.unsaved += len(s.packs)
 	if err != nil || s.unreadable == 0 {
 		return nil, err
 	}
-	if r.acceptLost && s.unreadable <= maxLost && w.allInUse(ctx, s.lost) {
+	mayOmit := r.acceptLost && s.unreadable <= maxLost
+	if mayOmit && w.allInUse(ctx, s.lost) {
 		return s.lost, nil
 	}
 	return nil, fmt.Errorf(`no restore point was made, because %d %w, such as %v. `+
@@ -161,14 +164,16 @@ func planPacks(pieces iter.Seq[wanted], limit uint64) iter.Seq[[]wanted] {
 		var plan []wanted
 		var size uint64
 		for p := range pieces {
-			if (size > 0 && size+p.stored() > limit) || len(plan) == packPieces {
+			overflows := size > 0 && size+p.stored() > limit
+			if overflows || len(plan) == packPieces {
 				if !yield(plan) {
 					return
 				}
 				plan = nil
 				size = 0
 			}
-			plan, size = append(plan, p), size+p.stored()
+			plan = append(plan, p)
+			size += p.stored()
 		}
 		if len(plan) > 0 {
 			yield(plan)
@@ -176,23 +181,24 @@ func planPacks(pieces iter.Seq[wanted], limit uint64) iter.Seq[[]wanted] {
 	}
 }
 
+// sendPacks fills and uploads a pack for each plan. It uses one buffer, which grows as needed.
 func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 	var buffer []byte
-	var room uint64
+	var capacity uint64
 	for plan := range plans {
 		var size uint64
 		for _, p := range plan {
 			size += p.stored()
 		}
-		if size > room {
-			room = max(size, min(2*size, s.packSize))
-			buffer = backend.Buffer(int(room))
+		if size > capacity {
+			capacity = max(size, min(2*size, s.packSize))
+			buffer = backend.Buffer(int(capacity))
 		}
 		pack := s.fill(ctx, plan, buffer[:size])
 		lock := s.lockUntil()
 		if err := ctx.Err(); err != nil {
 			return err
-		} else if pack.Size == 0 {
+		} else if pack.Size == 0 { // no piece could be read
 			continue
 		}
 		if err := s.at.Write(ctx, pack.Name, buffer[:pack.Size], lock); err != nil {
@@ -211,23 +217,25 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 
 // fill reads pieces into the memory of a pack. It leaves out those that cannot be read.
 func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backuppb.Pack {
-	places := make([][]byte, len(plan))
-	for i, rest := 0, data; i < len(plan); i++ {
-		places[i], rest = rest[:plan[i].stored()], rest[plan[i].stored():]
+	slots := make([][]byte, len(plan))
+	rest := data
+	for i, p := range plan {
+		slots[i] = rest[:p.stored()]
+		rest = rest[p.stored():]
 	}
 	var reading sync.WaitGroup
 	var taken atomic.Int64 // the readers take turns, so the disk sees the pieces almost in order
 	s.filling.Lock()
 	for range min(fewestReaders+len(plan)/readerPieces, mostReaders, len(plan)) {
-		reading.Go(func() { s.read(ctx, plan, places, &taken) })
+		reading.Go(func() { s.read(ctx, plan, slots, &taken) })
 	}
 	reading.Wait()
 	s.filling.Unlock()
 	pack := &backuppb.Pack{Name: newName(packsFolder, s.point)}
 	count := 0
 	for i, p := range plan {
-		if places[i] != nil {
-			copy(data[pack.Size:], places[i]) // closes the gaps
+		if slots[i] != nil {
+			copy(data[pack.Size:], slots[i]) // closes the gaps
 			appendPiece(pack, p, count)
 			count++
 		}
@@ -240,27 +248,32 @@ func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backupp
 	return pack
 }
 
-// read repeatedly claims the next piece of the plan, and reads it into its buffer in places. If a read
-// fails, the buffer is set to nil.
-func (s *sending) read(ctx context.Context, plan []wanted, places [][]byte, taken *atomic.Int64) {
+// read repeatedly claims the next piece of the plan, and reads it into its slot. If a read fails, the slot
+// is set to nil.
+func (s *sending) read(ctx context.Context, plan []wanted, slots [][]byte, taken *atomic.Int64) {
 	var from *client.ContainerReader
 	var broken error // of the whole container
 	unavailable := 0
-	for i := taken.Add(1) - 1; i < int64(len(plan)); i = taken.Add(1) - 1 {
+	for {
+		i := taken.Add(1) - 1
+		if i >= int64(len(plan)) {
+			return
+		}
 		p := plan[i]
 		if from == nil || from.ID != p.container {
 			from, broken = s.store.Client.ReadContainer(ctx, p.container)
 		}
 		err := cmp.Or(ctx.Err(), broken)
 		if err == nil {
-			err = readPiece(ctx, from, p, places[i])
+			err = readPiece(ctx, from, p, slots[i])
 		}
 		if err == nil {
 			continue
 		}
-		places[i] = nil
+		slots[i] = nil
 		if errors.Is(err, ozerr.Unavailable) {
-			if unavailable++; unavailable >= maxUnavailable {
+			unavailable++
+			if unavailable >= maxUnavailable { // leave the rest of the container to the next round
 				broken = err
 			}
 		}
@@ -274,6 +287,7 @@ func (s *sending) read(ctx context.Context, plan []wanted, places [][]byte, take
 	}
 }
 
+// readPiece fills to with a piece as it is stored: the checksums of its block, 4 bytes each, and then its data.
 func readPiece(ctx context.Context, from *client.ContainerReader, p wanted, to []byte) error {
 	sums, err := from.ReadAt(ctx, p.local, p.blockLength, p.crc, to[p.sumsLength():], p.number*pieceSize)
 	for i := 0; err == nil && i < int(p.sumsLength()/4); i++ {

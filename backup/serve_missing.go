@@ -33,13 +33,17 @@ func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
 		defer ticks.Go(ctx, func(ctx context.Context) { s.keepPointOpen(ctx, restored) })()
 	}
 	var served *[]*backuppb.Pack
-	for state.Lacking && ticks.Sleep(ctx, offerEvery) && s.writer.Load() == w {
-		if w != nil && w.packs.Load() != served {
+	for state.Lacking && ticks.Sleep(ctx, offerEvery) {
+		if s.writer.Load() != w {
+			return
+		}
+		if w != nil && w.packs.Load() != served { // a round has ended, and may have changed the packs
 			served = w.packs.Load()
 			s.serveNewest(ctx, w, NewCatalog(*served))
 		}
 		offer := &ompb.GetBackupState{}
-		if w != nil || (s.node.Load() != nil && s.servesRestoredPoint(state)) {
+		hasRestoredPoint := s.node.Load() != nil && s.servesRestoredPoint(state)
+		if w != nil || hasRestoredPoint {
 			offer.Address = address
 		}
 		if next, err := s.store.Client.BackupState(ctx, offer); err == nil {
@@ -52,7 +56,11 @@ func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
 // that point. Once the store makes backups, only the gateway with the lease does, because it knows the newer packs too.
 func (s *Service) servesRestoredPoint(state *ompb.BackupState) bool {
 	recent := state.Restore != nil && time.Since(time.UnixMicro(int64(state.Recovery))) <= s.cfg.Keep
-	return recent && (state.Restore.Paused || s.cfg.To == "" || s.leased.Load())
+	if !recent {
+		return false
+	}
+	makesBackups := !state.Restore.Paused && s.cfg.To != ""
+	return !makesBackups || s.leased.Load()
 }
 
 // keepPointOpen tries to open the restored point, and then serves the point until ctx is done.
@@ -64,7 +72,8 @@ func (s *Service) keepPointOpen(ctx context.Context, restored *ompb.RestoreInfo)
 			d.wait()
 			return
 		}
-		if pause == 0 && ctx.Err() == nil {
+		isFirstAttempt := pause == 0
+		if isFirstAttempt && ctx.Err() == nil {
 			s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
 		}
 	}

@@ -42,7 +42,8 @@ func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (
 	newest := s.newest.Load()
 	if newest != nil {
 		resp, data, err := newest.read(ctx, req, buf)
-		if restored == nil || err == nil || errors.Is(err, ozerr.InProgress) {
+		failed := err != nil && !errors.Is(err, ozerr.InProgress)
+		if !failed || restored == nil { // otherwise the restored point may still have the block
 			return resp, data, err
 		}
 	}
@@ -73,7 +74,8 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 
 // serveRestore serves the blocks of the backup whenever om needs them: during a restore, and while blocks are missing.
 func (s *Service) serveRestore(ctx context.Context) {
-	request, tried := &ompb.GetBackupState{}, sync.OnceFunc(func() { close(s.tried) })
+	request := &ompb.GetBackupState{}
+	tried := sync.OnceFunc(func() { close(s.tried) })
 	defer tried()
 	defer s.noteOffered()
 	if s.cfg.From == "" {
@@ -94,10 +96,12 @@ func (s *Service) serveRestore(ctx context.Context) {
 			}
 			continue
 		}
-		if request.Error != "" && !ticks.Sleep(ctx, max(pause, reopenAfter)) { // om has been told by now
+		// The pause after a failure comes only here, so that the request above has told om of the failure at once.
+		if request.Error != "" && !ticks.Sleep(ctx, max(pause, reopenAfter)) {
 			return
 		}
-		pause, err = 0, s.servePoint(ctx, state.Restore, tried)
+		pause = 0
+		err = s.servePoint(ctx, state.Restore, tried)
 		if err == nil || ctx.Err() != nil {
 			request.Error = ""
 			continue
@@ -151,14 +155,15 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, op
 		return err
 	}
 	stopOffering := func() {}
-	if s.offered.Err() == nil { // reads wait for the first attempt, so they may come while the backup is being opened
+	isFirstAttempt := s.offered.Err() == nil
+	if isFirstAttempt { // reads wait for this attempt, so the address can be offered before the backup is open
 		stopOffering = ticks.Go(ctx, func(ctx context.Context) { s.offer(ctx, address, func() error { return nil }) })
 	}
 	d, err := s.openPoint(ctx, restored)
 	stopOffering()
 	if err != nil {
 		s.noteOffered()
-		opened() // the server waits for its reads
+		opened() // first, because closeServer waits for the reads
 		closeServer()
 		return err
 	}

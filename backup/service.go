@@ -26,7 +26,7 @@ const lostAfter = 10 * time.Minute
 const (
 	// lastRoundTimeout is how long Shutdown waits for the final restore point.
 	lastRoundTimeout = 15 * time.Second
-	// leaseAndRoundTimeout takes its place in a gateway that needs the lease first. After a start or an election, om
+	// leaseAndRoundTimeout replaces it in a gateway that needs the lease first. After a start or an election, om
 	// withholds the lease for 15 seconds.
 	leaseAndRoundTimeout = 25 * time.Second
 )
@@ -111,12 +111,13 @@ func (s *Service) run(ctx context.Context) error {
 // WhileDraining calls drain, which waits for the gateway's clients, and starts a round if they are slow. The process
 // may be killed before it gets to Shutdown: by default, Docker waits only ten seconds.
 func (s *Service) WhileDraining(drain func() error) error {
-	defer time.AfterFunc(slowDrain, func() {
+	timer := time.AfterFunc(slowDrain, func() {
 		select {
 		case s.wake <- struct{}{}:
 		default:
 		}
-	}).Stop()
+	})
+	defer timer.Stop()
 	return drain()
 }
 
@@ -131,7 +132,10 @@ func (s *Service) Shutdown() error {
 	defer cancel()
 	context.AfterFunc(ctx, s.stop)
 	s.finish()
-	if s.cfg.To == "" || (!s.leased.Load() && s.isTrial(ctx)) {
+	if s.cfg.To == "" {
+		return s.Close()
+	}
+	if !s.leased.Load() && s.isTrial(ctx) {
 		return s.Close()
 	}
 	if continues, failure := s.anotherContinues(ctx); continues {
@@ -163,7 +167,8 @@ func (s *Service) anotherContinues(ctx context.Context) (continues bool, failure
 		status, _ := s.store.Client.Status(ctx) // after an error it has no jobs, and the loop asks again
 		for _, j := range status.Jobs {
 			if j.Job == client.BackupJob && j.Heartbeat != 0 {
-				seen[j.Heartbeat], reported = true, j.Error
+				seen[j.Heartbeat] = true
+				reported = j.Error
 			}
 		}
 		if len(seen) < oldAndTwoNew {
@@ -190,6 +195,7 @@ func (s *Service) backUp(ctx context.Context) error {
 	defer s.writer.Store(nil)
 	defer s.stopCheck()
 	defer s.startHeartbeats(ctx)()
+	// The regular rounds end when Shutdown asks for the final one.
 	regular, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.finishing, cancel)()
@@ -200,8 +206,11 @@ func (s *Service) backUp(ctx context.Context) error {
 			break
 		}
 		s.mu.Lock()
-		if err != nil && (s.failure == nil || s.failure.Error() != err.Error()) {
-			s.log.Error().Err(err).Msg("the backup has failed, will retry")
+		if err != nil {
+			isRepeated := s.failure != nil && s.failure.Error() == err.Error()
+			if !isRepeated {
+				s.log.Error().Err(err).Msg("the backup has failed, will retry")
+			}
 		}
 		s.failure = err
 		s.mu.Unlock()
@@ -223,18 +232,19 @@ func (s *Service) step(ctx, regular context.Context) error {
 	excluded := w.DescribeExcluded(ctx)
 	s.note(func() { s.excluded = excluded })
 	s.advanceCheck(regular, w)
-	w.interval, w.stopped = s.cfg.Interval, regular.Err() != nil
+	w.interval = s.cfg.Interval
+	w.stopped = regular.Err() != nil
 	if w.stopped {
 		s.checked = nil
 	}
 	began := time.Now()
 	err = s.checked
-	if !errors.Is(err, errOtherWriter) && !errors.Is(err, backend.ErrSwapped) {
+	if !needsNewWriter(err) {
 		if err = s.round(ctx, w); errors.Is(err, errOvertaken) {
-			err = s.round(ctx, w)
+			err = s.round(ctx, w) // writes a base that is newer than the rival's point
 		}
 	}
-	if errors.Is(err, errOtherWriter) || errors.Is(err, backend.ErrSwapped) {
+	if needsNewWriter(err) {
 		s.writer.Store(nil) // the next step opens whatever is there now
 		s.stopCheck()
 		s.checked = nil
@@ -250,7 +260,8 @@ func (s *Service) step(ctx, regular context.Context) error {
 		if !errors.Is(s.checked, backend.ErrDamaged) {
 			s.checked = nil // the check failed for the same reason as the round, and will be repeated
 		}
-		if w.damaged || errors.Is(err, backend.ErrSwapped) || errors.Is(err, errUnlisted) {
+		lacksFiles := errors.Is(err, backend.ErrSwapped) || errors.Is(err, errUnlisted)
+		if w.damaged || lacksFiles { // the previous point no longer counts as complete either
 			s.note(func() { s.complete = time.Time{} })
 		}
 		s.failing = cmp.Or(s.failing, began)
@@ -261,6 +272,11 @@ func (s *Service) step(ctx, regular context.Context) error {
 		ctx = regular // a search for missing keys must not delay the final round
 	}
 	return s.noteComplete(ctx, w, began)
+}
+
+// needsNewWriter reports whether an error shows that the repository is no longer as the Writer knows it.
+func needsNewWriter(err error) bool {
+	return errors.Is(err, errOtherWriter) || errors.Is(err, backend.ErrSwapped)
 }
 
 // noteComplete records a successful round, unless a restore would lack a key. It returns what the status must report.
@@ -275,7 +291,7 @@ func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) 
 		return err
 	}
 	s.note(func() { s.complete = began })
-	if w.stopped { // clones have been overtaken
+	if w.stopped { // the final point is newer than those of any clone, so a clone is no reason to fail the stop
 		return nil
 	}
 	return cmp.Or(s.checked, w.rivals.cloneWarning())
@@ -283,7 +299,8 @@ func (s *Service) noteComplete(ctx context.Context, w *Writer, began time.Time) 
 
 // round makes a restore point if the store has changed, and confirms that a restore would find it, with its files.
 func (s *Service) round(ctx context.Context, w *Writer) error {
-	if err := w.Round(ctx, !s.failing.IsZero() && time.Since(s.failing) > lostAfter); err != nil {
+	acceptLost := !s.failing.IsZero() && time.Since(s.failing) > lostAfter
+	if err := w.Round(ctx, acceptLost); err != nil {
 		return err
 	}
 	err := w.confirmFiles(ctx)
@@ -291,7 +308,8 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 	if errors.Is(err, backend.ErrDamaged) {
 		s.noteDamage()
 	}
-	if err == nil && w.stopped && w.sinceListing > 0 {
+	stopsUnlisted := w.stopped && w.sinceListing > 0
+	if err == nil && stopsUnlisted {
 		s.log.Warn().Msg(`the backup is too large to be listed at a stop; "ozone backup verify" checks its older files`)
 	}
 	return cmp.Or(err, w.confirmNewest())
@@ -301,11 +319,13 @@ func (s *Service) noteDamage() {
 	s.note(func() { s.damage = "damage was found on " + time.Now().UTC().Format(time.DateOnly) })
 }
 
+// open returns the Writer, and creates it if there is none.
 func (s *Service) open(ctx context.Context) (*Writer, error) {
 	if w := s.writer.Load(); w != nil {
 		return w, nil
 	}
-	at, err := OpenForWriting(ctx, s.cfg.Place(s.cfg.To), !backend.IsFolder(s.cfg.To))
+	create := !backend.IsFolder(s.cfg.To) // an empty folder may be the mount point of a missing disk
+	at, err := OpenForWriting(ctx, s.cfg.Place(s.cfg.To), create)
 	if err != nil {
 		return nil, err
 	}
@@ -322,19 +342,21 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 	return w, nil
 }
 
+// note changes the fields that report reads, under their lock.
 func (s *Service) note(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
 }
 
+// report describes the backup for "ozone admin status".
 func (s *Service) report() client.JobReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := client.JobReport{Title: "Backup", Complete: s.complete, LateAfter: 2*s.cfg.Interval + 3*time.Minute,
 		Keep: s.cfg.Keep}
 	if s.finishing.Err() == nil {
-		r.Heartbeat = rand.Uint64() | 1
+		r.Heartbeat = rand.Uint64() | 1 // never 0, which means that this gateway is stopping
 	}
 	var text []string
 	if w := s.writer.Load(); w != nil {

@@ -38,11 +38,13 @@ func (w *Writer) churnDominates() bool {
 	kept := w.keep
 	windows := 1.0
 	if w.locks {
-		kept *= 2
+		kept *= 2 // files cannot be pruned before their locks end, see lockUntil
 	}
 	if churn.Window > 0 {
 		windows += float64(kept) / float64(churn.Window)
 	}
 	half := w.listedBytes / 2
-	return churn.LiveBytes < half && churn.Bytes >= leastChurn && float64(churn.Bytes)*windows > float64(half)
+	mostlyGone := churn.LiveBytes < half
+	bucketExplainsIt := churn.Bytes >= leastChurn && float64(churn.Bytes)*windows > float64(half)
+	return mostlyGone && bucketExplainsIt
 }

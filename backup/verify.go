@@ -20,7 +20,7 @@ import (
 // doWithout makes the next point a base that needs none of the damaged files.
 func (w *Writer) doWithout(damaged map[string]error) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
-	w.header = ombackup.Header{}
+	w.endChain()
 	w.unsaved = 0
 	w.damaged = true
 }
@@ -79,7 +79,8 @@ func verifyFiles(ctx context.Context, at *backend.Place, files []*backuppb.Pack,
 			defer mu.Unlock()
 			progress(int(f.Size))
 			if errors.Is(err, backend.ErrDamaged) {
-				damaged[f.Name], err = err, nil
+				damaged[f.Name] = err
+				return nil
 			}
 			return err
 		})
@@ -124,8 +125,8 @@ func Verify(ctx context.Context, at *backend.Place, points []Point, progress fun
 		}
 		return foreign
 	})
-	intact := map[chain]int{}
-	read := map[string]bool{}
+	intact := map[chain]int{} // how many points, from the base on
+	read := map[string]bool{} // chains share packs, which are read only once
 	damaged := map[string]error{}
 	for c, p := range chainEnds(points) {
 		l, err := load(ctx, at, points, p, withBlocks)
@@ -152,7 +153,8 @@ func Verify(ctx context.Context, at *backend.Place, points []Point, progress fun
 		maps.Copy(damaged, found)
 		isDamaged := func(f *backuppb.Pack) bool { return damaged[f.Name] != nil }
 		for _, f := range l.Files {
-			if f.Lost > 0 || slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged) {
+			needsDamaged := slices.ContainsFunc(f.Packs, isDamaged) || slices.ContainsFunc(f.Metadata, isDamaged)
+			if f.Lost > 0 || needsDamaged {
 				break
 			}
 			intact[c]++
@@ -160,7 +162,8 @@ func Verify(ctx context.Context, at *backend.Place, points []Point, progress fun
 	}
 	for _, p := range points {
 		if junk[p] != nil {
-			v.Broken, damaged[p.Name()] = append(v.Broken, p), junk[p]
+			v.Broken = append(v.Broken, p)
+			damaged[p.Name()] = junk[p]
 		} else if p.number < intact[p.chain] {
 			v.Intact = append(v.Intact, p)
 		} else {

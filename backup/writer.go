@@ -149,11 +149,16 @@ func NewWriter(ctx context.Context, store Store, at *backend.Place, cfg Config) 
 	return w, backend.UnlessHidden(err)
 }
 
+// continueFrom takes over the packs and the state of the newest point in the repository.
 func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 	base := newest.Files[0]
 	w.at.Expect(newest.Name())
-	w.last, w.catalog, w.keyVersion = newest.Point, NewCatalog(newest.Packs()), base.KeyVersion
-	w.index, w.began, w.supersedes = newest.own().Index, newest.began, newest.own().Supersedes
+	w.last = newest.Point
+	w.catalog = NewCatalog(newest.Packs())
+	w.keyVersion = base.KeyVersion
+	w.index = newest.own().Index
+	w.began = newest.began
+	w.supersedes = newest.own().Supersedes
 	if newest.own().Lost == 0 && !newest.InFuture() {
 		w.complete = newest.Time
 	}
@@ -227,11 +232,12 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
 		err = w.tryRound(ctx, acceptLost)
 	}
 	if backend.IsFull(err) {
-		return fmt.Errorf("%w; give the repository more room, or leave a bucket out (mini.backup.exclude)", err)
+		return fmt.Errorf("%w; give the repository more space, or leave a bucket out (mini.backup.exclude)", err)
 	}
 	return err
 }
 
+// tryRound is Round without the handling of a full repository.
 func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	defer func() {
 		w.failed = err != nil
@@ -241,7 +247,8 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	if err != nil {
 		return err
 	}
-	if w.at.OnDisk() && w.header.Index > 0 { // even if nothing has changed: the points may be on another disk now
+	// MendKey also notices a swapped disk, which needs a new point even if the store has not changed.
+	if w.at.OnDisk() && w.header.Index > 0 {
 		if _, err := w.at.MendKey(ctx, w.last.Name()); err != nil {
 			return err
 		}
@@ -252,11 +259,13 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 		}
 	}
 	if !bytes.Equal(state.SecretKey, w.secretKey) {
-		w.header, w.secretKey = ombackup.Header{}, state.SecretKey // only a base stores the secret key
+		w.endChain() // only a base stores the secret key
+		w.secretKey = state.SecretKey
 	}
 	r := round{state, acceptLost}
 	w.retryLost(ctx)
-	if w.failed { // while rounds keep failing, they must not fill the place with metadata
+	if w.failed {
+		// Send only the blocks first, so that rounds that keep failing do not fill the repository with metadata.
 		err = w.withChanges(ctx, func(h ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
 			_, err := w.sendBlocks(ctx, r, w.next(h), blocks, nil)
 			return err
@@ -278,10 +287,15 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 // damage. For one retention period after the restore, awaitState therefore waits until om knows which
 // blocks are missing, which takes a while after a start or an election.
 func (w *Writer) awaitState(ctx context.Context) (*ompb.BackupState, error) {
-	for range 30 {
+	const patienceSeconds = 30
+	for range patienceSeconds {
 		state, err := w.store.Client.BackupState(ctx, &ompb.GetBackupState{WantSecretKey: true})
-		if err != nil || !state.Checking || time.Since(time.UnixMicro(int64(state.Recovery))) > w.keep {
+		if err != nil {
 			return state, err
+		}
+		sinceRestore := time.Since(time.UnixMicro(int64(state.Recovery)))
+		if !state.Checking || sinceRestore > w.keep {
+			return state, nil
 		}
 		if !ticks.Sleep(ctx, time.Second) {
 			return nil, ctx.Err()
@@ -319,12 +333,14 @@ func (w *Writer) withChanges(ctx context.Context,
 	if err != nil {
 		return err
 	}
-	if w.dropRivalPacks(blocks) && h.After != 0 {
+	isBase := h.After == 0
+	if w.dropRivalPacks(blocks) && !isBase {
 		return errOvertaken // only a base can do without a pack
 	}
 	return f(h, blocks, in)
 }
 
+// addPoint stores the metadata, then the blocks that the backup lacks, and last the file of the new point.
 func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, blocks []ombackup.BlockPage,
 	metadata io.Reader) error {
 	point := w.next(h)
@@ -351,7 +367,7 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	if err != nil {
 		return err
 	}
-	if !point.IsBase() {
+	if !point.IsBase() { // the point also lacks what the earlier points of its chain lack
 		lost = append(lost, w.lost...)
 	}
 	file.Lost = uint64(len(lost))
@@ -361,11 +377,13 @@ func (w *Writer) addPoint(ctx context.Context, r round, h ombackup.Header, block
 	excess := w.excess + size
 	file.Packs = catalog.packs[len(catalog.packs)-w.unsaved:]
 	if point.IsBase() {
-		catalog, excess = catalog.without(func(p *backuppb.Pack) bool { return retired[p] }), -size/2
+		catalog = catalog.without(func(p *backuppb.Pack) bool { return retired[p] })
+		excess = -size / 2 // the next base is due when the changes reach half the size of this one
 		file.Packs = catalog.packs
 		file.Secure = h.Secure
 		file.SecretKey = r.SecretKey
-		file.EncryptionKeys, file.VerifiedNs = w.store.EncryptionKeys, max(w.verified.Unix(), 0)*int64(time.Second)
+		file.EncryptionKeys = w.store.EncryptionKeys
+		file.VerifiedNs = max(w.verified.Unix(), 0) * int64(time.Second)
 		if err := w.renewLocks(ctx, catalog.packs); err != nil {
 			return err
 		}
@@ -421,7 +439,7 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 		return err
 	}
 	w.rivals.known[point.chain] = point
-	w.header = ombackup.Header{} // if the outcome stays unknown, the chain ends here
+	w.endChain() // if the outcome stays unknown, the chain ends here
 	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
 		return err
 	}
@@ -435,10 +453,7 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 		return h, nil, errors.New("no metadata server leads")
 	}
 	want := &ompb.GetBackup{WithBlocks: true, AtLeast: acknowledged, ExcludedBuckets: w.exclude}
-	age := time.Since(w.chainBegan())
-	changed := acknowledged != w.header.Index
-	// Even an idle store needs a base from time to time, because that renews the locks.
-	if age < w.keep/4 && (!changed || (age < day && (w.excess <= 0 || age < shortestChain))) {
+	if !w.baseDue(acknowledged) {
 		want.Have = w.header.Index
 		want.Term = w.header.Term
 		want.Cluster = w.header.Cluster
@@ -449,14 +464,31 @@ func (w *Writer) fetch(ctx context.Context) (h ombackup.Header, stream io.ReadCl
 			break
 		}
 	}
-	if stream != nil && h.After != 0 && h.Excluded != w.header.Excluded {
+	continuesChain := stream != nil && h.After != 0
+	if continuesChain && h.Excluded != w.header.Excluded {
 		_, _ = io.Copy(io.Discard, stream) // so that om frees its file
 		_ = stream.Close()
-		w.header = ombackup.Header{} // only a base lists the old blocks of a bucket that is no longer left out
+		w.endChain() // only a base lists the old blocks of a bucket that is no longer left out
 		return w.fetch(ctx)
 	}
 	return h, stream, err
 }
+
+// baseDue reports whether the chain is too old or too large to be continued. index is the present one of om's log.
+func (w *Writer) baseDue(index uint64) bool {
+	age := time.Since(w.chainBegan())
+	if age >= w.keep/4 { // even an idle store needs a base from time to time, because that renews the locks
+		return true
+	}
+	if index == w.header.Index {
+		return false
+	}
+	tooLarge := w.excess > 0 && age >= shortestChain
+	return age >= day || tooLarge
+}
+
+// endChain makes the next point a base.
+func (w *Writer) endChain() { w.header = ombackup.Header{} }
 
 // next returns the restore point for a header from om. Serial numbers advance with the index of om's log, so they also
 // order the points of two chains that are written concurrently. They keep growing even if the store is rolled back.
@@ -465,10 +497,13 @@ func (w *Writer) next(h ombackup.Header) Point {
 	if h.Index >= w.index {
 		p.serial = w.last.serial + h.Index - w.index
 	}
-	p.serial = max(p.serial, w.rivals.newest.serial+1)
-	if h.After == 0 {
-		start, parent := stampOf(h.Time), w.last.chain.start
-		if start <= parent { // the random part keeps two chains with the same parent apart
+	p.serial = max(p.serial, w.rivals.newest.serial+1) // a restore must prefer this point to those of rivals
+	if h.After == 0 {                                  // om has sent a base, which begins a chain
+		start := stampOf(h.Time)
+		parent := w.last.chain.start
+		if start <= parent {
+			// A chain must start after its parent, even if a clock was wrong. The random part keeps two chains with
+			// the same parent apart.
 			start = stampOf(parent.time().Add(time.Microsecond + rand.N(time.Second)))
 		}
 		p.chain = chain{h.Recovery, start, cmp.Or(parent, noParent)}
@@ -503,7 +538,7 @@ type metadataWriter struct {
 
 func (m *metadataWriter) Write(b []byte) (int, error) {
 	m.file.MetadataEnd = append(m.file.MetadataEnd, b...)
-	m.size = m.size + int64(len(b))
+	m.size += int64(len(b))
 	if len(m.file.MetadataEnd) < metadataFile {
 		return len(b), nil
 	}

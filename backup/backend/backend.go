@@ -97,8 +97,13 @@ func (p *Place) IsIn(ctx context.Context, etag func(bucket, key string) string) 
 
 // IsFolder reports whether an address names a folder.
 func IsFolder(address string) bool {
-	before, _, hasAt := strings.Cut(address, "@") // a URL may lack its scheme, and must not be shown as a path
-	return !strings.Contains(address, "://") && (!hasAt || !strings.Contains(before, ":") || filepath.IsAbs(address))
+	if strings.Contains(address, "://") {
+		return false
+	}
+	// KEY:SECRET@HOST/BUCKET is a URL that lacks its scheme. As a path, it would show the secret in messages.
+	before, _, hasAt := strings.Cut(address, "@")
+	hasCredentials := hasAt && strings.Contains(before, ":")
+	return !hasCredentials || filepath.IsAbs(address)
 }
 
 // Open opens a backup. With create, it begins a new one if the place is empty.
@@ -112,6 +117,7 @@ func Open(ctx context.Context, o Options, create bool) (*Place, error) {
 	}
 	p := &Place{files: files}
 	if err = p.readKeys(ctx, o.Password, likelyKeys); errors.Is(err, fs.ErrNotExist) {
+		// At MinIO, the key files may only be hidden. No new backup must begin then.
 		err = cmp.Or(p.checkPrefix(ctx), err)
 	}
 	if create && errors.Is(err, fs.ErrNotExist) {
@@ -150,13 +156,14 @@ func (p *Place) OnDisk() bool {
 // Write encrypts and stores a file. It uses the memory of data, which should come from Buffer. Unless lockUntil is
 // zero, nobody can delete the file before then.
 func (p *Place) Write(ctx context.Context, name string, data []byte, lockUntil time.Time) error {
-	if p.OnDisk() {
+	if p.OnDisk() { // the disk may have been unmounted or swapped since the last write
 		if err := p.checkThere(ctx); err != nil {
 			return err
 		}
 	}
 	id, err := p.files.put(ctx, name, seal(fileCipher(p.keys[0], name), data), lockUntil)
 	if err == nil && !strings.HasPrefix(name, Temporary) {
+		// CheckSame will look for this file.
 		p.written.mu.Lock()
 		defer p.written.mu.Unlock()
 		p.written.next = append(p.written.next, version{name: name, id: id})
@@ -174,7 +181,10 @@ func (p *Place) Read(ctx context.Context, name string, size, i int64) ([]byte, e
 // ReadAll returns a whole file. size is that with which it was written, or one from List.
 func (p *Place) ReadAll(ctx context.Context, name string, size int64) ([]byte, error) {
 	return p.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
-		if segments(size) > 32 { // it may be junk that would fill the memory
+		// A huge file may be junk that would fill the memory, so its first segment must decrypt before the rest is
+		// fetched. Packs are below this limit, and need only one request.
+		const maxUntestedSegments = 32
+		if segments(size) > maxUntestedSegments {
 			if _, err := p.segments(ctx, name, id, size, 0, 1); err != nil {
 				return nil, err
 			}
@@ -195,13 +205,17 @@ func (p *Place) read(ctx context.Context, name string, size int64,
 	for _, v := range versions {
 		if data, err = try(v.id, plainSize(v.size)); err == nil {
 			return data, nil
-		} else if !errors.Is(err, ErrDamaged) && (failure == nil || isRefusal(failure)) {
+		}
+		// An outage outweighs a refusal, because the version that was not reached may be ours.
+		hadOutage := failure != nil && !isRefusal(failure)
+		if !hadOutage && !errors.Is(err, ErrDamaged) {
 			failure = err
 		}
 	}
 	if failure != nil && !isRefusal(failure) {
 		return nil, p.explain("read", name, failure)
 	}
+	// The file is to blame only if the repository itself is still there.
 	if err := p.checkThere(ctx); err != nil {
 		return nil, err
 	} else if failure != nil {
@@ -210,11 +224,12 @@ func (p *Place) read(ctx context.Context, name string, size int64,
 	return nil, fmt.Errorf("%s/%s is %w", p, name, ErrDamaged)
 }
 
-// segments returns some segments of a version, or ErrDamaged.
+// segments returns the decrypted segments [first, end) of a version, or ErrDamaged if no key decrypts them.
 func (p *Place) segments(ctx context.Context, name, id string, size, first, end int64) ([]byte, error) {
 	off := first * sealedSegment
 	n := min(end*sealedSegment, sealedSize(size)) - off
 	for i := 0; i < len(p.keys) && n > 0; i++ {
+		// The bytes are fetched again for each key, because unseal overwrites them.
 		sealed, err := p.files.get(ctx, name, id, off, n)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -260,12 +275,13 @@ func (p *Place) Lock(ctx context.Context, name string, until time.Time) error {
 	return p.explain("lock", name, err)
 }
 
+// explain adds the operation and the file to an error. It returns nil for nil.
 func (p *Place) explain(what, name string, err error) error {
 	if err == nil {
 		return nil
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		err = e.Err
+		err = e.Err // otherwise the message would have the path twice
 	}
 	return fmt.Errorf("%s %s/%s: %w", what, p, name, authorities.WithAdvice(err))
 }

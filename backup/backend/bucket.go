@@ -43,7 +43,8 @@ func (b *s3Bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := b.transport.RoundTrip(r)
 	if err == nil {
 		id, notHex := hex.DecodeString(resp.Header.Get("X-Amz-Id-2"))
-		if strings.HasPrefix(resp.Header.Get("Server"), "MinIO") || (notHex == nil && len(id) == sha256.Size) {
+		hasMinIOHostID := notHex == nil && len(id) == sha256.Size
+		if strings.HasPrefix(resp.Header.Get("Server"), "MinIO") || hasMinIOHostID {
 			b.isMinIO.Store(true)
 		}
 		resp.Header.Del("Expires") // whoever uploads a file chooses it, and the library fails if it is not a date
@@ -51,6 +52,8 @@ func (b *s3Bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
+// openBucket parses an address such as https://KEY:SECRET@HOST/BUCKET/PREFIX. If the address has no credentials, they
+// come from AWS's environment variables.
 func openBucket(o Options) (*s3Bucket, error) {
 	scheme, rest, _ := strings.Cut(o.Address, "://")
 	keys := credentials.NewEnvAWS()
@@ -65,7 +68,6 @@ func openBucket(o Options) (*s3Bucket, error) {
 	host, path, _ := strings.Cut(rest, "/")
 	bucket, prefix, _ := strings.Cut(strings.Trim(path, "/")+"/", "/")
 	b := &s3Bucket{bucket: bucket, prefix: prefix, attacked: o.Attacked, transport: o.Transport}
-	err := error(nil)
 	if b.transport == nil {
 		network, err := minio.DefaultTransport(false)
 		if err != nil {
@@ -74,8 +76,11 @@ func openBucket(o Options) (*s3Bucket, error) {
 		network.TLSClientConfig = authorities.TLS(o.Authorities)
 		b.transport = network
 	}
+	var err error
 	b.s3, err = minio.New(host, &minio.Options{Creds: keys, Secure: scheme == "https", Transport: b, MaxRetries: 4})
-	if err != nil || bucket == "" || (scheme != "http" && scheme != "https") { // err may quote a part of the secret
+	isHTTP := scheme == "http" || scheme == "https"
+	isValid := isHTTP && bucket != ""
+	if err != nil || !isValid { // err is not shown, because it may quote a part of the secret
 		return nil, errors.New("the address of a backup is a folder, or https://KEY:SECRET@HOST/BUCKET/PREFIX")
 	}
 	return b, nil
@@ -100,7 +105,8 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 }
 
 func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64) (data []byte, err error) {
-	if versionID == "" && !b.attacked.IsZero() { // the caller goes on with the listed versions
+	if versionID == "" && !b.attacked.IsZero() {
+		// The current version may be the attacker's. After this error, the caller tries those from before the attack.
 		return nil, fs.ErrNotExist
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -151,8 +157,11 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 
 func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, err error) {
 	err = b.versions(ctx, prefix, func(name string, v minio.ObjectInfo) {
-		void := v.IsDeleteMarker || name == "" || (!b.attacked.IsZero() && !v.LastModified.Before(b.attacked))
-		files = append(files, version{name, v.VersionID, strings.Trim(v.ETag, `"`), v.Size, void})
+		isFile := !v.IsDeleteMarker && name != ""
+		afterAttack := !b.attacked.IsZero() && !v.LastModified.Before(b.attacked)
+		files = append(files, version{
+			name: name, id: v.VersionID, etag: strings.Trim(v.ETag, `"`), size: v.Size, void: !isFile || afterAttack,
+		})
 	})
 	return files, err
 }
@@ -176,6 +185,7 @@ func (b *s3Bucket) hasKey(ctx context.Context, key string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	o := minio.ListObjectsOptions{Prefix: key, WithVersions: true, MaxKeys: 1}
+	// If the key exists, it is the first one with this prefix.
 	for first := range b.s3.ListObjectsIter(ctx, b.bucket, o) {
 		if isRefusal(first.Err) || minio.ToErrorResponse(first.Err).StatusCode == http.StatusNotImplemented {
 			break
@@ -207,14 +217,16 @@ func (b *s3Bucket) removeVersion(ctx context.Context, v version) error {
 	if err == nil {
 		return nil
 	}
-	// Stores have different errors for a locked version.
-	if _, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id); until != nil &&
-		until.After(time.Now().Add(-time.Minute)) {
+	// Stores have different errors for a locked version, so ask for the lock. A lock that has ended in the last minute
+	// counts too, because the store's clock may be behind.
+	_, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
+	if until != nil && until.After(time.Now().Add(-time.Minute)) {
 		return errLocked
 	}
 	return err
 }
 
+// lock extends the lock of a version, in COMPLIANCE mode if the bucket allows that.
 func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -226,12 +238,16 @@ func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	if err == nil {
 		return nil
 	}
-	switch mode, has, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id); {
-	case mode != nil && *mode == minio.Governance && extend(minio.Compliance, true) == nil:
-		return nil // this key could have deleted the version
-	case has != nil && has.After(until): // a longer lock cannot be shortened
+	mode, lockedUntil, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
+	isGovernance := mode != nil && *mode == minio.Governance
+	// If our access key may bypass a GOVERNANCE lock, it could also delete the version. So the mode must change.
+	if isGovernance && extend(minio.Compliance, true) == nil {
 		return nil
-	case mode != nil && *mode == minio.Governance: // this key can neither change the mode nor delete the version
+	}
+	if lockedUntil != nil && lockedUntil.After(until) { // the bucket has only refused to shorten a longer lock
+		return nil
+	}
+	if isGovernance { // our access key cannot bypass this mode, so it protects enough
 		return extend(minio.Governance, false)
 	}
 	return err
@@ -246,13 +262,19 @@ func (p *Place) isLockedAt(ctx context.Context, v version, at time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	mode, until, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
-	return mode != nil && *mode == minio.Compliance && until != nil && until.After(at)
+	if mode == nil || until == nil {
+		return false
+	}
+	return *mode == minio.Compliance && until.After(at)
 }
 
 // isRefusal reports whether a bucket has answered a request with a lasting error.
 func isRefusal(err error) bool {
 	e := minio.ToErrorResponse(err)
-	return (e.StatusCode == http.StatusBadRequest || e.StatusCode == http.StatusForbidden) && e.Code != "RequestTimeout"
+	if e.Code == "RequestTimeout" { // S3 sends it with status 400, although a retry may succeed
+		return false
+	}
+	return e.StatusCode == http.StatusBadRequest || e.StatusCode == http.StatusForbidden
 }
 
 func (b *s3Bucket) hasLocks(ctx context.Context) (bool, error) {

@@ -23,6 +23,7 @@ func (p *Place) ChangePassword(ctx context.Context, password string, lockUntil t
 	if slices.ContainsFunc(p.keys, func(key []byte) bool { return !bytes.Equal(key, p.keys[0]) }) {
 		return false, fmt.Errorf("%s has the key files of several backups, so its password cannot be changed", p)
 	}
+	// The new key file names its predecessors by their salts, so that they can be found without their passwords.
 	old := parseKey(p.keyFile)
 	earlier := append([][]byte{old.Salt}, old.Replaces...)
 	content, err := newKeyFile(p.keys[0], password, earlier[:min(len(earlier), rememberedKeys)])
@@ -57,7 +58,10 @@ func parseKey(content []byte) *backuppb.Key {
 // itself.
 func replaces(newer, older *backuppb.Key) bool {
 	isOlder := func(salt []byte) bool { return bytes.Equal(salt, older.GetSalt()) }
-	return older.GetSalt() != nil && !isOlder(newer.GetSalt()) && slices.ContainsFunc(newer.GetReplaces(), isOlder)
+	if older.GetSalt() == nil || isOlder(newer.GetSalt()) {
+		return false
+	}
+	return slices.ContainsFunc(newer.GetReplaces(), isOlder)
 }
 
 // removeReplacedKeys deletes the versions of the key files with earlier passwords, and returns those that are locked.

@@ -43,6 +43,8 @@ func fileCipher(backupKey []byte, name string) cipher.AEAD {
 	return newCipher(key)
 }
 
+// nonce returns the nonce for a segment of a file of size bytes: a flag for the last segment, three zeros, and the
+// number of the segment.
 func nonce(segment, size int64) []byte {
 	n := binary.BigEndian.AppendUint64(make([]byte, 4, 12), uint64(segment))
 	if segment == segments(size)-1 {
@@ -51,7 +53,7 @@ func nonce(segment, size int64) []byte {
 	return n
 }
 
-// seal encrypts a file in place. It begins at the end, because the segments move there to make room for their tags.
+// seal encrypts a file in place. It begins at the end, because the segments move there to leave gaps for their tags.
 func seal(c cipher.AEAD, data []byte) []byte {
 	size := int64(len(data))
 	out := slices.Grow(data, int(sealedSize(size)-size))[:sealedSize(size)]
@@ -63,7 +65,8 @@ func seal(c cipher.AEAD, data []byte) []byte {
 	return out
 }
 
-// unseal decrypts consecutive segments of a file in place.
+// unseal decrypts consecutive segments of a file in place. segment is the number of the first one, and size is the
+// plain size of the whole file.
 func unseal(c cipher.AEAD, sealed []byte, segment, size int64) (data []byte, ok bool) {
 	data = sealed[:0]
 	for part := range slices.Chunk(sealed, sealedSegment) {
@@ -72,7 +75,7 @@ func unseal(c cipher.AEAD, sealed []byte, segment, size int64) (data []byte, ok 
 			return nil, false
 		}
 		data = append(data, plain...)
-		segment = segment + 1
+		segment++
 	}
 	return data, len(sealed) > 0
 }

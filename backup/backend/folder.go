@@ -128,23 +128,43 @@ func (f folder) folders(ctx context.Context, parent string) (names []string, _ e
 	return names, err
 }
 
+// walk returns the files whose names begin with a prefix. It ignores files and folders that vanish meanwhile.
 func (f folder) walk(prefix string) (files []version, err error) {
-	err = fs.WalkDir(os.DirFS(string(f)), path.Dir(prefix), func(name string, e fs.DirEntry, err error) error {
-		var info fs.FileInfo
-		switch wanted := strings.HasPrefix(name, prefix); {
-		case name == "lost+found", err == nil && e.IsDir() && !wanted && name != path.Dir(prefix):
+	root := path.Dir(prefix)
+	err = fs.WalkDir(os.DirFS(string(f)), root, func(name string, e fs.DirEntry, err error) error {
+		if name == "lost+found" { // it belongs to the file system
 			return fs.SkipDir
-		case err == nil && !e.IsDir() && wanted && !strings.HasSuffix(name, keyFile+".tmp"):
-			if info, err = e.Info(); err == nil {
-				files = append(files, version{name: name, size: info.Size()})
-			}
 		}
-		if errors.Is(err, fs.ErrNotExist) {
+		if err != nil {
+			return unlessMissing(err)
+		}
+		wanted := strings.HasPrefix(name, prefix)
+		if e.IsDir() {
+			if wanted || name == root {
+				return nil
+			}
+			return fs.SkipDir
+		}
+		// A new backup begins only in an empty folder, so the rest of an interrupted attempt must not count.
+		isUnfinishedKey := strings.HasSuffix(name, keyFile+".tmp")
+		if !wanted || isUnfinishedKey {
 			return nil
 		}
-		return err
+		info, err := e.Info()
+		if err != nil {
+			return unlessMissing(err)
+		}
+		files = append(files, version{name: name, size: info.Size()})
+		return nil
 	})
 	return files, err
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 func (f folder) remove(ctx context.Context, name string) error {

@@ -11,7 +11,9 @@ import (
 
 // IsFull reports whether a write has failed because the disk, the store or a quota of the place is full.
 func IsFull(err error) bool {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return true
+	}
 	refusal, _ := errors.AsType[minio.ErrorResponse](err)
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
-		refusal.StatusCode == http.StatusInsufficientStorage || strings.HasSuffix(refusal.Code, "QuotaExceeded")
+	return refusal.StatusCode == http.StatusInsufficientStorage || strings.HasSuffix(refusal.Code, "QuotaExceeded")
 }

@@ -24,6 +24,7 @@ const (
 	// Nothing can be read without the key file, so there are two equal ones.
 	keyFile, keyCopy = "key", "key.copy"
 
+	keySize     = 32 // bytes, for AES-256
 	maxKeyFile  = 4 << 10
 	minPassword = 8
 
@@ -32,6 +33,9 @@ const (
 	likelyKeys = 8
 )
 
+func (v version) isKeyFile() bool { return v.name == keyFile || v.name == keyCopy }
+
+// passwordCipher returns the cipher that seals the key of the backup.
 func passwordCipher(password string, salt []byte) cipher.AEAD {
 	return newCipher(passwordkey.Derive(password, salt, 3))
 }
@@ -43,10 +47,11 @@ func (p *Place) keyFiles(ctx context.Context, most int) (contents map[version][]
 	contents = map[version][]byte{}
 	seen := map[string]int{}
 	for _, v := range slices.Backward(versions) {
-		if seen[v.name]++; (v.name == keyFile || v.name == keyCopy) && seen[v.name] <= most {
+		seen[v.name]++
+		if v.isKeyFile() && seen[v.name] <= most {
 			content, err := p.files.get(ctx, v.name, v.id, 0, maxKeyFile)
 			contents[v] = content
-			if err != nil && !errors.Is(err, fs.ErrNotExist) { // which an empty one is
+			if err != nil && !errors.Is(err, fs.ErrNotExist) { // a bucket also reports an empty file as missing
 				failure = err
 			}
 		}
@@ -61,6 +66,7 @@ func (p *Place) readKeys(ctx context.Context, password string, most int) error {
 	if len(contents) == 0 {
 		return cmp.Or(err, fs.ErrNotExist)
 	}
+	// Trying a password is slow, so equal files are tried only once.
 	sorted := slices.SortedFunc(maps.Values(contents), bytes.Compare)
 	var older, current bool // the formats of the files
 	for _, content := range slices.CompactFunc(sorted, bytes.Equal) {
@@ -73,7 +79,7 @@ func (p *Place) readKeys(ctx context.Context, password string, most int) error {
 			continue
 		}
 		current = true
-		if key, ok := unseal(passwordCipher(password, k.Salt), k.Sealed, 0, 32); ok {
+		if key, ok := unseal(passwordCipher(password, k.Salt), k.Sealed, 0, keySize); ok {
 			p.keys = append([][]byte{key}, p.keys...)
 			p.keyFile = content
 		}
@@ -81,7 +87,7 @@ func (p *Place) readKeys(ctx context.Context, password string, most int) error {
 	switch {
 	case p.keys != nil:
 		return nil
-	case len(contents) >= most:
+	case len(contents) >= most: // there may be further versions, so widen the search
 		return p.readKeys(ctx, password, 8*most)
 	case older && !current:
 		return cmp.Or(err, dataformat.ErrOlder)
@@ -100,7 +106,7 @@ func newKeyFile(key []byte, password string, replaces [][]byte) ([]byte, error) 
 }
 
 func (p *Place) createKey(ctx context.Context, password string) (err error) {
-	key := make([]byte, 32)
+	key := make([]byte, keySize)
 	_, _ = rand.Read(key) // never fails, see crypto/rand
 	if p.keyFile, err = newKeyFile(key, password, nil); err != nil {
 		return err
@@ -123,7 +129,9 @@ func (p *Place) writeKey(ctx context.Context, names ...string) error {
 			return err
 		}
 		var until time.Time
-		if locks { // until the next base; the default of the bucket may be a mode that can be lifted
+		if locks {
+			// The bucket's default lock may have a mode that can be lifted. This one bridges the time until the next
+			// base extends it.
 			until = time.Now().Add(7 * 24 * time.Hour)
 		}
 		if _, err := p.files.put(ctx, name, p.keyFile, until); err != nil {
@@ -136,6 +144,7 @@ func (p *Place) writeKey(ctx context.Context, names ...string) error {
 // badKeys returns the names of the key files that do not have the key in use, and whether both are missing.
 func (p *Place) badKeys(ctx context.Context) (bad []string, empty bool, err error) {
 	bad = []string{keyFile, keyCopy}
+	// Widen the search until both files are found, or all their versions have been read.
 	for most := likelyKeys; ; most *= 8 {
 		contents, err := p.keyFiles(ctx, most)
 		for v, content := range contents {
@@ -167,21 +176,28 @@ func (p *Place) checkThere(ctx context.Context) error {
 	switch bad, empty, err := p.badKeys(ctx); {
 	case err != nil:
 		return err
-	case len(bad) < 2:
+	case len(bad) < 2: // one of the two key files is ours
 		return p.Probe(ctx)
 	case empty:
 		return p.notThere()
 	}
-	return cmp.Or(p.checkPassword(ctx), fmt.Errorf("%s %w", p, ErrSwapped))
+	// There are other key files: those of a new password, or of another backup.
+	if err := p.checkPassword(ctx); err != nil {
+		return err
+	}
+	return fmt.Errorf("%s %w", p, ErrSwapped)
 }
 
 // MendKey writes the key files again if they are damaged, and returns their names. If both are, the file with the name
 // witness must show that this is still the same backup.
 func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, err error) {
 	bad, _, err := p.badKeys(ctx)
-	if err == nil && len(bad) == 2 {
-		_, err = p.ReadAll(ctx, witness, 0)
-	} else if err == nil {
+	if err != nil {
+		return nil, err
+	}
+	if len(bad) == 2 {
+		_, err = p.ReadAll(ctx, witness, 0) // with a wrong size, ReadAll takes the size from a listing
+	} else {
 		err = p.Probe(ctx)
 	}
 	if err == nil && len(bad) > 0 {
@@ -203,7 +219,8 @@ func (p *Place) LockKey(ctx context.Context, until time.Time) error {
 	versions, err := p.stored(ctx, keyFile)
 	enough := until.Add(-time.Until(until) / 4)
 	for _, v := range versions {
-		if (v.name == keyFile || v.name == keyCopy) && !slices.Contains(replaced, v) && !p.isLockedAt(ctx, v, enough) {
+		inUse := v.isKeyFile() && !slices.Contains(replaced, v)
+		if inUse && !p.isLockedAt(ctx, v, enough) {
 			err = cmp.Or(err, p.files.lock(ctx, v, until))
 		}
 	}
@@ -213,19 +230,22 @@ func (p *Place) LockKey(ctx context.Context, until time.Time) error {
 // KeyVersions returns the ids of the versions of the key files in a bucket with object lock, the oldest first. A copy
 // of the backup has other ones. Files from before the bucket had versions have no id, so then it adds a version.
 func (p *Place) KeyVersions(ctx context.Context) (ids []string, err error) {
-	for attempt := 0; attempt < 2 && ids == nil && err == nil; attempt++ {
-		var versions []version
-		if attempt > 0 {
-			err = p.writeKey(ctx, keyCopy)
-		}
-		if err == nil {
-			versions, err = p.stored(ctx, keyFile)
-		}
-		for _, v := range slices.Backward(versions) {
-			if v.id != "" && v.id != "null" {
-				ids = append(ids, v.id)
-			}
+	ids, err = p.keyVersionIDs(ctx)
+	if ids == nil && err == nil {
+		if err = p.writeKey(ctx, keyCopy); err == nil {
+			ids, err = p.keyVersionIDs(ctx)
 		}
 	}
 	return ids, p.explain("list", keyFile, err)
+}
+
+// keyVersionIDs returns the ids of those versions of the key files that have one, the oldest first.
+func (p *Place) keyVersionIDs(ctx context.Context) (ids []string, _ error) {
+	versions, err := p.stored(ctx, keyFile)
+	for _, v := range slices.Backward(versions) {
+		if v.id != "" && v.id != "null" {
+			ids = append(ids, v.id)
+		}
+	}
+	return ids, err
 }

@@ -41,24 +41,35 @@ func (p *Place) List(ctx context.Context, folder string) (Files, error) {
 		return nil, p.explain("list", folder, err)
 	}
 	files := Files{}
-	hidden := error(nil)
+	var hidden error
 	for _, v := range versions {
 		rest, inside := strings.CutPrefix(v.name, folder)
-		if v.name == name || (inside && rest >= "0" && rest[0] <= '9' && !strings.Contains(rest, "/")) {
+		shadowsSubfolder := inside && isSubfolderName(rest)
+		if v.name == name || shadowsSubfolder {
 			hidden = hiddenBy(p.String() + "/" + v.name)
 		} else if inside && !v.void {
 			files[v.name] = append(files[v.name], plainSize(v.size))
 		}
 	}
+	// The repository may be gone, or its disk swapped. That must not look like a loss of files.
 	if len(files) == 0 || p.OnDisk() {
 		if err := p.checkThere(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if hidden != nil && (p.AtMinIO() || p.OnDisk()) { // a folder may be a copy of a bucket at MinIO
+	mayHide := p.AtMinIO() || p.OnDisk() // a folder may be a copy of a bucket at MinIO
+	if hidden != nil && mayHide {
 		return files, hidden
 	}
 	return files, p.checkPrefix(ctx)
+}
+
+// isSubfolderName reports whether a name begins with a digit and has no slash.
+func isSubfolderName(name string) bool {
+	if name == "" || strings.Contains(name, "/") {
+		return false
+	}
+	return '0' <= name[0] && name[0] <= '9'
 }
 
 // Folders returns the names of the subfolders of a folder, such as "points/". Its cost does not depend on their files.
@@ -77,8 +88,11 @@ func (p *Place) AtMinIO() bool {
 // checkPrefix returns ErrHidden if something has the name of the backup's own folder, or of one above it. That hides
 // all files, or at a MinIO with several erasure sets only some of them.
 func (p *Place) checkPrefix(ctx context.Context) error {
-	b, _ := p.files.(*s3Bucket)
-	for i := 0; p.AtMinIO() && i < len(b.prefix); i++ {
+	if !p.AtMinIO() {
+		return nil
+	}
+	b := p.files.(*s3Bucket)
+	for i := range len(b.prefix) { // for the prefix "a/b/", look for "a" and "a/b"
 		if b.prefix[i] != '/' {
 			continue
 		}

@@ -11,11 +11,11 @@ import (
 	"sync"
 )
 
-// ErrSwapped is wrapped by the error for a place that no longer has the key with which it was opened, or a file that
-// was written to it.
+// ErrSwapped is wrapped by the error for a repository that no longer has the key with which it was opened, or a file
+// that was written to it.
 var ErrSwapped = errors.New("does not have the same files as before: was it emptied or put back, or its disk swapped?")
 
-// witnesses are the files that tell a place from an older state or a copy of it. Only their names and ids are known.
+// witnesses are the files that tell a repository from an older state or a copy. Only their names and ids are known.
 type witnesses struct {
 	mu        sync.Mutex
 	due, next []version // written before the last CheckSame, and since
@@ -37,14 +37,16 @@ func (p *Place) Forget(files Files) {
 	p.written.next = nil
 }
 
-// CheckSame fails with ErrSwapped if the place lacks one of the files that were new at the previous call, or at the
-// last one that had any. Names that are equal up to their last dash cost one request together.
+// CheckSame fails with ErrSwapped if the repository lacks a witness that is due. Otherwise the files written since the
+// previous call, if there are any, become due for the next call.
 //
-// Invariant: a file is looked for after later ones were written, and those are looked for by the next call. A return
-// to an older state that comes after the search, and takes the file, takes those too. So it is always noticed.
+// Invariant: each file is looked for after later files were written, and the next call looks for those. A rollback
+// that removes a file after its check also removes the later files, so it is always noticed.
 func (p *Place) CheckSame(ctx context.Context) error {
 	err := p.Probe(ctx)
-	if errors.Is(err, ErrSwapped) && !p.OnDisk() { // no backup could begin among new packs without a key
+	if errors.Is(err, ErrSwapped) && !p.OnDisk() {
+		// If the bucket was emptied during a round, it now has new packs but no key file. It could neither be opened
+		// nor take a new backup, so the key files are written again.
 		if bad, empty, failure := p.badKeys(ctx); empty && failure == nil {
 			return cmp.Or(p.writeKey(ctx, bad...), err)
 		}
@@ -81,6 +83,7 @@ func (p *Place) lookFor(ctx context.Context, want version, listed map[string][]v
 		return err
 	}
 	if listed[want.name] == nil {
+		// The packs of a round differ only after the last dash, so one request lists them all.
 		versions, err := p.stored(ctx, want.name[:strings.LastIndex(want.name, "-")+1])
 		if err != nil {
 			return err
@@ -89,8 +92,10 @@ func (p *Place) lookFor(ctx context.Context, want version, listed map[string][]v
 			listed[v.name] = append(listed[v.name], v)
 		}
 	}
-	// Some stores have no ids, and others do not list them.
-	same := func(v version) bool { return want.id == "" || v.id == "" || v.id == want.id }
+	same := func(v version) bool {
+		idUnknown := want.id == "" || v.id == "" // some stores have no ids, and others do not list them
+		return idUnknown || v.id == want.id
+	}
 	if !slices.ContainsFunc(listed[want.name], same) {
 		return fs.ErrNotExist
 	}

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -36,14 +35,19 @@ func (e *edit) emptyExcluded(tx *table.Txn) error {
 			e.Excluded = append(e.Excluded, state.NameInBackup(b))
 		}
 		slices.Sort(e.Excluded)
-		e.Excluded, e.emptying = slices.Compact(e.Excluded), excluded.Emptying()
+		e.Excluded = slices.Compact(e.Excluded)
+		e.emptying = excluded.Emptying()
 	}
 	if e.emptying.Done() {
 		return nil
 	}
-	return cmp.Or(e.emptying.Step(tx, e.point.Time), raftnode.ErrEditAgain)
+	if err := e.emptying.Step(tx, e.point.Time); err != nil {
+		return err
+	}
+	return raftnode.ErrEditAgain
 }
 
+// apply replaces all datanodes by the backup, fits the redundancy to the new disks, and marks the store as a trial.
 func (e *edit) apply(tx *table.Txn) {
 	nodes := keysOf(table.Nodes.Iter(tx, nil))
 	e.small = len(nodes) < 3
@@ -104,11 +108,15 @@ func keysOf(rows *table.Iter) (keys [][]byte) {
 // fit changes a redundancy for which the machine has too few disks, and reports whether it did.
 func (e *edit) fit(replication, scheme *string) bool {
 	s, _ := ompb.ParseScheme(*scheme)
-	switch disks := len(e.Free); {
-	case disks == 1 && (*replication != ompb.ReplicationOne || *scheme != ""):
-		*replication, *scheme = ompb.ReplicationOne, ""
+	disks := len(e.Free) // 0 for a cluster, whose redundancy stays
+	isSingleCopy := *replication == ompb.ReplicationOne && *scheme == ""
+	switch {
+	case disks == 1 && !isSingleCopy:
+		*replication = ompb.ReplicationOne
+		*scheme = ""
 	case disks > 1 && s.Shards() > disks:
-		*replication, *scheme = ompb.ReplicationThree, ""
+		*replication = ompb.ReplicationThree
+		*scheme = ""
 	default:
 		return false
 	}
@@ -118,13 +126,14 @@ func (e *edit) fit(replication, scheme *string) bool {
 // grown returns the replication in the new store. A single copy that nobody has chosen becomes "", which stands for the
 // default of that store.
 func (e *edit) grown(replication string) string {
-	if e.small && replication == ompb.ReplicationOne && len(e.Free) != 1 {
+	wasForced := e.small && replication == ompb.ReplicationOne
+	if wasForced && len(e.Free) != 1 {
 		return ""
 	}
 	return replication
 }
 
-// moveToBackup makes the backup the only member of a container. The container is fenced, because no writer of the
+// moveToBackup makes the backup the only replica of a container. The container is fenced, because no writer of the
 // original can commit a block here. So it is not preserved either, which would keep it from being encoded.
 func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	c.State = dnpb.ContainerState_CLOSED
@@ -141,8 +150,8 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	missing := &ompb.SetMissingBlocks{Container: c.Id}
 	for b := range state.BlocksOf(tx, c.Id, 0) {
 		if !b.Freed {
-			c.UsedBytes = c.UsedBytes + b.Length
-			c.Blocks = c.Blocks + 1
+			c.UsedBytes += b.Length
+			c.Blocks++
 			if !e.catalog.Has(c.Id, b.Local, b.Length) {
 				missing.Locals = append(missing.Locals, b.Local)
 			}
@@ -158,10 +167,11 @@ func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
 	if c.Blocks == 0 {
 		return
 	}
-	if e.Free == nil {
+	if e.Free == nil { // a cluster, whose disks are not known yet
 		e.SingleCopies = e.SingleCopies || c.Replication == ompb.ReplicationOne
 		return
 	}
+	// The container takes this share of what the disks could hold with its scheme.
 	e.Load += float64(c.UsedBytes) / float64(max(e.schemeOf(c).Room(e.Free), 1))
 }
 
@@ -170,11 +180,12 @@ func (e *edit) schemeOf(c *ompb.ContainerInfo) ompb.Scheme {
 	s := ompb.ResolveScheme("", c.Scheme, ompb.SchemeAuto, func() ompb.Scheme {
 		return fleet.AutoScheme(make([]fleet.Candidate, len(e.Free)))
 	})
-	if c.UsedBytes/c.Blocks <= ompb.SmallBlock {
+	if c.UsedBytes/c.Blocks <= ompb.SmallBlock { // small objects are not encoded
 		s = s.Copies()
 	}
 	if s.Shards() == 0 {
-		return ompb.Scheme{Data: 1, Parity: min(len(e.Free), 3) - 1}
+		copies := min(len(e.Free), 3)
+		return ompb.Scheme{Data: 1, Parity: copies - 1}
 	}
 	return s
 }

@@ -41,8 +41,8 @@ func TryKeys(ctx context.Context, at *backend.Place, last *backup.Loaded, keyrin
 		return err
 	}
 	defer z.Close()
-	number := 0
-	tried := uint64(0)
+	number := 0        // of the next point to try
+	tried := uint64(0) // the log index up to which all rows have their keys
 	_, _, err = raftnode.UnpackInSteps(filepath.Join(dir, "table"), z, func(tx *table.Txn) error {
 		for ; number < len(last.Files) && last.Files[number].Index <= tx.Index(); number++ {
 			if ids := missingKeys(tx, tried, keyrings); len(ids) > 0 {

@@ -32,7 +32,7 @@ type Options struct {
 	Keyrings []backup.Keyring
 	// Incomplete accepts a point that lacks blocks or encryption keys.
 	Incomplete bool
-	// Attacked is that of the place's options. The store will use it too.
+	// Attacked is as in backend.Options. The store will use it too.
 	Attacked time.Time
 	// Progress is called with the number of bytes of metadata that have been read.
 	Progress func(bytes int)
@@ -138,7 +138,7 @@ func (m *metadata) Read(b []byte) (n int, err error) {
 			return 0, io.EOF
 		}
 		p := m.points[0]
-		if m.file == len(p.Metadata) {
+		if m.file == len(p.Metadata) { // the end of the metadata is in the point's own file
 			m.rest = p.MetadataEnd
 			m.points = m.points[1:]
 			m.file = 0

@@ -26,8 +26,9 @@ func Wait(ctx context.Context, c *client.Client, notices io.Writer) error {
 	if err := c.FillDisks(ctx); err != nil {
 		return err
 	}
-	var room roomWatch
-	for worked := (time.Time{}); ; {
+	var space spaceWatch
+	var worked time.Time // when the backup was last readable, or the wait began
+	for {
 		state, err := c.BackupState(ctx, &ompb.GetBackupState{})
 		switch {
 		case err != nil:
@@ -41,7 +42,7 @@ func Wait(ctx context.Context, c *client.Client, notices io.Writer) error {
 		case time.Since(worked) > patience:
 			return ozerr.New(ozerr.Unavailable, "the restore cannot go on: %s", state.Trouble)
 		}
-		if err := room.check(ctx, c, state.BytesLeft); err != nil {
+		if err := space.check(ctx, c, state.BytesLeft); err != nil {
 			return err
 		}
 		if !ticks.Sleep(ctx, time.Second/2) {
@@ -50,14 +51,14 @@ func Wait(ctx context.Context, c *client.Client, notices io.Writer) error {
 	}
 }
 
-// roomWatch notices that a restore stands still because the disks are too small.
-type roomWatch struct {
+// spaceWatch notices that a restore stands still because the disks are too small.
+type spaceWatch struct {
 	left  uint64    // bytes that are only in the backup
 	since time.Time // of the last progress, or of the last look at the status
 }
 
 // check fails if the restore has made no progress for repairPatience, and the rest does not fit on the disks.
-func (w *roomWatch) check(ctx context.Context, c statusSource, left uint64) error {
+func (w *spaceWatch) check(ctx context.Context, c statusSource, left uint64) error {
 	if left != w.left {
 		w.left = left
 		w.since = time.Now()
@@ -67,10 +68,14 @@ func (w *roomWatch) check(ctx context.Context, c statusSource, left uint64) erro
 	}
 	w.since = time.Now()
 	status, err := c.Status(ctx)
-	if err != nil || status.CheckFigures() != nil || status.Copies > 0 || status.RoomBytes >= left {
+	if err != nil {
 		return err
 	}
-	return ozerr.New(ozerr.DiskFull, "%s are only in the backup, and the disks that work have room for %s: "+
+	mayContinue := status.Copies > 0 || status.RoomBytes >= left
+	if status.CheckFigures() != nil || mayContinue {
+		return nil
+	}
+	return ozerr.New(ozerr.DiskFull, "%s are only in the backup, and the disks that work have space for %s: "+
 		"keep the backup, add disks, and repeat this command",
 		humanize.IBytes(left), humanize.IBytes(status.RoomBytes))
 }
@@ -81,7 +86,7 @@ func awaitChecks(ctx context.Context, notices io.Writer, c *client.Client) (wait
 		if state, err := c.BackupState(ctx, &ompb.GetBackupState{}); err != nil || !state.Checking {
 			return polls > 0, err
 		}
-		if polls == 20 {
+		if polls == 20 { // after ten seconds; a short wait needs no notice
 			_, _ = fmt.Fprintln(notices, "Waiting until all datanodes have compared their blocks with the metadata.")
 		}
 		if !ticks.Sleep(ctx, time.Second/2) {
@@ -106,17 +111,18 @@ func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
 	for polls := 0; ; polls++ {
 		status, err := c.Status(ctx)
 		incomplete := status.Safety.IncompleteContainers
+		allConfirmed := incomplete == 0 && !status.Safety.Unknown
 		switch {
-		case err != nil || (incomplete == 0 && !status.Safety.Unknown):
+		case err != nil || allConfirmed:
 			return err
-		case status.Copies > 0 || incomplete != before:
+		case status.Copies > 0 || incomplete != before: // the repair makes progress
 			worked = time.Now()
 			before = incomplete
 		case time.Since(worked) > repairPatience:
 			return ozerr.New(ozerr.Unavailable, "some objects have too few copies or none on the disks that work, "+
 				`so keep the backup: "ozone admin status" says what to do`)
 		}
-		if polls == 10 {
+		if polls == 10 { // after ten seconds; a short wait needs no notice
 			fmt.Fprintln(notices, "Waiting until all objects have their further copies.")
 		}
 		if !ticks.Sleep(ctx, time.Second) {
@@ -137,20 +143,26 @@ func checkEnd(ctx context.Context, notices io.Writer, c *client.Client) error {
 	if err := c.TestDisks(ctx); err != nil {
 		return err
 	}
-	again := true
-	_, err := awaitChecks(ctx, notices, c)
-	for err == nil && again { // a new leader may have answered meanwhile
-		if err = cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost)); err == nil {
-			again, err = awaitChecks(ctx, notices, c)
+	if _, err := awaitChecks(ctx, notices, c); err != nil {
+		return err
+	}
+	for {
+		if err := cmp.Or(c.MissingObjects(ctx, lost), c.MissingPastVersions(ctx, lost)); err != nil {
+			return err
+		}
+		// A new leader may have answered before it knew which blocks are missing. Then ask again.
+		wasChecking, err := awaitChecks(ctx, notices, c)
+		if err != nil {
+			return err
+		}
+		if !wasChecking {
+			break
 		}
 	}
-	if err == nil {
-		err = awaitCopies(ctx, notices, c)
+	if err := awaitCopies(ctx, notices, c); err != nil {
+		return err
 	}
-	if err == nil {
-		err = checkKeys(ctx, c)
-	}
-	return err
+	return checkKeys(ctx, c)
 }
 
 // checkKeys fails unless every running gateway can use each encryption key that the objects need.
