@@ -55,28 +55,39 @@ refuses. Targets count as not checked until you run "ozone replicate resync".
   ozone backup resume`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return withStore(cmd.Context(), s, func(store backup.Store, _ string) error {
-				state, err := store.Client.BackupState(cmd.Context(), &ompb.GetBackupState{})
-				if err == nil && state.Restore == nil {
-					return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
-				} else if err == nil && state.Restore.Paused && !overwrite {
-					err = spareReplicas(cmd.Context(), store.Client)
-				}
-				if err == nil && state.Restore.Paused && !force {
-					err = spareOriginal(cmd.Context(), store.Client)
-				}
-				if err == nil {
-					err = store.Client.ResumeAfterRestore(cmd.Context())
-				}
-				if err = s.Done(err, "The store is not a trial any more.\n"); err == nil {
-					err = nameUnchecked(cmd.Context(), s, store.Client)
-				}
-				return err
+				return resume(cmd.Context(), s, store.Client, overwrite, force)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&overwrite, "overwrite-replicas", false, "send old changes even if a replica may be newer")
 	cmd.Flags().BoolVar(&force, "force", false, "resume although the original may have written since the restore")
 	return cmd
+}
+
+// resume ends the trial of a restored store, unless that could harm a replica or the backup of the original.
+func resume(ctx context.Context, s *cli.Session, c *client.Client, overwriteReplicas, force bool) error {
+	state, err := c.BackupState(ctx, &ompb.GetBackupState{})
+	if err != nil {
+		return err
+	}
+	if state.Restore == nil {
+		return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
+	}
+	isTrial := state.Restore.Paused
+	if isTrial && !overwriteReplicas {
+		if err := spareReplicas(ctx, c); err != nil {
+			return err
+		}
+	}
+	if isTrial && !force {
+		if err := spareOriginal(ctx, c); err != nil {
+			return err
+		}
+	}
+	if err := s.Done(c.ResumeAfterRestore(ctx), "The store is not a trial any more.\n"); err != nil {
+		return err
+	}
+	return nameUnchecked(ctx, s, c)
 }
 
 // spareOriginal fails if the original may still write to the backup.
@@ -92,7 +103,8 @@ func spareOriginal(ctx context.Context, c *client.Client) error {
 func nameUnchecked(ctx context.Context, s *cli.Session, c *client.Client) error {
 	targets, err := c.ListTargets(ctx, client.BucketRef{})
 	for _, t := range targets {
-		if err == nil && t.Enabled && t.Doubt != "" {
+		mayLackObjects := t.Enabled && t.Doubt != ""
+		if err == nil && mayLackObjects {
 			err = s.Printf("%s/%s: %s.\n", t.URL, t.Bucket, t.Doubt)
 		}
 	}
@@ -103,7 +115,8 @@ func nameUnchecked(ctx context.Context, s *cli.Session, c *client.Client) error 
 func spareReplicas(ctx context.Context, c *client.Client) error {
 	targets, err := c.ListTargets(ctx, client.BucketRef{})
 	for _, t := range targets {
-		if t.Enabled && !t.Versions && t.Waiting+t.Failed > 0 {
+		getsOldChanges := t.Enabled && t.Waiting+t.Failed > 0
+		if getsOldChanges && !t.Versions {
 			return ozerr.New(ozerr.InvalidRequest, "old changes of bucket %s would replace or delete newer objects at "+
 				"%s/%s: copy those back first and add --overwrite-replicas, or remove the rule", t.Source.Bucket,
 				t.URL, t.Bucket)

@@ -113,25 +113,40 @@ func newListCommand(s *cli.Session) *cobra.Command {
 			if err == nil && len(points) == 0 {
 				err = fmt.Errorf("the backup in %s has no restore point that can be read", at)
 			}
-			for first, i := 0, 0; i < len(points) && err == nil; i++ {
-				p := points[i]
-				if !all && i+1 < len(points) && timeOf(points[i+1])[:10] == timeOf(p)[:10] &&
-					points[i+1].Recovery().Equal(p.Recovery()) {
-					continue
-				}
-				line := timeOf(p) + "  " + p.ShortName()
-				if i > first {
-					line += fmt.Sprintf("  and %s since %s", english.Plural(i-first, "earlier restore point", ""),
-						timeOf(points[first])[11:19])
-				}
-				line += remarksOn(p, points[0])
-				first, err = i+1, s.Printf("%s\n", line)
+			if err == nil {
+				err = printPoints(s, points, all)
 			}
 			return cmp.Or(hidden, failed(err))
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "one line for each restore point")
 	return cmd
+}
+
+// printPoints prints a line for the last point of each day and lineage, or with all for every point.
+func printPoints(s *cli.Session, points []backup.Point, all bool) error {
+	dayOf := func(p backup.Point) string { return strings.Fields(timeOf(p))[0] }
+	timeOfDay := func(p backup.Point) string { return strings.Fields(timeOf(p))[1] }
+	first := 0 // of the points that the next line stands for
+	for i, p := range points {
+		if !all && i+1 < len(points) {
+			next := points[i+1]
+			if dayOf(next) == dayOf(p) && next.Recovery().Equal(p.Recovery()) {
+				continue
+			}
+		}
+		line := timeOf(p) + "  " + p.ShortName()
+		if i > first {
+			line += fmt.Sprintf("  and %s since %s", english.Plural(i-first, "earlier restore point", ""),
+				timeOfDay(points[first]))
+		}
+		line += remarksOn(p, points[0])
+		if err := s.Printf("%s\n", line); err != nil {
+			return err
+		}
+		first = i + 1
+	}
+	return nil
 }
 
 func newForgetCommand(s *cli.Session) *cobra.Command {
@@ -209,6 +224,7 @@ func verifyKeys(ctx context.Context, s *cli.Session, at *backend.Place, v backup
 		if err != nil {
 			return err
 		}
+		// The keys in the backup are tried alone first, so that the user learns if the configured ones are needed too.
 		err = restore.TryKeys(ctx, at, last, keyrings(last, nil))
 		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks && noteFurtherKeys(s, last, configured) {
 			err = restore.TryKeys(ctx, at, last, keyrings(last, configured))
@@ -225,7 +241,8 @@ func verifyKeys(ctx context.Context, s *cli.Session, at *backend.Place, v backup
 	return nil
 }
 
-// brokenPoints says what to do about them. A damaged pack may have the only copy of many intact objects.
+// brokenPoints returns the error for a backup with damaged restore points. It advises against deleting files, because a
+// damaged pack may have the only copy of many intact objects.
 func brokenPoints(v backup.Verdict) error {
 	newest := "none"
 	if len(v.Intact) > 0 {

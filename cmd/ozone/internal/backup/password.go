@@ -41,7 +41,8 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			}
 			var oldRemains bool
 			change := func() (err error) {
-				oldRemains, err = at.ChangePassword(cmd.Context(), lines.Text(), time.Now().Add(2*cfg.Keep))
+				lockUntil := time.Now().Add(2 * cfg.Keep) // as for every new file of a backup
+				oldRemains, err = at.ChangePassword(cmd.Context(), lines.Text(), lockUntil)
 				return err
 			}
 			if at.OnDisk() {

@@ -109,14 +109,17 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 }
 
 func (r *restoring) checkOptions() error {
+	forCluster := r.Dir != ""
+	forMachine := r.folders != nil
+	makesNewStore := forCluster || forMachine
 	switch {
 	case r.wish.Name != "" && !r.wish.At.IsZero():
 		return cli.Usagef("use either --point or --at")
 	case (r.bucket == "") != (r.endpoint == ""):
 		return cli.Usagef("--bucket and --endpoint need each other")
-	case r.bucket != "" && (r.Dir != "" || r.folders != nil):
+	case r.bucket != "" && makesNewStore:
 		return cli.Usagef("--bucket copies into a running store, so it takes no folders")
-	case r.bucket == "" && (r.Dir == "") == (r.folders == nil):
+	case r.bucket == "" && forCluster == forMachine: // both or neither
 		return cli.Usagef("name either the folders of the new store, or --om-dir for a cluster")
 	}
 	return nil
@@ -144,7 +147,7 @@ func (r *restoring) choose(ctx context.Context, address string) (*backend.Place,
 	switch {
 	case len(points) == 0 || backend.UnlessHidden(err) != nil:
 		return nil, nil, err
-	case err != nil && !r.Incomplete:
+	case err != nil && !r.Incomplete: // some points may be hidden
 		return nil, nil, failed(fmt.Errorf(
 			"%w. --incomplete uses the restore points that are left", errors.Unwrap(err)))
 	case err != nil:
@@ -237,7 +240,8 @@ func (r *restoring) restore(ctx context.Context, at *backend.Place, point *backu
 	bar := cli.NewProgress(r.Err, -1, "metadata")
 	defer bar.Close()
 	r.configuredKeys, r.keysErr = backup.EncryptionKeys(settings)
-	r.Progress, r.Keyrings = bar.Add, keyrings(point, r.configuredKeys)
+	r.Progress = bar.Add
+	r.Keyrings = keyrings(point, r.configuredKeys)
 	noteFurtherKeys(r.Session, point, r.configuredKeys)
 	return restore.Restore(ctx, at, point, r.Options)
 }
@@ -274,7 +278,8 @@ func secretKeyFile(keys []byte) (text []byte) {
 	return text
 }
 
-// prepare creates empty folders, and returns how many bytes each can take.
+// prepare creates empty folders, and returns how many bytes each can take. Folders on the same file system share its
+// free space equally. A folder counts as empty if it has only the ignored names.
 func prepare(folders, ignored []string) (free []uint64, err error) {
 	var devices []uint64
 	sharers := map[uint64]uint64{}
@@ -347,7 +352,8 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 func (r *restoring) explain(at *backend.Place, point *backup.Loaded, result restore.Result, folders []string) error {
 	var b strings.Builder
 	b.WriteString(r.describe(point, result))
-	base, address := point.Files[0], at.String()
+	base := point.Files[0]
+	address := at.String()
 	if base.EncryptionKeys == nil {
 		b.WriteString(
 			"This restore point has no keys for server-side encryption. If the store had any, name them again.\n")

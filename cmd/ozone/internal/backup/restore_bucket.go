@@ -38,8 +38,10 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *backe
 		return err
 	}
 	defer func() { err = cmp.Or(err, os.RemoveAll(dir)) }()
+	r.folders = []string{dir}
+	r.ID = conf.Default().String("ozone.om.node.id")
 	// The import fails for each object of this bucket that cannot be read, and other buckets do not matter.
-	r.folders, r.ID, r.Incomplete = []string{dir}, conf.Default().String("ozone.om.node.id"), true
+	r.Incomplete = true
 	if result, err := r.restore(ctx, at, point); err != nil {
 		return err
 	} else if slices.Contains(result.Excluded, r.bucket) {
@@ -115,6 +117,7 @@ func (r *restoring) addConfiguredKeys(keys []byte) error {
 	if r.keysErr != nil { // the restore point usually has all keys
 		fmt.Fprintf(r.Err, "Warning: %v.\n", r.keysErr)
 	}
+	// One key at a time, so that a key that conflicts with those of the restore point does not spoil the others.
 	for line := range bytes.Lines(r.configuredKeys) {
 		extended := slices.Concat(keys, []byte("\n"), line)
 		if _, err := sse.ParseKeyring(extended); err == nil {
@@ -141,10 +144,12 @@ func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3i
 	}
 	if point.Files[0].Secure {
 		values["ozone.security.enabled"] = "true"
-		values["mini.s3g.root.access.key"], values["mini.s3g.root.secret.key"] = root.AccessKey, root.SecretKey
+		values["mini.s3g.root.access.key"] = root.AccessKey
+		values["mini.s3g.root.secret.key"] = root.SecretKey
 	}
 	for _, key := range conf.Keys() {
-		if strings.HasPrefix(key.Name, "mini.s3g.kms.vault.") && key.Kind == conf.KindString && given.IsSet(key.Name) {
+		isVaultString := strings.HasPrefix(key.Name, "mini.s3g.kms.vault.") && key.Kind == conf.KindString
+		if isVaultString && given.IsSet(key.Name) {
 			values[key.Name] = given.String(key.Name)
 		}
 	}
@@ -157,7 +162,8 @@ func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3i
 	return settings, nil
 }
 
-// importBucket returns how many versions it has copied. What only the running store has is no reason to fail.
+// importBucket copies the bucket from the trial into the running store, and returns how many versions it has copied.
+// Objects that only the running store has are no reason to fail.
 func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, policy []byte) (copied int64, _ error) {
 	to := s3import.Endpoint{URL: r.endpoint, AccessKey: cmp.Or(r.Variable("AWS_ACCESS_KEY_ID"), r.User, "ozone"),
 		SecretKey: cmp.Or(r.Variable("AWS_SECRET_ACCESS_KEY"), "any"), SessionToken: r.Variable("AWS_SESSION_TOKEN")}

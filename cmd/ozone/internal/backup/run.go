@@ -146,7 +146,8 @@ func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, o
 func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, error) {
 	keys, err := backup.EncryptionKeys(settings)
 	source := "the configured keys of server-side encryption"
-	if local := localStore(s, om); keys == nil && err == nil && local.EncryptionKeys != "" {
+	noneConfigured := keys == nil && err == nil
+	if local := localStore(s, om); noneConfigured && local.EncryptionKeys != "" {
 		source = local.EncryptionKeysFile()
 		keys, err = os.ReadFile(source)
 	}
@@ -174,13 +175,17 @@ func compareKeys(ctx context.Context, store *backup.Store, optional bool) error 
 	}
 	store.Keyring = ring
 	gateways, err := store.CompareKeys(ctx)
-	if err == nil && gateways == 0 && !optional {
+	if err != nil {
+		return err
+	}
+	if gateways == 0 && !optional {
 		return ozerr.New(ozerr.Unavailable, "no gateway runs, so it is unknown which keys of server-side encryption "+
 			"the store uses: start a gateway, or add --without-keys")
 	}
-	return err
+	return nil
 }
 
+// run makes a restore point and checks the backup. It repeats both if another round may succeed.
 func run(ctx context.Context, s *cli.Session, store backup.Store, at *backend.Place, cfg backup.Config) error {
 	w, err := backup.NewWriter(ctx, store, at, cfg)
 	if err != nil {
@@ -194,12 +199,15 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *backend.Pl
 	})()
 	var total uint64
 	for attempt := 1; ; attempt++ {
-		err := w.Round(ctx, attempt == attempts)
+		acceptLost := attempt == attempts
+		err := w.Round(ctx, acceptLost)
 		sent, _ := w.Progress()
 		total += sent
-		c, unchecked := w.Check(ctx) // also after a failure, because it may free space
-		again := errors.Is(err, backup.ErrUnreadable) || len(c.Damage) > 0 || (err != nil && c.Pruned > 0)
-		err = cmp.Or(err, unchecked)
+		c, checkErr := w.Check(ctx) // also after a failure, because it may free space
+		lacksData := errors.Is(err, backup.ErrUnreadable) || len(c.Damage) > 0
+		mayFitNow := err != nil && c.Pruned > 0
+		again := lacksData || mayFitNow
+		err = cmp.Or(err, checkErr)
 		for _, name := range c.MendedKeys {
 			fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", at, name)
 		}
