@@ -193,7 +193,7 @@ func TestKeep(t *testing.T) {
 
 func TestNoRoom(t *testing.T) {
 	om := newFakeOM(t)
-	om.spool.room = func() (uint64, error) { return 10, nil }
+	om.spool.usableSpace = func() (uint64, error) { return 10, nil }
 	if _, err := om.spool.Read(t.Context(), &ompb.GetBackup{}, om.index); ozerr.CodeOf(err) != ozerr.Unavailable {
 		t.Errorf("a backup on a full disk: %v", err)
 	}

@@ -46,8 +46,11 @@ func WriteBlocks(w io.Writer, blocks iter.Seq2[uint64, *ompb.ContainerBlock]) er
 		if container != page.Container || len(page.encoded) >= pageBytes {
 			endPage()
 		}
-		page.encoded = binary.AppendUvarint(binary.AppendUvarint(page.encoded, b.Local-last), b.Length)
-		page.Container, page.encoded, last = container, binary.BigEndian.AppendUint32(page.encoded, b.Crc32C), b.Local
+		page.Container = container
+		page.encoded = binary.AppendUvarint(page.encoded, b.Local-last)
+		page.encoded = binary.AppendUvarint(page.encoded, b.Length)
+		page.encoded = binary.BigEndian.AppendUint32(page.encoded, b.Crc32C)
+		last = b.Local
 	}
 	endPage()
 	out.WriteByte(0)
@@ -58,11 +61,11 @@ func WriteBlocks(w io.Writer, blocks iter.Seq2[uint64, *ompb.ContainerBlock]) er
 func ReadBlocks(r *bufio.Reader) (pages []BlockPage, err error) {
 	for {
 		container, err := binary.ReadUvarint(r)
-		if err != nil || container == 0 {
+		if err != nil || container == 0 { // a zero ends the list
 			return pages, err
 		}
 		size, err := binary.ReadUvarint(r)
-		if err != nil || size > 2*pageBytes {
+		if err != nil || size > 2*pageBytes { // a page exceeds pageBytes only by its last block
 			return nil, errors.Join(errors.New("the metadata server's block list is damaged"), err)
 		}
 		page := BlockPage{container, make([]byte, size)}
@@ -75,13 +78,18 @@ func ReadBlocks(r *bufio.Reader) (pages []BlockPage, err error) {
 
 // Blocks returns the blocks of the page, in order.
 func (p BlockPage) Blocks() []Block {
-	var b Block
-	blocks := make([]Block, 0, len(p.encoded)/6) // none takes fewer bytes
-	for rest := p.encoded; len(rest) > 0; blocks = append(blocks, b) {
+	const crcSize = 4
+	const smallestEntry = 1 + 1 + crcSize
+	blocks := make([]Block, 0, len(p.encoded)/smallestEntry)
+	var local uint64
+	for rest := p.encoded; len(rest) > 0; {
 		step, n := binary.Uvarint(rest)
-		length, m := binary.Uvarint(rest[n:])
-		b = Block{b.Local + step, length, binary.BigEndian.Uint32(rest[n+m:])}
-		rest = rest[n+m+4:]
+		rest = rest[n:]
+		length, n := binary.Uvarint(rest)
+		rest = rest[n:]
+		local += step
+		blocks = append(blocks, Block{Local: local, Length: length, CRC: binary.BigEndian.Uint32(rest)})
+		rest = rest[crcSize:]
 	}
 	return blocks
 }

@@ -128,7 +128,7 @@ func chainOf(base string) ([]string, error) {
 	return files, err
 }
 
-// chainTo returns the files that the state at the end of a file consists of.
+// chainTo returns the files that are needed to restore the file at path: its base, and the changes up to that file.
 func chainTo(path string) ([]string, error) {
 	full, err := filepath.Abs(path)
 	base, isChanges := strings.CutSuffix(filepath.Dir(full), changesSuffix)
@@ -182,6 +182,7 @@ type joined struct {
 	rest []string
 }
 
+// Read reads from the current file, and opens the next one at its end.
 func (j *joined) Read(p []byte) (int, error) {
 	n, err := j.ReadCloser.Read(p)
 	if err != io.EOF || len(j.rest) == 0 {

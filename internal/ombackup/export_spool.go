@@ -29,11 +29,11 @@ const (
 // Spool serves backups that are created on demand. Each backup is a file, so a slow reader
 // delays nothing else, and several readers can share it. Create a Spool with NewSpool.
 type Spool struct {
-	dir    string
-	export Exporter
-	room   func() (uint64, error)
-	making chan struct{} // capacity 1; held while a backup is created, or old ones are removed
-	writes atomic.Uint64 // of all exports, also empty ones
+	dir         string
+	export      Exporter
+	usableSpace func() (uint64, error)
+	making      chan struct{} // capacity 1; held while a backup is created, or old ones are removed
+	writes      atomic.Uint64 // of all exports, also empty ones
 
 	mu    sync.Mutex
 	files map[string]*spooled // by id
@@ -42,10 +42,13 @@ type Spool struct {
 // Exporter calls write once, with the header of a new backup for a request and a function that writes its stream.
 type Exporter func(req *ompb.GetBackup, write func(Header, func(io.Writer) error) error) error
 
-// NewSpool returns a Spool that stores its files in dir, which must have no other files. room
+// NewSpool returns a Spool that stores its files in dir, which must have no other files. usableSpace
 // returns how many bytes a backup may use.
-func NewSpool(dir string, export Exporter, room func() (uint64, error)) *Spool {
-	return &Spool{dir: dir, export: export, room: room, making: make(chan struct{}, 1), files: map[string]*spooled{}}
+func NewSpool(dir string, export Exporter, usableSpace func() (uint64, error)) *Spool {
+	return &Spool{
+		dir: dir, export: export, usableSpace: usableSpace,
+		making: make(chan struct{}, 1), files: map[string]*spooled{},
+	}
 }
 
 type spooled struct {
@@ -59,8 +62,8 @@ type spooled struct {
 // Read answers one request. current is the raft index of the metadata.
 func (s *Spool) Read(ctx context.Context, req *ompb.GetBackup, current uint64) (*ompb.BackupPart, error) {
 	id := req.GetId()
-	if id == "" {
-		if req.GetHave() > 0 && req.GetHave() == current {
+	if id == "" { // the first request for a backup
+		if req.GetHave() > 0 && req.GetHave() == current { // nothing has changed
 			return &ompb.BackupPart{Index: current}, nil
 		}
 		var err error
@@ -72,7 +75,7 @@ func (s *Spool) Read(ctx context.Context, req *ompb.GetBackup, current uint64) (
 	f := s.files[id]
 	if f != nil {
 		f.used = time.Now()
-		if req.GetOffset()+partSize >= f.size {
+		if req.GetOffset()+partSize >= f.size { // this is the reader's last part
 			f.readers--
 		}
 	}
@@ -103,8 +106,8 @@ func readPart(path string, offset, size uint64) (_ []byte, err error) {
 	return data, err
 }
 
-// beginUnlessStalled is begin, but fails if the running export hangs. That cannot be interrupted, and ends when its
-// disk answers again. Until then it holds the tables open, so om waits for it before it ends.
+// beginUnlessStalled is begin, but fails if the running export hangs. The export cannot be interrupted, and ends when
+// its disk answers again. Until then it holds the tables open, which delays a stop of om.
 func (s *Spool) beginUnlessStalled(ctx context.Context, req *ompb.GetBackup) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -167,7 +170,9 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.files[id], f.made, f.used = f, time.Now(), time.Now()
+	s.files[id] = f
+	f.made = time.Now()
+	f.used = time.Now()
 	return id, nil
 }
 
@@ -177,8 +182,11 @@ func (s *Spool) recent(req *ompb.GetBackup) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, f := range s.files {
-		if time.Since(f.made) < time.Duration(req.GetMaxAgeNs()) && f.header.Index >= req.GetAtLeast() &&
-			f.header.Index != req.GetHave() && !f.header.WithBlocks {
+		if f.header.WithBlocks { // made for one round of a backup of the whole store
+			continue
+		}
+		isFresh := time.Since(f.made) < time.Duration(req.GetMaxAgeNs()) && f.header.Index >= req.GetAtLeast()
+		if isFresh && f.header.Index != req.GetHave() {
 			f.readers++
 			return id
 		}
@@ -229,9 +237,10 @@ func (s *Spool) Tidy() error {
 	}
 }
 
+// write creates the file of a backup, within the usable space of the disk, and returns its size.
 func (s *Spool) write(ctx context.Context, id string, h Header,
 	export func(io.Writer) error) (size uint64, err error) {
-	room, err := s.room()
+	limit, err := s.usableSpace()
 	if err != nil {
 		return 0, err
 	}
@@ -240,9 +249,9 @@ func (s *Spool) write(ctx context.Context, id string, h Header,
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	w := &limited{ctx: ctx, w: f, room: room}
+	w := &limited{ctx: ctx, w: f, left: limit}
 	err = Write(w, h, func(stream io.Writer) error { return export(counted{stream, &s.writes}) })
-	return room - w.room, err
+	return limit - w.left, err
 }
 
 // counted is a writer that counts its calls.
@@ -256,18 +265,18 @@ func (c counted) Write(b []byte) (int, error) {
 	return c.w.Write(b)
 }
 
-// limited is a writer that fails if there is not enough room, or if nobody waits for the result any more.
+// limited is a writer that fails if there is not enough space, or if nobody waits for the result any more.
 type limited struct {
 	ctx  context.Context
 	w    io.Writer
-	room uint64
+	left uint64 // bytes
 }
 
 func (l *limited) Write(b []byte) (int, error) {
-	if uint64(len(b)) > l.room {
-		return 0, errors.New("the metadata disk has no room for a copy of the metadata")
+	if uint64(len(b)) > l.left {
+		return 0, errors.New("the metadata disk has no space for a copy of the metadata")
 	}
 	n, err := l.w.Write(b)
-	l.room -= uint64(n)
+	l.left -= uint64(n)
 	return n, errors.Join(err, l.ctx.Err())
 }

@@ -47,10 +47,13 @@ func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint6
 		cancel()
 		switch g := resp.GetGroup(); {
 		case err != nil || g.GetClusterId() == "":
+			continue // this om is down, or has no metadata yet
 		case g.GetLeader() == g.GetId() && g.GetUnadopted():
-			unadopted, unadoptedIndex = append(unadopted, om), max(unadoptedIndex, g.GetApplied())
+			unadopted = append(unadopted, om)
+			unadoptedIndex = max(unadoptedIndex, g.GetApplied())
 		case g.GetLeader() == g.GetId():
-			leaders, atLeast = append(leaders, om), max(atLeast, g.GetApplied())
+			leaders = append(leaders, om)
+			atLeast = max(atLeast, g.GetApplied())
 		default:
 			followers = append(followers, om)
 		}
@@ -67,15 +70,16 @@ func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint6
 // size and may delay it; nil: no limit. With want.Term it copies changes, or returns ErrNeedsBase.
 func Fetch(ctx context.Context, om Source, want *ompb.GetBackup, dir string,
 	take func(context.Context, int) error) (path string, h Header, err error) {
+	wantsChanges := want.Term > 0
 	timeout := beginTimeout
-	if want.Term > 0 {
+	if wantsChanges { // they need no export
 		timeout = partTimeout
 	}
 	first, err := request(ctx, om, want, timeout)
 	if err != nil || first.GetId() == "" {
 		return "", h, err
 	}
-	if want.Term > 0 && first.GetId() != changesID { // om no longer has the changes
+	if wantsChanges && first.GetId() != changesID { // om no longer has the changes
 		return "", h, ErrNeedsBase
 	}
 	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
@@ -148,11 +152,13 @@ type parts struct {
 }
 
 func (p *parts) Read(b []byte) (int, error) {
-	if id, size := p.last.GetId(), p.last.GetSize(); len(p.last.GetData()) == 0 {
+	if len(p.last.GetData()) == 0 {
+		id := p.last.GetId()
+		size := p.last.GetSize()
 		if p.offset >= size {
 			return 0, io.EOF
 		}
-		if p.take != nil {
+		if p.take != nil { // the caller limits the rate
 			if err := p.take(p.ctx, partSize); err != nil {
 				return 0, err
 			}
@@ -161,7 +167,8 @@ func (p *parts) Read(b []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if len(next.GetData()) == 0 || next.GetId() != id || next.GetSize() != size {
+		isSameBackup := next.GetId() == id && next.GetSize() == size
+		if len(next.GetData()) == 0 || !isSameBackup {
 			return 0, ozerr.New(ozerr.Unavailable,
 				"the metadata server sent a part of another backup at byte %d of %d", p.offset, size)
 		}
@@ -169,7 +176,7 @@ func (p *parts) Read(b []byte) (int, error) {
 	}
 	n := copy(b, p.last.Data)
 	p.last.Data = p.last.Data[n:]
-	p.offset = p.offset + uint64(n)
+	p.offset += uint64(n)
 	return n, nil
 }
 

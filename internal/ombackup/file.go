@@ -5,7 +5,7 @@
 //
 //	magic    "OZBACKUP"
 //	u32      length of the header
-//	header   JSON, see Header; its first member, "Sum", is the CRC32C of the bytes after that member
+//	header   JSON, see Header; its first field, "Sum", is the CRC32C of the bytes after that field
 //	stream   om/table's export, or changes (see om/raftnode's Unpack), compressed with zstd
 //	end      "OZBACKND", u64 bytes before the end, CRC32C u32 of all before it
 //
@@ -77,7 +77,8 @@ func Write(w io.Writer, h Header, export func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	head = append(headerSum(head[1:]), head[1:]...)
+	fields := head[1:] // without the opening brace, which headerSum adds again
+	head = append(headerSum(fields), fields...)
 	out := &summed{w: w}
 	head = append(binary.BigEndian.AppendUint32([]byte(magic), uint32(len(head))), head...)
 	if _, err := out.Write(head); err != nil {
@@ -114,7 +115,8 @@ type summed struct {
 
 func (s *summed) Write(b []byte) (int, error) {
 	n, err := s.w.Write(b)
-	s.n, s.sum = s.n+uint64(n), crc32c.Update(s.sum, b[:n])
+	s.n += uint64(n)
+	s.sum = crc32c.Update(s.sum, b[:n])
 	return n, err
 }
 
@@ -186,7 +188,7 @@ func checkSum(f *os.File) (length int64, err error) {
 	if length = info.Size() - endSize; length < 0 {
 		return 0, fmt.Errorf("it has only %d bytes", info.Size())
 	}
-	var end [endSize]byte
+	var end [endSize]byte // 8 bytes of magic, 8 of length, and 4 of checksum
 	if _, err := f.ReadAt(end[:], length); err != nil {
 		return 0, err
 	}

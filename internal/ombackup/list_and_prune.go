@@ -59,7 +59,12 @@ func Prune(dir string, n int) error {
 	}
 	kept := map[uint64]int{} // by recovery
 	for _, f := range slices.Backward(all) {
-		if f.Format == 0 || kept[f.Recovery] == n || (len(all) > n && isCorrupt(f.Path)) {
+		hasBadHeader := f.Format == 0
+		drop := hasBadHeader || kept[f.Recovery] == n
+		if !drop && len(all) > n { // a corrupt backup must not displace an older, intact one
+			drop = isCorrupt(f.Path)
+		}
+		if drop {
 			remove = append(remove, f.Path)
 			continue
 		}
@@ -76,8 +81,11 @@ func Prune(dir string, n int) error {
 // isCorrupt reports whether a file has wrong content or a bad sector. Any other failed read may succeed later.
 func isCorrupt(path string) bool {
 	_, err := Verify(path)
+	if !errors.Is(err, ErrDamaged) {
+		return false
+	}
 	_, unreadable := errors.AsType[*os.PathError](err)
-	return errors.Is(err, ErrDamaged) && (!unreadable || sectors.FindBad(path) != nil)
+	return !unreadable || sectors.FindBad(path) != nil
 }
 
 // Find returns the newest complete backup at path, which is a file or a directory. That may be a file of changes.
@@ -98,22 +106,32 @@ func Find(path string) (found string, h Header, skipped []error, err error) {
 		}
 		return path, h, skipped, err
 	}
+	return findInFolder(path)
+}
+
+// findInFolder is Find for a directory.
+func findInFolder(path string) (found string, h Header, skipped []error, _ error) {
 	all, err := List(path)
 	if err != nil {
 		return "", h, nil, err
 	}
 	for _, f := range slices.Backward(all) {
 		files, unlisted := chainOf(f.Path)
-		// The changes of an older base reach further until those of a new one have caught up.
-		if end, err := readHeaderOf(files[len(files)-1]); found != "" &&
-			(f.Cluster != h.Cluster || f.Recovery != h.Recovery || (err == nil && end.Index <= h.Index)) {
-			continue
+		if found != "" {
+			// An older base can still win: its changes reach further until those of a new base have caught up.
+			end, err := readHeaderOf(files[len(files)-1])
+			sameHistory := f.Cluster == h.Cluster && f.Recovery == h.Recovery
+			mayReachFurther := err != nil || end.Index > h.Index
+			if !sameHistory || !mayReachFurther {
+				continue
+			}
 		}
 		last, reached, err := verifyChain(files)
 		if err = cmp.Or(err, unlisted); err != nil {
 			skipped = append(skipped, err)
 		}
-		if last != "" && (found == "" || reached.Index > h.Index) {
+		isNewest := found == "" || reached.Index > h.Index
+		if last != "" && isNewest {
 			found = last
 			h = reached
 		}
