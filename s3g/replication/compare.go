@@ -63,13 +63,20 @@ func (v *version) mayBeNewer(remote s3client.Version) bool {
 // isCopy reports whether the object at the target is a copy of this version.
 func (v *version) isCopy(remote s3client.Version) bool {
 	// Encryption at the target may change the ETag, so for an encrypted copy a matching version id is enough.
-	return (v.SameContent(remote) || (v.HasID() && remote.Encrypted())) && v.sameForm(remote) &&
-		(v.HasID() || v.sameMetadata(remote))
+	idSuffices := v.HasID() && remote.Encrypted()
+	sameContent := v.SameContent(remote) || idSuffices
+	if !sameContent || !v.sameForm(remote) {
+		return false
+	}
+	return v.HasID() || v.sameMetadata(remote)
 }
 
 // sameForm reports whether the object at the target has the size of the version, and is encrypted if the version is.
 func (v *version) sameForm(remote s3client.Version) bool {
-	return !remote.Marker && remote.Size == v.Size && (v.stored.Encryption == nil || remote.Encrypted())
+	if remote.Marker || remote.Size != v.Size {
+		return false
+	}
+	return v.stored.Encryption == nil || remote.Encrypted()
 }
 
 // sameMetadata reports whether the object at the target has the metadata of the version, and no other. The target
@@ -77,7 +84,8 @@ func (v *version) sameForm(remote s3client.Version) bool {
 func (v *version) sameMetadata(remote s3client.Version) bool {
 	return !slices.ContainsFunc(v.FixedDifferences(remote), func(name string) bool {
 		dropped := name == "x-amz-website-redirect-location" && remote.Fixed.Get(name) == ""
-		return !dropped && name != "checksum" && !strings.EqualFold(name, s3client.EncryptionHeader)
+		targetDecides := name == "checksum" || strings.EqualFold(name, s3client.EncryptionHeader)
+		return !dropped && !targetDecides
 	})
 }
 
@@ -135,24 +143,31 @@ func (v *version) sendTags(ctx context.Context, remote s3client.Version) error {
 // sendRetention extends or tightens the retention at the target. It never shortens a retention.
 func (v *version) sendRetention(ctx context.Context, remote s3client.Retention) error {
 	own := v.Retention.At(time.Now())
+	if own.Mode == "" {
+		return nil
+	}
 	stricter := own.Mode == "COMPLIANCE" && remote.Mode != own.Mode
-	if own.Mode == "" || (own.Until.Sub(remote.Until) < time.Second && !stricter) {
+	longer := own.Until.Sub(remote.Until) >= time.Second // the target may drop fractions of a second
+	if !longer && !stricter {
 		return nil
 	}
 	if remote.Until.After(own.Until) {
 		own.Until = remote.Until
 	}
-	return v.remote.SetRetention(ctx, v.Version, own, stricter && remote.Mode == "GOVERNANCE")
+	needsBypass := stricter && remote.Mode == "GOVERNANCE"
+	return v.remote.SetRetention(ctx, v.Version, own, needsBypass)
 }
 
 // sendLegalHold sets the legal hold at the target. During a scan of existing objects, it fails instead
 // if the target has a different explicit value.
 func (v *version) sendLegalHold(ctx context.Context, remote string) error {
 	switch {
-	case v.LegalHold == remote, v.LegalHold == "", v.scanned && remote == "" && !v.Held():
+	case v.LegalHold == remote, v.LegalHold == "":
 		return nil
 	case v.scanned && remote != "":
 		return refusal("the legal hold is " + remote + " at the target, which may be newer: set the right one here")
+	case v.scanned && !v.Held(): // "OFF" here means the same as no value at the target
+		return nil
 	}
 	return v.remote.SetLegalHold(ctx, v.Version, v.LegalHold)
 }

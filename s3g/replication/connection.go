@@ -73,11 +73,15 @@ func (s *sender) report() client.JobReport {
 // follow stores the latest state of a target, and connects on the first call. It returns
 // errTargetChanged if the target was removed, enabled or disabled, or has a new address.
 func (s *sender) follow(t *client.Target) (err error) {
-	old := s.target.Load()
-	switch {
-	case t.ID == 0 || (s.remote != nil && (t.TargetAddress != old.TargetAddress || t.Enabled != old.Enabled)):
+	if t.ID == 0 { // the target was removed
 		return errTargetChanged
-	case s.remote == nil:
+	}
+	if s.remote != nil {
+		old := s.target.Load()
+		if t.TargetAddress != old.TargetAddress || t.Enabled != old.Enabled {
+			return errTargetChanged
+		}
+	} else {
 		s.large = make(chan struct{}, maxLarge)
 		if s.remote, err = connect(t.TargetAddress, s.Authorities, s.Transport); err == nil {
 			s.remote.Replicates = true
@@ -100,20 +104,35 @@ func (s *sender) sendPatiently(ctx context.Context, change client.Unsent) (int64
 	for tried := 1; ; {
 		began := time.Now()
 		sent, err := s.send(ctx, change)
-		if _, final := errors.AsType[refusal](err); err == nil || final || ctx.Err() != nil || s.lease.Err() != nil {
+		if _, final := errors.AsType[refusal](err); err == nil || final {
 			return sent, err
 		}
-		if s.awaitTarget(ctx, began, err) {
-			continue
+		if ctx.Err() != nil || s.lease.Err() != nil {
+			return sent, err
 		}
-		status := s3client.Status(err)
-		refused := status == http.StatusNotImplemented ||
-			(status >= 300 && status < 500 && status != http.StatusTooManyRequests)
-		if refused || tried == attempts || !ticks.Sleep(ctx, time.Duration(tried*tried)*200*time.Millisecond) {
+		if wasAway := s.awaitTarget(ctx, began, err); wasAway {
+			continue // an outage does not count as an attempt
+		}
+		if isFinalStatus(s3client.Status(err)) || tried == attempts {
+			return 0, err
+		}
+		backoff := time.Duration(tried*tried) * 200 * time.Millisecond // 0.2 s, then 0.8 s
+		if !ticks.Sleep(ctx, backoff) {
 			return 0, err
 		}
 		tried++
 	}
+}
+
+// isFinalStatus reports whether a retry would get the same HTTP status.
+func isFinalStatus(status int) bool {
+	switch status {
+	case http.StatusNotImplemented:
+		return true
+	case http.StatusTooManyRequests:
+		return false
+	}
+	return status >= 300 && status < 500
 }
 
 // awaitTarget is called after a failed request, and blocks until the target answers a probe. It reports

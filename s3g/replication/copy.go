@@ -113,8 +113,9 @@ func (v *version) checksumFor(parts []client.Part) s3client.Checksum {
 		sum := s3client.Checksum{Algorithm: c.Algorithm, Value: c.Value, Composite: c.Type != request.FullObject}
 		usable := !sum.Composite
 		if len(parts) > 0 {
-			usable = slices.Contains([]string{"CRC32", "CRC32C", "SHA1", "SHA256"}, c.Algorithm) &&
-				!slices.ContainsFunc(parts, func(p client.Part) bool { return checksumOf(p, c.Algorithm).Value == "" })
+			minioKnowsIt := slices.Contains([]string{"CRC32", "CRC32C", "SHA1", "SHA256"}, c.Algorithm)
+			lacksIt := func(p client.Part) bool { return checksumOf(p, c.Algorithm).Value == "" }
+			usable = minioKnowsIt && !slices.ContainsFunc(parts, lacksIt)
 		}
 		if usable && v.ID != "" {
 			return sum
@@ -132,7 +133,8 @@ func checksumOf(p client.Part, algorithm string) s3client.Checksum {
 
 // md5 returns etag, or "" if the ETag may not be an MD5 sum because it is foreign or because of the encryption.
 func (v *version) md5(etag string, foreign bool) string {
-	if foreign || (v.stored.Encryption != nil && v.stored.Encryption.Kind != sse.KindS3) {
+	encryptionHidesMD5 := v.stored.Encryption != nil && v.stored.Encryption.Kind != sse.KindS3
+	if foreign || encryptionHidesMD5 {
 		return ""
 	}
 	return etag

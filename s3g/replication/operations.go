@@ -72,7 +72,7 @@ func (s Operations) DeleteBucketReplication(w http.ResponseWriter, r *request.Re
 }
 
 // GetMetrics handles MinIO's GET ?replication-metrics, with the counters that exist here. It fails if a
-// target is in doubt, because the counters cannot express that and would look healthy.
+// target is unverified, because the counters cannot express that and would look healthy.
 func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
 	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
 	if err != nil {
@@ -85,10 +85,10 @@ func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ clie
 		}
 		m.Stats[ARN(t)] = minio.TargetMetrics{ReplicatedCount: t.Sent, ReplicatedSize: t.SentBytes,
 			PendingCount: t.Waiting, FailedCount: t.Failed, Failed: failures(t.Failed)}
-		m.ReplicatedCount = m.ReplicatedCount + int64(t.Sent)
-		m.ReplicatedSize = m.ReplicatedSize + t.SentBytes
-		m.PendingCount = m.PendingCount + t.Waiting
-		m.FailedCount = m.FailedCount + t.Failed
+		m.ReplicatedCount += int64(t.Sent)
+		m.ReplicatedSize += t.SentBytes
+		m.PendingCount += t.Waiting
+		m.FailedCount += t.Failed
 	}
 	m.Errors = failures(m.FailedCount)
 	m.QStats.Curr.Count = float64(m.PendingCount)
@@ -107,26 +107,32 @@ func failures(n uint64) minio.TimedErrStats {
 // Resync handles MinIO's PUT ?replication-reset, which begins a resync, and GET ?replication-reset-status.
 func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
 	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
-	if arn := r.Query.Get("arn"); err == nil && (arn != "" || r.Method == http.MethodPut) {
-		var t client.Target
-		t, err = Find(targets, arn)
-		targets = []client.Target{t}
-	}
-	if err == nil && r.Method == http.MethodPut {
-		err = s.Store.ResyncTarget(r.Context(), r.BucketRef(), targets[0].ID)
-		targets[0].Scanning = true
-	}
 	if err != nil {
 		return err
+	}
+	begins := r.Method == http.MethodPut
+	if arn := r.Query.Get("arn"); arn != "" || begins {
+		t, err := Find(targets, arn)
+		if err != nil {
+			return err
+		}
+		targets = []client.Target{t}
+	}
+	if begins {
+		if err := s.Store.ResyncTarget(r.Context(), r.BucketRef(), targets[0].ID); err != nil {
+			return err
+		}
+		targets[0].Scanning = true
 	}
 	var out minio.ResyncTargetsInfo
 	for _, t := range targets {
 		state := "Completed"
-		switch behind := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded); {
-		case t.Scanning || (behind && t.Waiting > 0):
+		behind := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded) // changes from the scan are still unsent
+		switch {
+		case t.Scanning, behind && t.Waiting > 0:
 			state = "Ongoing"
 		case t.ScanEnded.IsZero() || t.Doubt != "":
-			continue
+			continue // there was no resync, or its result no longer holds
 		case behind:
 			state = "Failed"
 		}
@@ -165,13 +171,14 @@ func (s Operations) ChangeTargets(w http.ResponseWriter, r *request.Request, on 
 	}
 	var t client.Target
 	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
-	switch {
-	case err != nil:
-	case in.Remove != "":
+	if err != nil {
+		return err
+	}
+	if in.Remove != "" {
 		if t, err = Find(targets, in.Remove); err == nil {
 			err = Remove(r.Context(), s.Store, t)
 		}
-	default:
+	} else {
 		if t, err = s.Service.Register(r.Context(), s.Store, r.BucketRef(), 0, in.TargetAddress); err == nil {
 			err = AddRule(r.Context(), s.Store, t, in.RuleOptions)
 		}

@@ -62,7 +62,9 @@ var errTargetChanged = errors.New("the target has changed")
 
 // run works until ctx ends, or the target changes.
 func (q *queue) run(ctx context.Context) error {
-	q.lease, q.slots, q.byKey = ctx, make(chan struct{}, q.Memory.Replications()), map[string]*keyChanges{}
+	q.lease = ctx
+	q.slots = make(chan struct{}, q.Memory.Replications())
+	q.byKey = map[string]*keyChanges{}
 	defer q.disconnect()
 	defer q.workers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -93,43 +95,53 @@ func (q *queue) run(ctx context.Context) error {
 // step reports results and fetches changes. It returns true if there is more to do at once.
 func (q *queue) step(ctx context.Context) (more bool, err error) {
 	t := q.target.Load()
-	room := q.waiting.held < maxHeld
-	scan := t.Scanning && room && t.Waiting < maxHeld
+	hasCapacity := q.waiting.held < maxHeld
+	smallBacklog := hasCapacity && t.Waiting < maxHeld
+	scan := t.Scanning && smallBacklog // each step of the scan adds to the backlog
 	if more, err = q.finish(ctx, scan); err != nil {
 		return false, err
 	}
 	after := q.waiting.after
-	if !room { // only ask whether the target has changed
+	if !hasCapacity { // a position after all changes fetches none, but still shows whether the target has changed
 		after = bytes.Repeat([]byte{0xff}, len(after))
 	}
 	n, err := q.fetch(ctx, &q.waiting, after)
 	if err != nil {
 		return false, err
 	}
-	if t = q.target.Load(); n == 0 && q.waiting.held == 0 && t.Waiting > 0 { // om has gone back to an older state
+	caughtUp := n == 0 && q.waiting.held == 0
+	if caughtUp && q.target.Load().Waiting > 0 {
+		// The changes are before the cursor, so om has gone back to an older state. Start from the beginning.
 		q.waiting.after = nil
 	}
 	retried, err := q.retry(ctx)
-	return more || scan || n == page || retried == page, err
+	moreToFinish := more || scan
+	moreToFetch := n == page || retried == page
+	return moreToFinish || moreToFetch, err
 }
 
 // retry fetches the failed changes again, a page at a time, so that they do not hold up the others.
 func (q *queue) retry(ctx context.Context) (n int, err error) {
-	if t := q.target.Load(); t.Failed == 0 {
+	t := q.target.Load()
+	if t.Failed == 0 {
 		q.nextRetry = time.Now().Add(retryEvery)
 		return 0, nil
-	} else if q.failed.held > 0 || (t.Enabled && time.Now().Before(q.nextRetry)) {
+	}
+	tooEarly := t.Enabled && time.Now().Before(q.nextRetry) // without an enabled rule, changes are dropped at once
+	if q.failed.held > 0 || tooEarly {
 		return 0, nil
 	}
-	if n, err = q.fetch(ctx, &q.failed, q.failed.after); err == nil && n < page {
-		q.failed.after, q.nextRetry = nil, time.Now().Add(retryEvery)
+	if n, err = q.fetch(ctx, &q.failed, q.failed.after); err == nil && n < page { // that was the last page
+		q.failed.after = nil
+		q.nextRetry = time.Now().Add(retryEvery)
 	}
 	return n, err
 }
 
 // fetch gets the next changes from om and starts to send them. It returns their number.
 func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, error) {
-	t, rows, err := q.Store.ListUnsent(ctx, q.target.Load(), from == &q.failed, after)
+	wantFailed := from == &q.failed
+	t, rows, err := q.Store.ListUnsent(ctx, q.target.Load(), wantFailed, after)
 	if err != nil {
 		return 0, err
 	}
@@ -144,7 +156,7 @@ func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, err
 	defer q.mu.Unlock()
 	for _, row := range rows {
 		from.after = row.Position
-		from.held = from.held + 1
+		from.held++
 		if _, started := q.byKey[row.Key]; !started {
 			q.byKey[row.Key] = &keyChanges{byVersion: map[string][]client.Unsent{}}
 			q.workers.Go(func() { q.sendKey(ctx, row.Key) })
@@ -203,18 +215,20 @@ func merge(rows []client.Unsent) client.Unsent {
 func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	rows[0].Bytes = uint64(sent)
+	rows[0].Bytes = uint64(sent) // the rows were sent as one change, so the bytes count once
 	for _, row := range rows {
 		from := &q.waiting
-		if row.Error != "" {
+		if row.Error != "" { // of an earlier attempt
 			from = &q.failed
 		}
 		row.Error = describe(err)
 		q.results = append(q.results, row)
 		q.done = append(q.done, from)
 	}
-	if more = len(q.byKey[rows[0].Key].turns) > 0; !more {
-		delete(q.byKey, rows[0].Key)
+	key := rows[0].Key
+	more = len(q.byKey[key].turns) > 0
+	if !more {
+		delete(q.byKey, key)
 	}
 	return more
 }
@@ -236,6 +250,7 @@ func (q *queue) finish(ctx context.Context, scan bool) (more bool, err error) {
 	for _, from := range q.done[:len(results)] {
 		from.held--
 	}
-	q.results, q.done = q.results[len(results):], q.done[len(results):]
+	q.results = q.results[len(results):]
+	q.done = q.done[len(results):]
 	return len(q.results) >= page, nil
 }

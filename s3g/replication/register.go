@@ -112,7 +112,8 @@ func (s *Service) test(ctx context.Context, source client.Bucket, a *client.Targ
 		return err
 	}
 	if slices.ContainsFunc(targets, func(t client.Target) bool { return t.URL == a.URL && t.Bucket == a.Bucket }) {
-		return nil // refusing a new key would also stop the objects that the target accepts
+		// The target is registered already. Refusing a new access key would also stop the objects that it accepts.
+		return nil
 	}
 	return checkProtections(ctx, c, source, a.Bucket)
 }
@@ -157,6 +158,7 @@ func examine(ctx context.Context, store Store, c *s3client.Client, source client
 	if err != nil {
 		return err
 	}
+	// If the upload shows up in the source, the address leads back to that very bucket.
 	here := client.KeyRef{BucketRef: source.Ref(), Key: key}
 	_, notHere := store.GetUpload(ctx, client.UploadRef{KeyRef: here, ID: upload})
 	if err := c.Core.AbortMultipartUpload(ctx, a.Bucket, key, upload); err != nil {
@@ -164,6 +166,7 @@ func examine(ctx context.Context, store Store, c *s3client.Client, source client
 	} else if notHere == nil {
 		return errors.New("it is the bucket itself")
 	}
+	// For a missing object, S3 answers 404 only to those who may list the bucket, and 403 to others.
 	h, err := c.Send(ctx, s3client.Version{Bucket: a.Bucket, Key: key}.Request(http.MethodHead, ""))
 	if s3client.Status(err) != http.StatusNotFound {
 		return fmt.Errorf("the key must be allowed to list the bucket and to read objects (%v)", err)

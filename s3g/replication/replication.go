@@ -32,7 +32,7 @@ type Service struct {
 	Log         zerolog.Logger
 }
 
-// Run works until ctx ends.
+// Run keeps one goroutine running for each target that has work, until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
@@ -45,14 +45,15 @@ func (s *Service) Run(ctx context.Context) {
 		}
 		wanted := map[string]context.CancelFunc{}
 		for _, t := range targets {
-			if wanted[t.Job] = running[t.Job]; wanted[t.Job] == nil {
+			wanted[t.Job] = running[t.Job]
+			if wanted[t.Job] == nil {
 				work, stop := context.WithCancel(ctx)
 				wanted[t.Job] = stop
 				workers.Go(func() { s.serve(work, t) })
 			}
 			delete(running, t.Job)
 		}
-		for _, stop := range running {
+		for _, stop := range running { // these targets are no longer listed
 			stop()
 		}
 		running = wanted

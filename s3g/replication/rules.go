@@ -78,6 +78,11 @@ const enabled, disabled = "Enabled", "Disabled"
 
 func (t *toggle) on() bool { return t != nil && t.Status == enabled }
 
+// isValid reports whether the toggle is absent, empty, or has a known status.
+func (t *toggle) isValid() bool {
+	return t == nil || slices.Contains([]string{"", enabled, disabled}, t.Status)
+}
+
 func toggleOf(on bool) *toggle {
 	if on {
 		return &toggle{enabled}
@@ -124,27 +129,20 @@ func parseRules(doc []byte, targets []client.Target) (rules []client.Replication
 	return rules, nil
 }
 
+// check returns the S3 error for a rule that is malformed, or that asks for an unsupported feature.
 func (r *rule) check() error {
 	d := r.Destination
 	s := cmp.Or(r.Selection, &selection{})
-	f := cmp.Or(r.Filter, &filter{})
 	toggles := []*toggle{{r.Status}, r.Markers, r.Deletes, r.Existing, s.ReplicaChanges, s.Encrypted}
 	for _, t := range toggles {
-		if t != nil && t.Status != "" && t.Status != enabled && t.Status != disabled {
+		if !t.isValid() {
 			return s3err.MalformedXML.With("A Status must be Enabled or Disabled.")
 		}
 	}
-	and := cmp.Or(f.And, &conjunction{})
-	keys := map[string]bool{}
-	for _, t := range f.tags() {
-		keys[t.Key] = true
-	}
 	switch {
-	case r.Status == "" || (r.Prefix != nil && r.Filter != nil) || (f.Prefix != "" && and.Prefix != "") ||
-		len(keys) < len(f.tags()) || keys[""]:
+	case r.Status == "" || !r.hasValidFilter():
 		return s3err.MalformedXML.With("A rule needs a Status, and can have one prefix and one value for each tag.")
-	case (d.Metrics != nil && d.Metrics.Status != disabled) ||
-		d.Time != nil || d.Account != nil || d.Owner != nil || d.Key != nil:
+	case d.hasUnsupported():
 		return s3err.NotImplemented.With("A Destination can only have a Bucket and a StorageClass.")
 	case s.Encrypted != nil && !s.Encrypted.on():
 		return s3err.NotImplemented.With("Objects with SSE-KMS are always replicated: leave the element out.")
@@ -152,6 +150,38 @@ func (r *rule) check() error {
 		return s3err.MalformedXML.With("The StorageClass is not valid.")
 	}
 	return nil
+}
+
+// hasValidFilter reports whether the rule has at most one prefix, and its tags have different keys that are not empty.
+func (r *rule) hasValidFilter() bool {
+	f := r.Filter
+	if f == nil {
+		return true
+	}
+	if r.Prefix != nil { // the first form of rules has a prefix instead of a filter
+		return false
+	}
+	andHasPrefix := f.And != nil && f.And.Prefix != ""
+	if f.Prefix != "" && andHasPrefix {
+		return false
+	}
+	seen := map[string]bool{}
+	for _, t := range f.tags() {
+		if t.Key == "" || seen[t.Key] {
+			return false
+		}
+		seen[t.Key] = true
+	}
+	return true
+}
+
+// hasUnsupported reports whether the destination asks for more than a bucket and a storage class.
+func (d destination) hasUnsupported() bool {
+	if d.Metrics != nil && d.Metrics.Status != disabled {
+		return true
+	}
+	isPresent := func(element *struct{}) bool { return element != nil }
+	return slices.ContainsFunc([]*struct{}{d.Time, d.Account, d.Owner, d.Key}, isPresent)
 }
 
 func (f *filter) tags() []tag {
@@ -162,13 +192,31 @@ func (f *filter) tags() []tag {
 	return all
 }
 
+// forTarget converts the rule to the form that om stores.
 func (r *rule) forTarget(id uint64) client.ReplicationRule {
-	f := cmp.Or(r.Filter, &filter{Prefix: *cmp.Or(r.Prefix, new(""))})
+	f := r.Filter
+	if f == nil {
+		f = &filter{}
+		if r.Prefix != nil {
+			f.Prefix = *r.Prefix
+		}
+	}
+	prefix := f.Prefix
+	if prefix == "" && f.And != nil {
+		prefix = f.And.Prefix
+	}
+	// AWS's first form of rules has neither element, and replicates delete markers.
+	isFirstForm := r.Filter == nil && r.Markers == nil
 	out := client.ReplicationRule{
-		Target: id, Disabled: r.Status != enabled, Prefix: cmp.Or(f.Prefix, cmp.Or(f.And, &conjunction{}).Prefix),
-		StorageClass: r.Destination.StorageClass, Deletes: r.Deletes.on(), Existing: r.Existing.on(),
-		DeleteMarkers:  r.Markers.on() || (r.Filter == nil && r.Markers == nil), // as in AWS's first form
-		ReplicaChanges: r.Selection != nil && r.Selection.ReplicaChanges.on(), Tags: map[string]string{},
+		Target:         id,
+		Disabled:       r.Status != enabled,
+		Prefix:         prefix,
+		StorageClass:   r.Destination.StorageClass,
+		Deletes:        r.Deletes.on(),
+		Existing:       r.Existing.on(),
+		DeleteMarkers:  r.Markers.on() || isFirstForm,
+		ReplicaChanges: r.Selection != nil && r.Selection.ReplicaChanges.on(),
+		Tags:           map[string]string{},
 	}
 	for _, t := range f.tags() {
 		out.Tags[t.Key] = t.Value

@@ -35,14 +35,19 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	}
 	ref := client.KeyRef{BucketRef: t.Source, Key: change.Key, VersionID: change.VersionID}
 	o, err := s.Store.GetObject(ctx, ref, "")
-	absent := storage.Absent(err) && !(o.DeleteMarker && t.Versions)
-	if errors.Is(err, ozerr.BucketNotFound) || (o.Bucket.ID != 0 && o.Bucket.ID != t.SourceID) {
+	// GetObject reports a delete marker as absent, but a target with versions gets a copy of the marker.
+	copiesMarker := o.DeleteMarker && t.Versions
+	absent := storage.Absent(err) && !copiesMarker
+	isOtherBucket := o.Bucket.ID != 0 && o.Bucket.ID != t.SourceID
+	if errors.Is(err, ozerr.BucketNotFound) || isOtherBucket {
 		return 0, nil // the bucket was deleted, and its changes are dropped
 	} else if err != nil && !storage.Absent(err) {
 		return 0, err
 	}
 	v := &version{sender: s, Version: describeObject(o), stored: o, scanned: change.Scanned}
-	v.Bucket, v.Key, v.ID = t.Bucket, change.Key, versionid.Dashed(change.VersionID)
+	v.Bucket = t.Bucket
+	v.Key = change.Key
+	v.ID = versionid.Dashed(change.VersionID)
 	v.Date = cmp.Or(change.Date, o.Modified)
 	if !t.Versions { // if the target has versions of its own, the last request must decide which one is current
 		v.Date = time.Now()
@@ -51,12 +56,19 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	v.StorageClass, selected = t.Selects(v.Key, o.Meta.Tags, o.DeleteMarker)
 	// Check the current rule, which may have been changed after the deletion in order to keep the target's copy.
 	ofKeys, ofVersions := t.SendsDeletions(v.Key)
-	removes := change.Removed && (ofVersions || (ofKeys && !t.Versions))
-	if (absent && !removes) || (!absent && (!selected || (o.DeleteMarker && !ofKeys))) {
+	switch {
+	case absent:
+		removesKey := ofKeys && !t.Versions
+		mayRemove := ofVersions || removesKey
+		selected = change.Removed && mayRemove
+	case o.DeleteMarker:
+		selected = selected && ofKeys
+	}
+	if !selected {
 		return 0, nil
 	}
 	switch err := v.checkKey(ctx); {
-	case absent && errors.Is(err, errOtherKey):
+	case absent && errors.Is(err, errOtherKey): // the target cannot have this key, so there is nothing to delete
 		return 0, nil
 	case err != nil:
 		return 0, err
@@ -78,22 +90,29 @@ func (v *version) checkKey(ctx context.Context) error {
 	if !slash && !mark {
 		return nil
 	}
+	// Beginning an upload changes no object, and the response shows the key as the target has understood it.
 	upload, err := v.remote.Begin(ctx, s3client.Version{Bucket: v.Bucket, Key: v.Key})
 	if err != nil {
 		return err
 	}
 	upload.Abort(ctx)
-	if (slash && !strings.HasPrefix(upload.Key, "/")) ||
-		(mark && (upload.Key != v.Key || strings.HasPrefix(upload.Header.Get("Server"), "MinIO"))) {
+	if slash && !strings.HasPrefix(upload.Key, "/") {
+		return errOtherKey
+	}
+	changesMark := upload.Key != v.Key || strings.HasPrefix(upload.Header.Get("Server"), "MinIO")
+	if mark && changesMark {
 		return errOtherKey
 	}
 	return nil
 }
 
+// sendObject copies a newly written version. After any other change, it first looks at the target's object, and copies
+// the content only if that object is missing or older.
 func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	if !change.Written {
 		switch remote, err := v.remote.Head(ctx, v.Version); {
 		case s3client.Status(err) == http.StatusNotFound:
+		// The version is copied below.
 		case err != nil:
 			return 0, fmt.Errorf("the target does not say what it has with this key: %w", err)
 		case v.isCopy(remote):
@@ -116,8 +135,9 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		return v.Size, nil
 	}
 	// An earlier attempt may have succeeded. MinIO does not replace a version, and a lock may forbid it.
-	if status := s3client.Status(err); v.ID != "" &&
-		(status == http.StatusPreconditionFailed || status == http.StatusForbidden) {
+	status := s3client.Status(err)
+	mayExist := status == http.StatusPreconditionFailed || status == http.StatusForbidden
+	if v.ID != "" && mayExist {
 		if remote, err := v.remote.Head(ctx, v.Version); err == nil && v.isCopy(remote) {
 			return 0, v.sendAttributes(ctx, remote)
 		}

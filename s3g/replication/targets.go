@@ -59,7 +59,8 @@ func AddRule(ctx context.Context, store Store, t client.Target, o RuleOptions) e
 	return editRules(ctx, store, t, func(rules []rule, ofTarget func(rule) bool) []rule {
 		rules = slices.DeleteFunc(rules, func(r rule) bool {
 			old := r.forTarget(t.ID)
-			return ofTarget(r) && old.Prefix == o.Prefix && len(old.Tags) == 0
+			sameFilter := old.Prefix == o.Prefix && len(old.Tags) == 0
+			return ofTarget(r) && sameFilter
 		})
 		r := rule{
 			ID: rand.Text(), Status: enabled, Filter: &filter{Prefix: o.Prefix},
@@ -97,9 +98,8 @@ func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Config
 	targets, err := store.ListTargets(ctx, ref)
 	// An ARN in AWS's format becomes ambiguous if a target with the same bucket name is added, so use the oldest match.
 	for i, r := range c.Rules {
-		if at := slices.IndexFunc(targets, func(t client.Target) bool {
-			return r.Destination.Bucket == "arn:aws:s3:::"+t.Bucket
-		}); at >= 0 {
+		isNamed := func(t client.Target) bool { return r.Destination.Bucket == "arn:aws:s3:::"+t.Bucket }
+		if at := slices.IndexFunc(targets, isNamed); at >= 0 {
 			c.Rules[i].Destination.Bucket = ARN(targets[at])
 		}
 	}
@@ -113,7 +113,9 @@ func editRules(ctx context.Context, store Store, t client.Target,
 	if err != nil {
 		return err
 	}
-	if c.Rules = edit(c.Rules, func(r rule) bool { return r.Destination.Bucket == ARN(t) }); len(c.Rules) == 0 {
+	ofTarget := func(r rule) bool { return r.Destination.Bucket == ARN(t) }
+	c.Rules = edit(c.Rules, ofTarget)
+	if len(c.Rules) == 0 { // a document needs at least one rule, so it is removed
 		return store.SetReplicationRules(ctx, t.Source, nil, nil, "")
 	}
 	content, err := xml.Marshal(c)
@@ -175,7 +177,9 @@ func Gets(t client.Target) string {
 // The sequence stops after an error.
 func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) iter.Seq2[client.Unsent, error] {
 	return func(yield func(client.Unsent, error) bool) {
-		for failed, after := true, []byte(nil); failed || waiting; {
+		failed := true // which of om's two lists is being read
+		var after []byte
+		for {
 			_, rows, err := store.ListUnsent(ctx, &t, failed, after)
 			if err != nil {
 				yield(client.Unsent{}, err)
@@ -187,9 +191,14 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 					return
 				}
 			}
-			if len(rows) < page {
-				failed, waiting, after = false, waiting && failed, nil
+			if len(rows) >= page {
+				continue
 			}
+			if !failed || !waiting {
+				return
+			}
+			failed = false
+			after = nil
 		}
 	}
 }

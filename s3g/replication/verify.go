@@ -70,7 +70,8 @@ func (v *verifier) walkSource(ctx context.Context) error {
 	for next := (client.VersionListOptions{Prefix: v.target.Prefix(), Limit: page}); ; {
 		list, err := v.source.ListVersions(ctx, v.target.Source, next)
 		for _, o := range list.Versions {
-			if v.target.Versions || (o.Latest && !o.DeleteMarker) {
+			isCurrentObject := o.Latest && !o.DeleteMarker
+			if v.target.Versions || isCurrentObject {
 				v.start(ctx, v.checkCopy, o.Key, o.VersionID)
 			}
 		}
@@ -126,7 +127,8 @@ func (v *verifier) changedSince(ctx context.Context, ref client.KeyRef) bool {
 			return false
 		}
 		for _, change := range changes {
-			if change.Key == ref.Key && change.VersionID == ref.VersionID && !change.Scanned {
+			sameVersion := change.Key == ref.Key && change.VersionID == ref.VersionID
+			if sameVersion && !change.Scanned {
 				return true
 			}
 			after = change.Position

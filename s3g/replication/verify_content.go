@@ -26,13 +26,15 @@ var errDamaged = errors.New("the target has the object, but cannot return its co
 
 // checkContent returns an error unless the object at the target has the content and the metadata of a version.
 func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3client.Version) error {
-	if !ours.sameForm(remote) || (!remote.HasID() && !ours.sameMetadata(remote)) {
+	sameIDOrMetadata := remote.HasID() || ours.sameMetadata(remote)
+	if !ours.sameForm(remote) || !sameIDOrMetadata {
 		return ours.difference(remote)
 	}
 	parts, err := ours.knownSums(ctx)
 	if err != nil {
 		return err
 	}
+	// With different ETags, only the sums of all parts can show that the content is the same.
 	if ours.ETag != remote.ETag && ours.Size > 0 {
 		if err := v.completeSums(ctx, ours, parts); err != nil {
 			return err
@@ -68,6 +70,7 @@ func (v *version) readCopy(ctx context.Context, target *s3client.Client, remote 
 		case err != nil:
 			return fmt.Errorf("%w (%v)", errDamaged, err)
 		case part.ETag == "" || sum == part.ETag:
+			continue
 		case remote.ETag == v.ETag:
 			return fmt.Errorf("%w (the bytes do not match the ETag)", errDamaged)
 		default:
@@ -80,8 +83,10 @@ func (v *version) readCopy(ctx context.Context, target *s3client.Client, remote 
 // reportsDamage tells the error of a target that cannot read an object from that of a busy target or a proxy.
 func reportsDamage(err error) bool {
 	e, _ := errors.AsType[minio.ErrorResponse](err)
-	return e.StatusCode == http.StatusInternalServerError ||
-		(e.StatusCode == http.StatusServiceUnavailable && e.Code != "SlowDown")
+	if e.StatusCode == http.StatusServiceUnavailable {
+		return e.Code != "SlowDown"
+	}
+	return e.StatusCode == http.StatusInternalServerError
 }
 
 // knownSums returns the parts of a version, at least one. Each ETag is the MD5 sum of the part, or "" if it is unknown.

@@ -33,25 +33,38 @@ func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 		return err
 	}
 	remote, found, err := v.atTarget(ctx, ref)
-	ours := &version{Version: describeObject(o), stored: o}
-	hidden := s3client.Version{Key: ref.Key, Tagged: true} // any object that a delete marker may hide
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case !found && o.DeleteMarker && !o.Imported && v.mayHaveExpired(hidden, true):
-		// A lifecycle rule may have added the marker. checkCurrent looks at the object that it hides.
-	case !found || remote.Marker != o.DeleteMarker:
+	}
+	// The markers of lifecycle rules are not replicated. checkCurrent looks at the object that such a marker hides.
+	excused := !found && v.mayBeLifecycleMarker(ref.Key, &o)
+	hasSameKind := found && remote.Marker == o.DeleteMarker
+	if !hasSameKind && !excused {
 		return errLacking
-	case o.DeleteMarker:
-	default:
-		if err = v.checkContent(ctx, ours, remote); err == nil {
-			err = v.checkAttributes(ctx, ours.Version, remote)
+	}
+	if !o.DeleteMarker {
+		ours := &version{Version: describeObject(o), stored: o}
+		if err := v.checkContent(ctx, ours, remote); err != nil {
+			return err
+		}
+		if err := v.checkAttributes(ctx, ours.Version, remote); err != nil {
+			return err
 		}
 	}
-	if err == nil && v.target.Versions && (o.Latest || o.DeleteMarker) {
+	mayBeCurrent := o.Latest || o.DeleteMarker
+	if v.target.Versions && mayBeCurrent {
 		return v.checkCurrent(ctx, ref, o.DeleteMarker)
 	}
-	return err
+	return nil
+}
+
+// mayBeLifecycleMarker reports whether a version is a delete marker that a lifecycle rule of the source may have added.
+func (v *verifier) mayBeLifecycleMarker(key string, o *client.Object) bool {
+	if !o.DeleteMarker || o.Imported {
+		return false
+	}
+	hidden := s3client.Version{Key: key, Tagged: true} // stands for any object that the marker may hide
+	return v.mayHaveExpired(hidden, true)
 }
 
 // checkAttributes compares the tags and the locks.
@@ -62,9 +75,13 @@ func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Ve
 		}
 	}
 	retention := ours.Retention.At(time.Now())
-	weaker := retention.Until.Sub(remote.Retention.Until) >= time.Second ||
-		(retention.Mode == "COMPLIANCE" && remote.Retention.Mode != retention.Mode)
-	if weaker || (ours.Held() && !remote.Held()) || !maps.Equal(ours.Tags, remote.Tags) {
+	endsEarlier := retention.Until.Sub(remote.Retention.Until) >= time.Second
+	hasWeakerMode := retention.Mode == "COMPLIANCE" && remote.Retention.Mode != retention.Mode
+	if endsEarlier || hasWeakerMode {
+		return errAttributes
+	}
+	lacksHold := ours.Held() && !remote.Held()
+	if lacksHold || !maps.Equal(ours.Tags, remote.Tags) {
 		return errAttributes
 	}
 	return nil
@@ -97,7 +114,11 @@ func (v *verifier) checkCurrent(ctx context.Context, ref client.KeyRef, marker b
 // checkSurplus returns an error if only the target has a version, although its rules send deletions.
 func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 	ofKeys, ofVersions := v.target.SendsDeletions(ref.Key)
-	if (v.target.Versions && !ofVersions) || (!v.target.Versions && !ofKeys) {
+	getsDeletions := ofKeys
+	if v.target.Versions {
+		getsDeletions = ofVersions
+	}
+	if !getsDeletions {
 		return nil
 	}
 	if _, found, err := v.atSource(ctx, ref); found || err != nil {
@@ -131,13 +152,17 @@ func (v *verifier) unlessExpired(ctx context.Context, remote s3client.Version, c
 // version or as a noncurrent one. The deletions of such rules are not replicated.
 func (v *verifier) mayHaveExpired(remote s3client.Version, current bool) bool {
 	due := func(latest bool) bool {
+		// The other versions of the key are unknown, so assume what lets this one expire earliest.
 		verdict := expiration.Judge(v.lifecycle, &expiration.Version{Key: remote.Key, Size: uint64(remote.Size),
 			Tags: remote.Tags, TagsUnknown: remote.Tagged && remote.Tags == nil,
 			Modified: remote.Date, DeleteMarker: remote.Marker, Latest: latest, Only: latest,
 			NoncurrentSince: remote.Date, Newer: math.MaxInt32}, expiration.Calendar{})
 		return verdict.Action != expiration.Keep && verdict.Due.Before(time.Now())
 	}
-	return due(current) || (remote.Marker && due(true))
+	if due(current) {
+		return true
+	}
+	return remote.Marker && due(true) // a delete marker can also expire as the only version of its key
 }
 
 // atSource looks up a version. A delete marker counts as found only if the target gets versions.
