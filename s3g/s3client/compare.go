@@ -11,7 +11,8 @@ import (
 
 // SameContent reports whether two versions have the same content, as far as a listing can tell.
 func (v Version) SameContent(other Version) bool {
-	return v.Marker == other.Marker && v.ETag == other.ETag && v.Size == other.Size
+	sameBytes := v.ETag == other.ETag && v.Size == other.Size
+	return v.Marker == other.Marker && sameBytes
 }
 
 // FixedDifferences names, in lower case, the fixed properties in which a copy is not like the original v. The copy may
@@ -21,8 +22,12 @@ func (v Version) FixedDifferences(other Version) (names []string) {
 	maps.Copy(all, other.Fixed)
 	maps.Copy(all, v.Fixed)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		added := v.Fixed[name] == nil && (name == "Content-Type" || strings.HasPrefix(name, EncryptionHeader))
-		if !added && name != encryptionContext && meaning(v.Fixed, name) != meaning(other.Fixed, name) {
+		hasDefault := name == "Content-Type" || strings.HasPrefix(name, EncryptionHeader)
+		addedByStore := hasDefault && v.Fixed[name] == nil
+		if addedByStore || name == encryptionContext {
+			continue
+		}
+		if meaning(v.Fixed, name) != meaning(other.Fixed, name) {
 			names = append(names, strings.ToLower(name))
 		}
 	}

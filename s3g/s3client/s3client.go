@@ -53,7 +53,8 @@ type Client struct {
 // New returns a client that keeps up to so many idle connections.
 func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, error) {
 	u, err := url.Parse(e.URL)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	hasHost := err == nil && u.Host != ""
+	if !hasHost || !isHTTP(u.Scheme) {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the address of a store must be of the form http://host:port")
 	}
 	var transport http.RoundTripper = &http.Transport{
@@ -82,6 +83,8 @@ func New(e Endpoint, lookup minio.BucketLookupType, connections int) (*Client, e
 	return &Client{URL: u.Scheme + "://" + u.Host, Core: core, HTTP: &http.Client{Transport: transport},
 		Guard: func() error { return nil }}, nil
 }
+
+func isHTTP(scheme string) bool { return scheme == "http" || scheme == "https" }
 
 // Close closes the idle connections.
 func (s *Client) Close() { s.HTTP.CloseIdleConnections() }
@@ -132,6 +135,7 @@ func (s *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	if err := s.Guard(); err != nil {
 		return nil, err
 	}
+	// minio-go only signs the URL. If it sent the request too, it would drop some headers.
 	u, err := s.Core.PresignHeader(ctx, r.Method, r.Bucket, r.Key, time.Hour, r.Query, r.Header)
 	if err != nil {
 		return nil, err

@@ -112,13 +112,14 @@ func (v Version) DescribedBy(h http.Header) Version {
 	v.Size, _ = strconv.ParseInt(h.Get("Content-Length"), 10, 64) // zero if the header is missing
 	v.Date, _ = http.ParseTime(h.Get("Last-Modified"))
 	for name, values := range h {
-		if strings.HasPrefix(name, "X-Amz-Meta-") || (slices.Contains(fixedHeaders, name) && values[0] != "") {
+		isFixedHeader := slices.Contains(fixedHeaders, name) && values[0] != ""
+		if strings.HasPrefix(name, "X-Amz-Meta-") || isFixedHeader {
 			v.Fixed.Set(name, strings.Join(values, ","))
 		}
 	}
 	for _, algorithm := range payload.Algorithms() {
 		if value := h.Get(checksumPrefix + algorithm); value != "" {
-			v.Checksum = Checksum{algorithm, value, strings.Contains(value, "-")}
+			v.Checksum = Checksum{Algorithm: algorithm, Value: value, Composite: strings.Contains(value, "-")}
 		}
 	}
 	if until, err := time.Parse(time.RFC3339, h.Get(lockUntil)); err == nil {
@@ -135,7 +136,7 @@ func (s *Client) Head(ctx context.Context, v Version) (Version, error) {
 	}
 	h, err := s.Send(ctx, r)
 	found := v.DescribedBy(h)
-	if v.ID != "" && Status(err) == http.StatusMethodNotAllowed {
+	if v.ID != "" && Status(err) == http.StatusMethodNotAllowed { // S3's answer for a delete marker
 		found.Marker = true
 		err = nil
 	}

@@ -63,7 +63,7 @@ func (s *Client) change(v Version, method, document string) Request {
 	return r
 }
 
-// dated is change for requests that add a version or a delete marker.
+// dated returns a request that adds a version or a delete marker, and asks the store to keep its date and its ETag.
 func (s *Client) dated(v Version, method, document string) Request {
 	r := s.change(v, method, document)
 	r.Header.Set(api.ReplicationHeader, "true")
@@ -132,7 +132,8 @@ func (s *Client) PutMarker(ctx context.Context, v Version) error {
 		return err
 	}
 	stored, err := s.Head(ctx, v)
-	if Status(err) == http.StatusNotFound || (err == nil && !stored.Marker) {
+	isObject := err == nil && !stored.Marker
+	if Status(err) == http.StatusNotFound || isObject {
 		return Refusal("the target has not kept the delete marker: is its versioning suspended?")
 	}
 	return err
@@ -141,7 +142,7 @@ func (s *Client) PutMarker(ctx context.Context, v Version) error {
 // Remove deletes a version, or the key if v has no id. The headers are conditions or a bypass of the retention.
 func (s *Client) Remove(ctx context.Context, v Version, headers http.Header) error {
 	r := s.change(v, http.MethodDelete, "")
-	if v.ID == "" {
+	if v.ID == "" { // the store may add a delete marker, which needs the date
 		r = s.dated(v, http.MethodDelete, "")
 	}
 	maps.Copy(r.Header, headers)
