@@ -33,7 +33,7 @@ func (f *fixture) slowDown(method, folder string, retention bool) *slowLink {
 	}}
 	f.cfg.Transport = link
 	var err error
-	f.at, err = backend.Open(f.t.Context(), f.cfg.Place(f.cfg.From), false)
+	f.repo, err = backend.Open(f.t.Context(), f.cfg.BackendOptions(f.cfg.From), false)
 	must(f.t, err)
 	f.restart()
 	return link

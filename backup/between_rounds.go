@@ -40,6 +40,6 @@ func (s *Service) needsEarlyRound(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeEvery/2)
 	defer cancel()
 	hadFailed := s.probed != nil
-	s.probed = w.at.Probe(ctx)
+	s.probed = w.repo.Probe(ctx)
 	return hadFailed || s.probed != nil
 }

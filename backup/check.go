@@ -57,7 +57,7 @@ func (w *Writer) checkPeriod() time.Duration { return min(day, w.keep/4) }
 // rounds may run meanwhile. For pruning, their points are like those of a second Writer.
 type check struct {
 	store      Store
-	at         *backend.Place
+	repo       *backend.Backend
 	keep       time.Duration
 	last       Point
 	knownSince time.Time
@@ -87,7 +87,7 @@ func (w *Writer) beginCheck() *check {
 	// Each check reads many packs, so the pause doubles until endCheck resets it after a success.
 	w.checkPause = min(max(2*w.checkPause, 30*time.Second), day)
 	w.checking = true
-	return &check{store: w.store, at: w.at, keep: w.keep, last: w.last, knownSince: w.knownSince,
+	return &check{store: w.store, repo: w.repo, keep: w.keep, last: w.last, knownSince: w.knownSince,
 		packs: slices.Clone(w.catalog.packs), incomplete: w.damaged}
 }
 
@@ -110,7 +110,7 @@ func (w *Writer) endCheck(c *check) (Checked, error) {
 func (c *check) run(ctx context.Context) {
 	c.err = c.verifyAndPrune(ctx)
 	if c.passed {
-		c.err = c.renewal.run(ctx, c.at)
+		c.err = c.renewal.run(ctx, c.repo)
 		c.passed = c.err == nil
 	}
 }
@@ -118,11 +118,11 @@ func (c *check) run(ctx context.Context) {
 // verifyAndPrune reads the metadata of the last point and a sample of its packs. It prunes, and sets c.passed, only if
 // nothing is damaged or hidden.
 func (c *check) verifyAndPrune(ctx context.Context) (err error) {
-	if c.MendedKeys, err = c.at.MendKey(ctx, c.last.Name()); err != nil {
+	if c.MendedKeys, err = c.repo.MendKey(ctx, c.last.Name()); err != nil {
 		return err
 	}
-	files, packsErr := c.at.List(ctx, packsFolder)
-	points, pointsErr := Points(ctx, c.at)
+	files, packsErr := c.repo.List(ctx, packsFolder)
+	points, pointsErr := Points(ctx, c.repo)
 	if err := cmp.Or(backend.UnlessHidden(packsErr), backend.UnlessHidden(pointsErr)); err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 
 // verifyChain reads the chain of the last point, and returns its files with metadata.
 func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pack, error) {
-	newest, err := c.store.checkOwner(ctx, c.at, points, withoutBlocks)
+	newest, err := c.store.checkOwner(ctx, c.repo, points, withoutBlocks)
 	if err != nil {
 		return nil, err
 	}
@@ -157,9 +157,9 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 		own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.last.Name() })
 		if own < 0 {
 			newest = nil
-			err = fmt.Errorf("%s/%s is %w", c.at, c.last.Name(), backend.ErrDamaged)
+			err = fmt.Errorf("%s/%s is %w", c.repo, c.last.Name(), backend.ErrDamaged)
 		} else {
-			newest, err = load(ctx, c.at, points, points[own], withoutBlocks)
+			newest, err = load(ctx, c.repo, points, points[own], withoutBlocks)
 		}
 	}
 	if errors.Is(err, backend.ErrDamaged) {
@@ -188,7 +188,7 @@ func (c *check) sample(listed backend.Files) (sample []*backuppb.Pack) {
 func (c *check) read(ctx context.Context, files []*backuppb.Pack) error {
 	c.damaged = map[string]error{}
 	for _, f := range files {
-		if _, err := c.at.ReadAll(ctx, f.Name, int64(f.Size)); errors.Is(err, backend.ErrDamaged) {
+		if _, err := c.repo.ReadAll(ctx, f.Name, int64(f.Size)); errors.Is(err, backend.ErrDamaged) {
 			c.damaged[f.Name] = err
 		} else if err != nil {
 			return err

@@ -31,19 +31,19 @@ var ErrNoSuchPoint = errors.New("the backup has no such restore point")
 
 // Choose returns the restore point that matches a wish, and warnings about the choice. If that point is
 // damaged, Choose falls back to an earlier one, unless the wish names the point.
-func Choose(ctx context.Context, at *backend.Place, all []Point, wish Wish) (_ *Loaded, warnings []error, _ error) {
+func Choose(ctx context.Context, repo *backend.Backend, all []Point, wish Wish) (_ *Loaded, warnings []error, _ error) {
 	if wish.Name != "" {
 		i := slices.IndexFunc(all, func(p Point) bool { return p.ShortName() == wish.Name })
 		if i < 0 {
 			return nil, nil, ErrNoSuchPoint
 		}
-		point, err := load(ctx, at, all, all[i], withBlocks)
+		point, err := load(ctx, repo, all, all[i], withBlocks)
 		if err == nil && point.Point != all[i] {
 			err = ErrNoSuchPoint // the file only has the name of a point
 		}
 		return point, nil, err
 	}
-	points, junk, err := Genuine(ctx, at, all)
+	points, junk, err := Genuine(ctx, repo, all)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -51,7 +51,7 @@ func Choose(ctx context.Context, at *backend.Place, all []Point, wish Wish) (_ *
 		anyDamage := cmp.Or(slices.Collect(maps.Values(junk))...)
 		return nil, nil, cmp.Or(anyDamage, ErrNoSuchPoint)
 	}
-	order, err := readSuccession(ctx, at, points)
+	order, err := readSuccession(ctx, repo, points)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -59,7 +59,7 @@ func Choose(ctx context.Context, at *backend.Place, all []Point, wish Wish) (_ *
 	if err != nil {
 		return nil, nil, err
 	}
-	point, damage, err := Newest(ctx, at, points[:slices.Index(points, chosen)+1])
+	point, damage, err := Newest(ctx, repo, points[:slices.Index(points, chosen)+1])
 	if err != nil || point == nil {
 		return nil, nil, cmp.Or(err, cmp.Or(damage...), ErrNoSuchPoint)
 	}

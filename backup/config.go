@@ -59,8 +59,8 @@ func (c Config) largestPack() uint64 {
 	return cmp.Or(c.PackSize, min(packSize, uint64(c.buffers()/packers)))
 }
 
-// Place returns the options for the backup at an address.
-func (c Config) Place(address string) backend.Options {
+// BackendOptions returns the options for the backup at an address.
+func (c Config) BackendOptions(address string) backend.Options {
 	return backend.Options{Address: address, Password: c.Password, Authorities: c.Authorities, Transport: c.Transport}
 }
 

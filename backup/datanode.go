@@ -31,7 +31,7 @@ const (
 // datanode answers reads from the packs of a point, like a datanode that has all its containers.
 type datanode struct {
 	ctx     context.Context // of the downloads
-	at      *backend.Place
+	repo    *backend.Backend
 	catalog atomic.Pointer[Catalog]
 	ahead   int                   // how many segments after a read are fetched too
 	failure atomic.Pointer[error] // of the last download, unless the file was only damaged
@@ -56,10 +56,10 @@ type segment struct {
 
 // newDatanode returns a datanode with a cache of cacheSize bytes. Each datanode with a shard of a container reads all
 // of the container, and the cache makes that one download.
-func newDatanode(ctx context.Context, at *backend.Place, catalog *Catalog, cacheSize int64) *datanode {
+func newDatanode(ctx context.Context, repo *backend.Backend, catalog *Catalog, cacheSize int64) *datanode {
 	segments := int(cacheSize / backend.Segment)
 	cache, _ := lru.New[segmentID, *segment](segments) // fails only for a size of 0
-	d := &datanode{ctx: ctx, at: at, cache: cache, ahead: segments / aheadShare}
+	d := &datanode{ctx: ctx, repo: repo, cache: cache, ahead: segments / aheadShare}
 	d.catalog.Store(catalog)
 	return d
 }
@@ -193,7 +193,7 @@ func (d *datanode) segment(id segmentID) *segment {
 	d.cache.Add(id, s)
 	d.downloads.Go(func() {
 		defer close(s.done)
-		s.data, s.err = d.at.Read(d.ctx, id.pack.Name, int64(id.pack.Size), id.number)
+		s.data, s.err = d.repo.Read(d.ctx, id.pack.Name, int64(id.pack.Size), id.number)
 		if s.err != nil {
 			s.failed.Store(new(time.Now()))
 		}

@@ -20,7 +20,7 @@ func TestPointsAreIncompleteUntilALostBlockReturns(t *testing.T) {
 	wantError(t, f.round(), ErrIncomplete)
 	wantError(t, f.round(6), ErrIncomplete)
 	f.wantBlocks(1, 2, 4, 5, 6)
-	restarted, err := NewWriter(t.Context(), f.store, f.at, f.cfg)
+	restarted, err := NewWriter(t.Context(), f.store, f.repo, f.cfg)
 	must(t, err)
 	if !restarted.complete.IsZero() || len(f.intact()) != 1 {
 		t.Errorf("the backup is complete up to %v, with the intact points %v", restarted.complete, f.intact())

@@ -142,7 +142,7 @@ type fixture struct {
 	t     *testing.T
 	cfg   Config
 	store Store
-	at    *backend.Place
+	repo  *backend.Backend
 	w     *Writer
 
 	index              uint64
@@ -170,7 +170,7 @@ func newFixture(t *testing.T) *fixture {
 	f.store = Store{Client: client.New(f, f, client.DefaultConfig()), OMs: []ombackup.Source{f}}
 	t.Cleanup(func() { must(t, f.store.Client.Close()) })
 	var err error
-	f.at, err = backend.Open(t.Context(), f.cfg.Place(f.cfg.From), true)
+	f.repo, err = backend.Open(t.Context(), f.cfg.BackendOptions(f.cfg.From), true)
 	must(t, err)
 	f.restart()
 	return f
@@ -179,7 +179,7 @@ func newFixture(t *testing.T) *fixture {
 // restart replaces the Writer, so that the next point is a base.
 func (f *fixture) restart() {
 	var err error
-	f.w, err = NewWriter(f.t.Context(), f.store, f.at, f.cfg)
+	f.w, err = NewWriter(f.t.Context(), f.store, f.repo, f.cfg)
 	must(f.t, err)
 }
 
@@ -267,19 +267,19 @@ func (f *fixture) round(blocks ...uint64) error {
 }
 
 func (f *fixture) points() []Point {
-	points, err := Points(f.t.Context(), f.at)
+	points, err := Points(f.t.Context(), f.repo)
 	must(f.t, err)
 	return points
 }
 
 func (f *fixture) newest() *Loaded {
-	newest, damage, err := Newest(f.t.Context(), f.at, f.points())
+	newest, damage, err := Newest(f.t.Context(), f.repo, f.points())
 	must(f.t, errors.Join(append(damage, err)...))
 	return newest
 }
 
 func (f *fixture) intact() []Point {
-	v, err := Verify(f.t.Context(), f.at, f.points(), func(int) {})
+	v, err := Verify(f.t.Context(), f.repo, f.points(), func(int) {})
 	must(f.t, err)
 	return v.Intact
 }
@@ -296,7 +296,7 @@ func restoreBlock(d *datanode, id uint64) error {
 }
 
 func (f *fixture) serveNewest() *datanode {
-	return newDatanode(f.t.Context(), f.at, NewCatalog(f.newest().Packs()), f.cfg.buffers())
+	return newDatanode(f.t.Context(), f.repo, NewCatalog(f.newest().Packs()), f.cfg.buffers())
 }
 
 func (f *fixture) wantBlocks(blocks ...uint64) {

@@ -25,14 +25,14 @@ type needs struct {
 func (n *needs) includes(name string) bool { return n.files[name] || stampIn(name) <= n.unknown }
 
 // update reads the points that are new, until a listing shows no further ones.
-func (n *needs) update(ctx context.Context, at *backend.Place) error {
-	points, err := Points(ctx, at)
+func (n *needs) update(ctx context.Context, repo *backend.Backend) error {
+	points, err := Points(ctx, repo)
 	points = slices.DeleteFunc(points, func(p Point) bool { return n.read[p.Name()] })
 	if err != nil || len(points) == 0 {
 		return err
 	}
 	for _, p := range points {
-		file, err := readPoint(ctx, at, p.Name(), p.size, withoutBlocks)
+		file, err := readPoint(ctx, repo, p.Name(), p.size, withoutBlocks)
 		if errors.Is(err, backend.ErrDamaged) {
 			n.unknown = max(n.unknown, p.chain.start)
 		} else if err != nil {
@@ -43,7 +43,7 @@ func (n *needs) update(ctx context.Context, at *backend.Place) error {
 		}
 		n.read[p.Name()] = true
 	}
-	return n.update(ctx, at)
+	return n.update(ctx, repo)
 }
 
 // freeUnneeded deletes the packs that no restore point lists, unless the next point can make good use of them. It
@@ -55,7 +55,7 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 	if w.checking { // the check would take deleted packs for damage
 		return false, nil
 	}
-	files, err := w.at.List(ctx, packsFolder)
+	files, err := w.repo.List(ctx, packsFolder)
 	if err != nil {
 		return false, err
 	}
@@ -65,7 +65,7 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 	if w.needs == nil {
 		w.needs = &needs{read: map[string]bool{}, files: map[string]bool{}}
 	}
-	if err := w.needs.update(ctx, w.at); err != nil {
+	if err := w.needs.update(ctx, w.repo); err != nil {
 		return false, err
 	}
 	if !w.last.Time.IsZero() && !w.needs.read[w.last.Name()] { // the listing cannot be trusted
@@ -77,7 +77,7 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 	}
 	w.forgetPacks(files)
 	for name := range files {
-		removed, err := w.at.Remove(ctx, name)
+		removed, err := w.repo.Remove(ctx, name)
 		if err != nil {
 			return freed, err
 		}
@@ -109,5 +109,5 @@ func (w *Writer) forgetPacks(files backend.Files) {
 	w.endChain()
 	w.unsaved = 0
 	w.packs.Store(new(w.catalog.packs))
-	w.at.Forget(files)
+	w.repo.Forget(files)
 }

@@ -22,7 +22,7 @@ const (
 
 // heartbeat is a progress file without packs, which is replaced regularly by one with another name.
 type heartbeat struct {
-	at      *backend.Place
+	repo    *backend.Backend
 	name    string // "": there is no file
 	written time.Time
 }
@@ -47,7 +47,7 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 			if w == nil || time.Since(h.written) < heartbeatEvery {
 				continue
 			}
-			err := h.renew(ctx, w.at)
+			err := h.renew(ctx, w.repo)
 			beginsToFail := err != nil && !failing
 			if beginsToFail && ctx.Err() == nil {
 				s.log.Warn().Err(err).Msg("could not record in the backup that this store is still running")
@@ -62,11 +62,11 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 }
 
 // renew writes a heartbeat file with a new name, and then removes the old one.
-func (h *heartbeat) renew(ctx context.Context, at *backend.Place) error {
+func (h *heartbeat) renew(ctx context.Context, repo *backend.Backend) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatSilence/2)
 	defer cancel()
-	next := heartbeat{at, fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now())), time.Now()}
-	err := writePoint(ctx, at, next.name, &backuppb.Point{IntervalNs: int64(heartbeatEvery)}, time.Time{})
+	next := heartbeat{repo, fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now())), time.Now()}
+	err := writePoint(ctx, repo, next.name, &backuppb.Point{IntervalNs: int64(heartbeatEvery)}, time.Time{})
 	if err != nil {
 		next.remove(ctx) // the file may have arrived
 		return err
@@ -78,7 +78,7 @@ func (h *heartbeat) renew(ctx context.Context, at *backend.Place) error {
 
 func (h *heartbeat) remove(ctx context.Context) {
 	if h.name != "" {
-		_, _ = h.at.Remove(ctx, h.name) // the next Writer tries again
+		_, _ = h.repo.Remove(ctx, h.name) // the next Writer tries again
 	}
 	*h = heartbeat{}
 }
@@ -87,17 +87,17 @@ func (h *heartbeat) remove(ctx context.Context) {
 type progressWatch map[string]map[string]time.Time
 
 // silenceLeft returns how much longer the progress files of a repository must stay the same.
-func (w progressWatch) silenceLeft(ctx context.Context, at *backend.Place) (left time.Duration, _ error) {
-	files, err := at.List(ctx, progressFolder)
+func (w progressWatch) silenceLeft(ctx context.Context, repo *backend.Backend) (left time.Duration, _ error) {
+	files, err := repo.List(ctx, progressFolder)
 	if err != nil {
 		return 0, err
 	}
-	known := w[at.String()]
+	known := w[repo.String()]
 	firstSeen := map[string]time.Time{}
 	for name := range files {
 		firstSeen[name] = cmp.Or(known[name], time.Now())
 		left = max(left, heartbeatSilence-time.Since(firstSeen[name]))
 	}
-	w[at.String()] = firstSeen
+	w[repo.String()] = firstSeen
 	return left, nil
 }

@@ -37,8 +37,8 @@ func lineages(points []Point) (all [][]Point) {
 }
 
 // LastPoints returns the last genuine point of each lineage among some points.
-func LastPoints(ctx context.Context, at *backend.Place, points []Point) (last []Point, _ error) {
-	points, _, err := Genuine(ctx, at, points)
+func LastPoints(ctx context.Context, repo *backend.Backend, points []Point) (last []Point, _ error) {
+	points, _, err := Genuine(ctx, repo, points)
 	for _, lineage := range lineages(points) {
 		last = append(last, lineage[len(lineage)-1])
 	}
@@ -69,11 +69,11 @@ func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64
 type succession map[uint64]map[uint64]uint64
 
 // readSuccession reads the last point of each lineage but the oldest. The points must be genuine, and at least one.
-func readSuccession(ctx context.Context, at *backend.Place, points []Point) (succession, error) {
+func readSuccession(ctx context.Context, repo *backend.Backend, points []Point) (succession, error) {
 	s := succession{}
 	for _, lineage := range lineages(points)[1:] {
 		last := lineage[len(lineage)-1]
-		file, err := readPoint(ctx, at, last.Name(), last.size, withoutBlocks)
+		file, err := readPoint(ctx, repo, last.Name(), last.size, withoutBlocks)
 		if err != nil && !errors.Is(err, backend.ErrDamaged) {
 			return nil, err
 		}
@@ -90,7 +90,7 @@ func (s succession) supersedes(young, old Point) bool {
 
 // noticeSuccessor fails if a restored copy of the store has begun to write to the backup. It usually takes one request.
 func (w *Writer) noticeSuccessor(ctx context.Context) error {
-	folders, err := w.at.Folders(ctx, pointsFolder)
+	folders, err := w.repo.Folders(ctx, pointsFolder)
 	younger := slices.DeleteFunc(folders, func(name string) bool {
 		number, _, _ := strings.Cut(name, "-") // the name is RECOVERY-START-PARENT
 		recovery, err := strconv.ParseUint(number, 10, 64)
@@ -101,11 +101,11 @@ func (w *Writer) noticeSuccessor(ctx context.Context) error {
 		return err
 	}
 	// Anybody with access to the bucket can create such a folder, so only a point that decrypts is proof.
-	points, err := Points(ctx, w.at)
+	points, err := Points(ctx, w.repo)
 	if backend.UnlessHidden(err) != nil {
 		return err
 	}
-	if _, err := w.store.checkOwner(ctx, w.at, points, withoutBlocks); err != nil {
+	if _, err := w.store.checkOwner(ctx, w.repo, points, withoutBlocks); err != nil {
 		return err
 	}
 	for _, name := range younger {
@@ -163,7 +163,7 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 		return err
 	}
 	if s.cfg.To != "" && s.cfg.To != s.cfg.From {
-		destination, err := backend.Open(ctx, s.cfg.Place(s.cfg.To), false)
+		destination, err := backend.Open(ctx, s.cfg.BackendOptions(s.cfg.To), false)
 		if err == nil {
 			_, err = unchangedLastPoints(ctx, destination, restored, progress)
 		}
@@ -176,17 +176,17 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 
 // unchangedLastPoints returns the last point of each lineage in a repository. It fails if any of these
 // points was not a last point at the time of the restore, or if a further point may be under way.
-func unchangedLastPoints(ctx context.Context, at *backend.Place, restored *ompb.RestoreInfo,
+func unchangedLastPoints(ctx context.Context, repo *backend.Backend, restored *ompb.RestoreInfo,
 	progress progressWatch) ([]Point, error) {
-	left, err := progress.silenceLeft(ctx, at) // first, because a writer removes these files after it has added a point
+	left, err := progress.silenceLeft(ctx, repo) // first, because a writer removes these files after it has added a point
 	if err != nil {
 		return nil, err
 	}
-	points, err := Points(ctx, at)
+	points, err := Points(ctx, repo)
 	if err != nil {
 		return nil, err
 	}
-	last, err := LastPoints(ctx, at, points)
+	last, err := LastPoints(ctx, repo, points)
 	if err != nil {
 		return nil, err
 	}
@@ -195,12 +195,12 @@ func unchangedLastPoints(ctx context.Context, at *backend.Place, restored *ompb.
 			return nil, fmt.Errorf("it seems that the original has added restore points since the restore, because "+
 				"%s ends with another restore point, of %s: "+
 				"stop the original, and restore from there to get its changes",
-				at, p.Time.Format(time.RFC3339))
+				repo, p.Time.Format(time.RFC3339))
 		}
 	}
 	if left > 0 {
 		return nil, fmt.Errorf("the original has begun another restore point in %s, so it may still write: "+
-			"stop the original, and try again in %s", at, (left + time.Second).Truncate(time.Second))
+			"stop the original, and try again in %s", repo, (left + time.Second).Truncate(time.Second))
 	}
 	return last, nil
 }
@@ -209,9 +209,9 @@ func unchangedLastPoints(ctx context.Context, at *backend.Place, restored *ompb.
 // schedule no point is ever overdue, so only a younger lineage shows that such a writer has been replaced.
 //
 // silent is how long no point has been added. This process measures that time, because the writer's clock may be wrong.
-func checkNoPointFollows(ctx context.Context, at *backend.Place, last []Point, silent time.Duration) error {
+func checkNoPointFollows(ctx context.Context, repo *backend.Backend, last []Point, silent time.Duration) error {
 	for i, p := range last {
-		file, err := readPoint(ctx, at, p.Name(), p.size, withoutBlocks)
+		file, err := readPoint(ctx, repo, p.Name(), p.size, withoutBlocks)
 		if err != nil {
 			return err
 		}

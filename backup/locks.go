@@ -24,7 +24,7 @@ func (w *Writer) lockUntil() time.Time {
 // forgetForeignLocks forgets the recorded locks of the packs if the backup was copied from another
 // bucket, because the copies do not have those locks.
 func (w *Writer) forgetForeignLocks(ctx context.Context) error {
-	versions, err := w.at.KeyVersions(ctx)
+	versions, err := w.repo.KeyVersions(ctx)
 	isSameBucket := slices.Contains(versions, w.keyVersion) // copied files get new version ids
 	if err != nil || isSameBucket {
 		return err
@@ -49,7 +49,7 @@ func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
 	}
 	r := w.dueLocks(packs, 0)
 	defer r.record()
-	return cmp.Or(w.at.LockKey(ctx, r.until), r.run(ctx, w.at))
+	return cmp.Or(w.repo.LockKey(ctx, r.until), r.run(ctx, w.repo))
 }
 
 // renewal extends the locks of some packs.
@@ -74,12 +74,12 @@ func (w *Writer) dueLocks(packs []*backuppb.Pack, within time.Duration) renewal 
 }
 
 // run extends the locks in the repository. A round may run meanwhile.
-func (r renewal) run(ctx context.Context, at *backend.Place) error {
+func (r renewal) run(ctx context.Context, repo *backend.Backend) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for i, p := range r.packs {
 		g.Go(func() error {
-			err := at.Lock(ctx, p.Name, r.until)
+			err := repo.Lock(ctx, p.Name, r.until)
 			r.done[i] = err == nil
 			return err
 		})

@@ -39,10 +39,10 @@ func BenchmarkTenMillionBlocks(b *testing.B) {
 		}
 	}
 	open := func() *Writer {
-		at, err := backend.Open(b.Context(), backend.Options{Address: "http://key:secret@host/bucket",
+		repo, err := backend.Open(b.Context(), backend.Options{Address: "http://key:secret@host/bucket",
 			Password: "long enough", Transport: sparseBucket(om.dir)}, true)
 		must(err)
-		w, err := NewWriter(b.Context(), Store{Client: c, OMs: []ombackup.Source{om}}, at, Config{Keep: 30 * day})
+		w, err := NewWriter(b.Context(), Store{Client: c, OMs: []ombackup.Source{om}}, repo, Config{Keep: 30 * day})
 		must(err)
 		return w
 	}

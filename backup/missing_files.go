@@ -24,7 +24,7 @@ var errUnlisted = errors.New("the repository does not list a file of the newest 
 // replaces the files. The listing also shows rivals and successors. A large repository is not listed after every
 // round, but a successor is noticed anyway.
 func (w *Writer) confirmFiles(ctx context.Context) error {
-	if err := w.at.CheckSame(ctx); err != nil {
+	if err := w.repo.CheckSame(ctx); err != nil {
 		return err
 	}
 	w.sinceListing++
@@ -38,7 +38,7 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 		listing, cancel = context.WithTimeout(ctx, lastRoundTimeout/3)
 		defer cancel()
 	}
-	files, err := w.at.Inventory(listing, w.last.Name(), packsFolder, pointsFolder)
+	files, err := w.repo.Inventory(listing, w.last.Name(), packsFolder, pointsFolder)
 	if listing.Err() != nil { // if only the time for the listing is up, the cheap check must do
 		return cmp.Or(ctx.Err(), w.noticeSuccessor(ctx))
 	} else if err != nil {
@@ -69,10 +69,10 @@ func (w *Writer) dropUnlisted(ctx context.Context, files backend.Files) error {
 		return nil
 	}
 	// Reading one of the files shows whether they are gone or only hidden.
-	_, err := w.at.ReadAll(ctx, missing[0].Name, int64(missing[0].Size))
+	_, err := w.repo.ReadAll(ctx, missing[0].Name, int64(missing[0].Size))
 	if err == nil { // sending hidden files again would never end
 		w.listed = 0 // so the next round lists the files again
-		return fmt.Errorf(`%w, %s/%s: run "ozone backup verify"`, errUnlisted, w.at, missing[0].Name)
+		return fmt.Errorf(`%w, %s/%s: run "ozone backup verify"`, errUnlisted, w.repo, missing[0].Name)
 	}
 	if !errors.Is(err, backend.ErrDamaged) {
 		return err

@@ -28,8 +28,8 @@ const (
 	withoutBlocks detail = false
 )
 
-func readPoint(ctx context.Context, at *backend.Place, name string, size int64, d detail) (p *backuppb.Point, _ error) {
-	err := at.Scan(ctx, name, size, func(content io.Reader) (err error) {
+func readPoint(ctx context.Context, repo *backend.Backend, name string, size int64, d detail) (p *backuppb.Point, _ error) {
+	err := repo.Scan(ctx, name, size, func(content io.Reader) (err error) {
 		p, err = decodePoint(bufio.NewReader(content), d)
 		return err
 	})
@@ -82,10 +82,10 @@ func copyField(to *bytes.Buffer, in *bufio.Reader) error {
 	return err
 }
 
-func writePoint(ctx context.Context, at *backend.Place, name string, p *backuppb.Point, lock time.Time) error {
+func writePoint(ctx context.Context, repo *backend.Backend, name string, p *backuppb.Point, lock time.Time) error {
 	data, err := proto.MarshalOptions{}.MarshalAppend(backend.Buffer(proto.Size(p)), p)
 	if err != nil {
 		return err
 	}
-	return at.Write(ctx, name, data, lock)
+	return repo.Write(ctx, name, data, lock)
 }

@@ -16,7 +16,7 @@ import (
 
 func TestLargePointIsReadInParts(t *testing.T) {
 	dir := t.TempDir()
-	at, err := backend.Open(t.Context(), backend.Options{Address: dir, Password: "long enough"}, true)
+	repo, err := backend.Open(t.Context(), backend.Options{Address: dir, Password: "long enough"}, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,16 +26,16 @@ func TestLargePointIsReadInParts(t *testing.T) {
 		want.Packs = append(want.Packs, &backuppb.Pack{Name: fmt.Sprint(i), Runs: runs})
 	}
 	name, size := pointsFolder+"chain/point", int64(proto.Size(want))
-	if err := writePoint(t.Context(), at, name, want, time.Time{}); err != nil {
+	if err := writePoint(t.Context(), repo, name, want, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := readPoint(t.Context(), at, name, size, withBlocks); !proto.Equal(got, want) {
+	if got, err := readPoint(t.Context(), repo, name, size, withBlocks); !proto.Equal(got, want) {
 		t.Error("the point differs:", err)
 	}
 	for _, pack := range want.Packs {
 		pack.Runs = nil
 	}
-	if got, err := readPoint(t.Context(), at, name, size, withoutBlocks); !proto.Equal(got, want) {
+	if got, err := readPoint(t.Context(), repo, name, size, withoutBlocks); !proto.Equal(got, want) {
 		t.Error("without its blocks, the point differs:", err)
 	}
 	const sealedSegment = backend.Segment + 16
@@ -43,7 +43,7 @@ func TestLargePointIsReadInParts(t *testing.T) {
 		if err := os.Truncate(filepath.Join(dir, name), length); err != nil {
 			t.Fatal(err)
 		}
-		got, err := readPoint(t.Context(), at, name, size, withBlocks)
+		got, err := readPoint(t.Context(), repo, name, size, withBlocks)
 		if got != nil || !errors.Is(err, backend.ErrDamaged) {
 			t.Errorf("a point that ends after %d bytes: %v", length, err)
 		}

@@ -114,8 +114,8 @@ func parsePoint(name string, size int64) (p Point, ok bool) {
 
 // Points lists the restore points of a backup, newest last. The points of a restored store come after all points of its
 // original. If the listing may be incomplete, Points returns the visible points together with backend.ErrHidden.
-func Points(ctx context.Context, at *backend.Place) ([]Point, error) {
-	files, err := at.List(ctx, pointsFolder)
+func Points(ctx context.Context, repo *backend.Backend) ([]Point, error) {
+	files, err := repo.List(ctx, pointsFolder)
 	return pointsAmong(files), err
 }
 
@@ -133,7 +133,7 @@ func pointsAmong(files backend.Files) (points []Point) {
 // Genuine filters out files that are named like restore points but cannot be read or decrypted. junk
 // holds the error for each such file. To save requests, a point is accepted without being read if its
 // number is unique within its chain and the chain has a point with the next number.
-func Genuine(ctx context.Context, at *backend.Place, points []Point) (_ []Point, junk map[Point]error, _ error) {
+func Genuine(ctx context.Context, repo *backend.Backend, points []Point) (_ []Point, junk map[Point]error, _ error) {
 	var mu sync.Mutex
 	points = slices.Clone(points)
 	junk = map[Point]error{}
@@ -155,7 +155,7 @@ func Genuine(ctx context.Context, at *backend.Place, points []Point) (_ []Point,
 			}
 			read[p] = true
 			g.Go(func() error {
-				_, err := at.Read(ctx, p.Name(), p.size, 0)
+				_, err := repo.Read(ctx, p.Name(), p.size, 0)
 				mu.Lock()
 				defer mu.Unlock()
 				if errors.Is(err, backend.ErrDamaged) || errors.Is(err, backend.ErrRefused) {
@@ -203,19 +203,19 @@ func (l *Loaded) Metadata() (files []*backuppb.Pack) {
 }
 
 // Newest returns the last of the points that can be read, or nil. damage says why later ones were skipped.
-func Newest(ctx context.Context, at *backend.Place, points []Point) (newest *Loaded, damage []error, err error) {
-	return loadNewest(ctx, at, points, withBlocks)
+func Newest(ctx context.Context, repo *backend.Backend, points []Point) (newest *Loaded, damage []error, err error) {
+	return loadNewest(ctx, repo, points, withBlocks)
 }
 
 // loadNewest implements Newest. It loads each chain at most once, as far as the chain is intact.
-func loadNewest(ctx context.Context, at *backend.Place, points []Point, d detail) (_ *Loaded, damage []error, _ error) {
+func loadNewest(ctx context.Context, repo *backend.Backend, points []Point, d detail) (_ *Loaded, damage []error, _ error) {
 	tried := map[chain]*Loaded{}
 	ends := chainEnds(points)
 	for _, p := range slices.Backward(points) {
 		l, known := tried[p.chain]
 		if !known {
 			var broken error
-			if l, broken = load(ctx, at, points, ends[p.chain], d); errors.Is(broken, backend.ErrDamaged) {
+			if l, broken = load(ctx, repo, points, ends[p.chain], d); errors.Is(broken, backend.ErrDamaged) {
 				damage = append(damage, broken)
 			} else if broken != nil {
 				return nil, nil, broken
@@ -242,7 +242,7 @@ func chainEnds(points []Point) map[chain]Point {
 
 // load reads the chain of a point up to that point. If a file is damaged, load returns backend.ErrDamaged
 // together with the chain up to the preceding point, or nil if there is none.
-func load(ctx context.Context, at *backend.Place, all []Point, last Point, d detail) (*Loaded, error) {
+func load(ctx context.Context, repo *backend.Backend, all []Point, last Point, d detail) (*Loaded, error) {
 	points := slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
 		return p.chain != last.chain || p.number > last.number
 	})
@@ -252,7 +252,7 @@ func load(ctx context.Context, at *backend.Place, all []Point, last Point, d det
 	g.SetLimit(parallel)
 	for i, p := range points {
 		g.Go(func() (err error) {
-			if files[i], err = readPoint(ctx, at, p.Name(), p.size, d); errors.Is(err, backend.ErrDamaged) {
+			if files[i], err = readPoint(ctx, repo, p.Name(), p.size, d); errors.Is(err, backend.ErrDamaged) {
 				return nil // somebody else may have added it
 			}
 			return err
@@ -273,7 +273,7 @@ func load(ctx context.Context, at *backend.Place, all []Point, last Point, d det
 	if len(l.Files) > last.number {
 		return l, nil
 	}
-	err := fmt.Errorf("%s/%s/%06d-* is %w", at, path.Dir(last.Name()), len(l.Files), backend.ErrDamaged)
+	err := fmt.Errorf("%s/%s/%06d-* is %w", repo, path.Dir(last.Name()), len(l.Files), backend.ErrDamaged)
 	if l.Files == nil {
 		return nil, err
 	}

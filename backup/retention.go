@@ -88,7 +88,7 @@ func (c *check) prune(ctx context.Context, points []Point, files backend.Files) 
 	for _, b := range bases {
 		limit = min(limit, b.chain.start)
 		if !remaining[b.chain.parent] {
-			file, err := readPoint(ctx, c.at, b.Name(), b.size, withoutBlocks)
+			file, err := readPoint(ctx, c.repo, b.Name(), b.size, withoutBlocks)
 			if errors.Is(err, backend.ErrRefused) && c.hasRelative(ctx, b, points) { // the refusal may end
 				return nil, fmt.Errorf("no packs are pruned: %w", err)
 			} else if errors.Is(err, backend.ErrDamaged) {
@@ -109,7 +109,7 @@ func (c *check) prune(ctx context.Context, points []Point, files backend.Files) 
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	for name := range files {
-		g.Go(func() error { _, err := c.at.Remove(ctx, name); return err })
+		g.Go(func() error { _, err := c.repo.Remove(ctx, name); return err })
 	}
 	return points, g.Wait()
 }
@@ -128,7 +128,7 @@ func (c *check) hasRelative(ctx context.Context, base Point, points []Point) boo
 
 // oldestNeededBase returns the last base that is older than the retention period, or the zero Point.
 func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
-	points, _, err := Genuine(ctx, c.at, points)
+	points, _, err := Genuine(ctx, c.repo, points)
 	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(c.knownSince), c.keep)) {
 		if !p.IsBase() || time.Since(p.Time) <= c.keep {
 			continue
@@ -180,7 +180,7 @@ func (c *check) pruneChains(ctx context.Context, points []Point, base Point) ([]
 	}
 	for _, p := range slices.Backward(points) {
 		if !stays[p.chain] {
-			removed, err := c.at.Remove(ctx, p.Name())
+			removed, err := c.repo.Remove(ctx, p.Name())
 			if err != nil {
 				return nil, err
 			}

@@ -40,7 +40,7 @@ func TestEveryFileOfANewPointIsLocked(t *testing.T) {
 func (f *fixture) writeChains(days ...int) {
 	newPack := func(p Point) *backuppb.Pack {
 		pack := &backuppb.Pack{Name: newName(packsFolder, p), Size: 1}
-		must(f.t, f.at.Write(f.t.Context(), pack.Name, []byte{0}, time.Time{}))
+		must(f.t, f.repo.Write(f.t.Context(), pack.Name, []byte{0}, time.Time{}))
 		return pack
 	}
 	p := Point{chain: chain{start: stampOf(time.Unix(0, 0))}}
@@ -51,7 +51,7 @@ func (f *fixture) writeChains(days ...int) {
 			p.number, p.serial = number, p.serial+1
 			last = newPack(p)
 			file := &backuppb.Point{Cluster: "c", Packs: append(inherited, last)}
-			must(f.t, writePoint(f.t.Context(), f.at, p.Name(), file, time.Time{}))
+			must(f.t, writePoint(f.t.Context(), f.repo, p.Name(), file, time.Time{}))
 		}
 	}
 }
@@ -131,11 +131,11 @@ func TestRefusedBaseThatNothingContinuesKeepsItsPacks(t *testing.T) {
 	f.writeChains(31, 24, 17, 10, 3)
 	first := f.points()[0]
 	pack := &backuppb.Pack{Name: newName(packsFolder, Point{chain: chain{start: first.chain.parent}}), Size: 1}
-	must(t, f.at.Write(t.Context(), pack.Name, []byte{0}, time.Time{}))
+	must(t, f.repo.Write(t.Context(), pack.Name, []byte{0}, time.Time{}))
 	single := Point{Time: first.Time.Add(2 * day), serial: first.serial + 1}
 	single.chain = chain{start: stampOf(single.Time), parent: first.chain.parent}
 	file := &backuppb.Point{Cluster: "c", Packs: []*backuppb.Pack{pack}}
-	must(t, writePoint(t.Context(), f.at, single.Name(), file, time.Time{}))
+	must(t, writePoint(t.Context(), f.repo, single.Name(), file, time.Time{}))
 	f.restart()
 	all := f.points()
 	f.failOn(http.MethodGet, single.Name(), http.StatusForbidden)

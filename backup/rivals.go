@@ -54,7 +54,7 @@ func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
 		if last, known := r.known[p.chain]; known && p.number <= last.number {
 			continue
 		}
-		file, err := readPoint(ctx, w.at, p.Name(), p.size, withoutBlocks)
+		file, err := readPoint(ctx, w.repo, p.Name(), p.size, withoutBlocks)
 		if errors.Is(err, backend.ErrDamaged) {
 			r.junk[p] = true
 			continue
@@ -96,9 +96,9 @@ func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 		return nil
 	}
 	// The listing of this one number is normally empty. Only otherwise are all points listed, and the new ones read.
-	files, err := w.at.WithPrefix(ctx, fmt.Sprintf("%s/%06d-", path.Dir(next.Name()), next.number))
+	files, err := w.repo.WithPrefix(ctx, fmt.Sprintf("%s/%06d-", path.Dir(next.Name()), next.number))
 	if err == nil && len(files) > 0 {
-		files, err = w.at.WithPrefix(ctx, pointsFolder)
+		files, err = w.repo.WithPrefix(ctx, pointsFolder)
 	}
 	if err == nil {
 		err = w.noticeRivals(ctx, pointsAmong(files))

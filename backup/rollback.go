@@ -13,7 +13,7 @@ const examinedBases = 10
 // BeforeRollback returns an earlier restore point with changes that the chosen point lacks, because the store has gone
 // back in its log since. Only the operator knows whether that was a rollback, or an old disk that started by mistake.
 // points are sorted. Files that cannot be read are skipped.
-func BeforeRollback(ctx context.Context, at *backend.Place, points []Point, chosen Point) (_ Point, found bool) {
+func BeforeRollback(ctx context.Context, repo *backend.Backend, points []Point, chosen Point) (_ Point, found bool) {
 	bases := 0
 	for i := slices.Index(points, chosen); i > 0 && bases < examinedBases; i-- {
 		earlier := points[i-1]
@@ -26,8 +26,8 @@ func BeforeRollback(ctx context.Context, at *backend.Place, points []Point, chos
 			continue
 		}
 		bases++
-		before, errBefore := readPoint(ctx, at, earlier.Name(), earlier.size, withoutBlocks)
-		after, errAfter := readPoint(ctx, at, later.Name(), later.size, withoutBlocks)
+		before, errBefore := readPoint(ctx, repo, earlier.Name(), earlier.size, withoutBlocks)
+		after, errAfter := readPoint(ctx, repo, later.Name(), later.size, withoutBlocks)
 		readable := errBefore == nil && errAfter == nil
 		if readable && before.Index > after.Index {
 			return earlier, true

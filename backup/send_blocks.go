@@ -201,7 +201,7 @@ func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 		} else if pack.Size == 0 { // no piece could be read
 			continue
 		}
-		if err := s.at.Write(ctx, pack.Name, buffer[:pack.Size], lock); err != nil {
+		if err := s.repo.Write(ctx, pack.Name, buffer[:pack.Size], lock); err != nil {
 			return err
 		}
 		s.sent.Add(pack.Size)
@@ -310,13 +310,13 @@ func (s *sending) stored(ctx context.Context, pack *backuppb.Pack) error {
 	s.savedAt = time.Now()
 	s.progress = append(s.progress, name)
 	s.mu.Unlock()
-	return writePoint(ctx, s.at, name, file, time.Time{})
+	return writePoint(ctx, s.repo, name, file, time.Time{})
 }
 
 // loadProgress adds the packs of unfinished rounds to the catalog. Packs from before the newest chain may
 // be pruned at any time, and are left out.
 func (w *Writer) loadProgress(ctx context.Context) error {
-	files, err := w.at.List(ctx, progressFolder)
+	files, err := w.repo.List(ctx, progressFolder)
 	if backend.UnlessHidden(err) != nil {
 		return err
 	}
@@ -330,7 +330,7 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 		if stampIn(name) < w.last.chain.start {
 			continue
 		}
-		file, err := readPoint(ctx, w.at, name, slices.Min(sizes), withBlocks)
+		file, err := readPoint(ctx, w.repo, name, slices.Min(sizes), withBlocks)
 		if err != nil && !errors.Is(err, backend.ErrDamaged) {
 			return err
 		}
@@ -346,7 +346,7 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 
 func (w *Writer) removeProgress(ctx context.Context) {
 	for _, name := range w.progress {
-		_, _ = w.at.Remove(ctx, name) // the next writer tries again
+		_, _ = w.repo.Remove(ctx, name) // the next writer tries again
 	}
 	w.progress = nil
 }

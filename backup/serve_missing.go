@@ -84,7 +84,7 @@ func (s *Service) serveNewest(ctx context.Context, w *Writer, catalog *Catalog) 
 	if d := s.newest.Load(); d != nil {
 		d.catalog.Store(catalog)
 	} else {
-		s.newest.Store(newDatanode(ctx, w.at, catalog, s.cfg.buffers()))
+		s.newest.Store(newDatanode(ctx, w.repo, catalog, s.cfg.buffers()))
 	}
 }
 

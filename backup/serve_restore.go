@@ -119,8 +119,8 @@ func (s *Service) serveRestore(ctx context.Context) {
 func (s *Service) AwaitOffer() { ticks.Sleep(s.offered, 3*offerEvery) }
 
 // openSource opens the backup from which the store was restored.
-func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*backend.Place, error) {
-	where := s.cfg.Place(s.cfg.From)
+func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*backend.Backend, error) {
+	where := s.cfg.BackendOptions(s.cfg.From)
 	if ns := restored.GetAttackedNs(); ns != 0 {
 		where.Attacked = time.Unix(0, ns)
 	}
@@ -129,20 +129,20 @@ func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*
 
 // openPoint returns a datanode with the blocks of the restored point, which works until ctx ends.
 func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*datanode, error) {
-	at, err := s.openSource(ctx, restored)
+	repo, err := s.openSource(ctx, restored)
 	if err != nil {
 		return nil, err
 	}
-	points, err := Points(ctx, at)
+	points, err := Points(ctx, repo)
 	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == restored.GetPoint() })
 	if backend.UnlessHidden(err) != nil || i < 0 {
-		return nil, cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", at, restored.GetPoint()))
+		return nil, cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", repo, restored.GetPoint()))
 	}
-	point, err := load(ctx, at, points, points[i], withBlocks)
+	point, err := load(ctx, repo, points, points[i], withBlocks)
 	if err != nil {
 		return nil, err
 	}
-	return newDatanode(ctx, at, NewCatalog(point.Packs()), s.cfg.buffers()), nil
+	return newDatanode(ctx, repo, NewCatalog(point.Packs()), s.cfg.buffers()), nil
 }
 
 // servePoint serves a restore point until om no longer needs it. It calls opened once the attempt to

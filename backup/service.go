@@ -248,7 +248,7 @@ func (s *Service) step(ctx, regular context.Context) error {
 		s.writer.Store(nil) // the next step opens whatever is there now
 		s.stopCheck()
 		s.checked = nil
-		if errors.Is(err, backend.ErrSwapped) && !w.at.OnDisk() { // removable disks may be rotated on purpose
+		if errors.Is(err, backend.ErrSwapped) && !w.repo.OnDisk() { // removable disks may be rotated on purpose
 			s.noteDamage()
 		}
 	}
@@ -325,11 +325,11 @@ func (s *Service) open(ctx context.Context) (*Writer, error) {
 		return w, nil
 	}
 	create := !backend.IsFolder(s.cfg.To) // an empty folder may be the mount point of a missing disk
-	at, err := OpenForWriting(ctx, s.cfg.Place(s.cfg.To), create)
+	repo, err := OpenForWriting(ctx, s.cfg.BackendOptions(s.cfg.To), create)
 	if err != nil {
 		return nil, err
 	}
-	w, err := NewWriter(ctx, s.store, at, s.cfg)
+	w, err := NewWriter(ctx, s.store, repo, s.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -360,10 +360,10 @@ func (s *Service) report() client.JobReport {
 	}
 	var text []string
 	if w := s.writer.Load(); w != nil {
-		text = append(text, "in "+w.at.String())
+		text = append(text, "in "+w.repo.String())
 		if w.locked.Load() {
 			text[0] += ", locked"
-			if w.at.AtMinIO() {
+			if w.repo.AtMinIO() {
 				text[0] += " (but MinIO's locks do not hold against a stolen key)"
 			}
 		}

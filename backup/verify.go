@@ -41,7 +41,7 @@ func (w *Writer) verifyMissing(ctx context.Context) error {
 	if err := cmp.Or(c.MissingObjects(ctx, note), c.MissingPastVersions(ctx, note)); err != nil {
 		return err
 	}
-	damaged, err := verifyFiles(ctx, w.at, slices.Collect(maps.Keys(suspects)), func(int) {})
+	damaged, err := verifyFiles(ctx, w.repo, slices.Collect(maps.Keys(suspects)), func(int) {})
 	if len(damaged) > 0 {
 		w.doWithout(damaged)
 	}
@@ -54,7 +54,7 @@ func (w *Writer) verifyMissing(ctx context.Context) error {
 // decrypts reports whether a point's file can be read and decrypted. Its name proves nothing, because
 // anybody with write access to the bucket can create such a file.
 func (c *check) decrypts(ctx context.Context, p Point) bool {
-	_, err := c.at.Read(ctx, p.Name(), p.size, 0)
+	_, err := c.repo.Read(ctx, p.Name(), p.size, 0)
 	return err == nil
 }
 
@@ -66,7 +66,7 @@ func sortedErrors(byName map[string]error) (all []error) {
 }
 
 // verifyFiles reads and decrypts files, and returns the errors of the damaged ones by their names.
-func verifyFiles(ctx context.Context, at *backend.Place, files []*backuppb.Pack,
+func verifyFiles(ctx context.Context, repo *backend.Backend, files []*backuppb.Pack,
 	progress func(bytes int)) (map[string]error, error) {
 	var mu sync.Mutex
 	damaged := map[string]error{}
@@ -74,7 +74,7 @@ func verifyFiles(ctx context.Context, at *backend.Place, files []*backuppb.Pack,
 	g.SetLimit(packers)
 	for _, f := range files {
 		g.Go(func() error {
-			_, err := at.ReadAll(ctx, f.Name, int64(f.Size))
+			_, err := repo.ReadAll(ctx, f.Name, int64(f.Size))
 			mu.Lock()
 			defer mu.Unlock()
 			progress(int(f.Size))
@@ -106,12 +106,12 @@ func (v Verdict) Chains() [][]Point {
 }
 
 // Verify reads every file that the points need. It calls progress with the size of each.
-func Verify(ctx context.Context, at *backend.Place, points []Point, progress func(bytes int)) (v Verdict, err error) {
-	listed, err := at.List(ctx, packsFolder)
+func Verify(ctx context.Context, repo *backend.Backend, points []Point, progress func(bytes int)) (v Verdict, err error) {
+	listed, err := repo.List(ctx, packsFolder)
 	if err != nil {
 		return v, err
 	}
-	genuine, junk, err := Genuine(ctx, at, points)
+	genuine, junk, err := Genuine(ctx, repo, points)
 	if err != nil {
 		return v, err
 	}
@@ -129,7 +129,7 @@ func Verify(ctx context.Context, at *backend.Place, points []Point, progress fun
 	read := map[string]bool{} // chains share packs, which are read only once
 	damaged := map[string]error{}
 	for c, p := range chainEnds(points) {
-		l, err := load(ctx, at, points, p, withBlocks)
+		l, err := load(ctx, repo, points, p, withBlocks)
 		if errors.Is(err, backend.ErrDamaged) {
 			damaged[p.Name()] = err
 		} else if err != nil {
@@ -142,11 +142,11 @@ func Verify(ctx context.Context, at *backend.Place, points []Point, progress fun
 			known := read[f.Name]
 			read[f.Name] = true
 			if !listed.Has(f.Name, f.Size) { // a restore goes by the listing
-				damaged[f.Name] = fmt.Errorf("%s/%s is %w", at, f.Name, backend.ErrDamaged)
+				damaged[f.Name] = fmt.Errorf("%s/%s is %w", repo, f.Name, backend.ErrDamaged)
 			}
 			return known
 		})
-		found, err := verifyFiles(ctx, at, files, func(n int) { v.Bytes += uint64(n); progress(n) })
+		found, err := verifyFiles(ctx, repo, files, func(n int) { v.Bytes += uint64(n); progress(n) })
 		if err != nil {
 			return v, err
 		}

@@ -47,7 +47,7 @@ type Store struct {
 // Writer adds restore points to a backup. Only Progress may be called while another method runs.
 type Writer struct {
 	store    Store
-	at       *backend.Place
+	repo     *backend.Backend
 	keep     time.Duration
 	packSize uint64
 	exclude  []string      // see Config
@@ -97,17 +97,17 @@ type Writer struct {
 }
 
 // OpenForWriting is like backend.Open, but adds advice to the error if the repository has no backup yet.
-func OpenForWriting(ctx context.Context, where backend.Options, create bool) (*backend.Place, error) {
-	at, err := backend.Open(ctx, where, create)
+func OpenForWriting(ctx context.Context, where backend.Options, create bool) (*backend.Backend, error) {
+	repo, err := backend.Open(ctx, where, create)
 	if errors.Is(err, backend.ErrNotThere) {
 		err = fmt.Errorf(`%w ("ozone backup run --new REPOSITORY" begins one)`, err)
 	}
-	return at, err
+	return repo, err
 }
 
 // NewWriter returns a Writer that reuses the packs that the backup already has.
-func NewWriter(ctx context.Context, store Store, at *backend.Place, cfg Config) (w *Writer, err error) {
-	w = &Writer{store: store, at: at, keep: cfg.Keep, packSize: cfg.largestPack(), exclude: cfg.Exclude}
+func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Config) (w *Writer, err error) {
+	w = &Writer{store: store, repo: repo, keep: cfg.Keep, packSize: cfg.largestPack(), exclude: cfg.Exclude}
 	w.catalog = NewCatalog(nil)
 	w.cleared = map[*backuppb.Pack]bool{}
 	w.examined = map[string]bool{}
@@ -115,14 +115,14 @@ func NewWriter(ctx context.Context, store Store, at *backend.Place, cfg Config) 
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}
-	if w.locks, err = at.HasLocks(ctx); err != nil {
+	if w.locks, err = repo.HasLocks(ctx); err != nil {
 		return nil, err
 	}
-	points, err := Points(ctx, at)
+	points, err := Points(ctx, repo)
 	if backend.UnlessHidden(err) != nil { // an attacker must not stop the backup; Check reports hidden files
 		return nil, err
 	}
-	newest, err := w.store.checkOwner(ctx, w.at, points, withBlocks)
+	newest, err := w.store.checkOwner(ctx, w.repo, points, withBlocks)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func NewWriter(ctx context.Context, store Store, at *backend.Place, cfg Config) 
 	if err := w.loadProgress(ctx); err != nil {
 		return nil, err
 	}
-	files, err := at.List(ctx, packsFolder)
+	files, err := repo.List(ctx, packsFolder)
 	missing := func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) }
 	w.catalog = w.catalog.without(missing)
 	if newest != nil && slices.ContainsFunc(newest.Packs(), missing) {
@@ -152,7 +152,7 @@ func NewWriter(ctx context.Context, store Store, at *backend.Place, cfg Config) 
 // continueFrom takes over the packs and the state of the newest point in the repository.
 func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 	base := newest.Files[0]
-	w.at.Expect(newest.Name())
+	w.repo.Expect(newest.Name())
 	w.last = newest.Point
 	w.catalog = NewCatalog(newest.Packs())
 	w.keyVersion = base.KeyVersion
@@ -172,12 +172,12 @@ func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 
 // refuseOwnBucket keeps a store from backing up its own backup, over and over.
 func (w *Writer) refuseOwnBucket(ctx context.Context) error {
-	inside, err := w.at.IsIn(ctx, func(bucket, key string) string {
+	inside, err := w.repo.IsIn(ctx, func(bucket, key string) string {
 		o, _ := w.store.Client.GetObject(ctx, client.KeyRef{BucketRef: client.S3Bucket(bucket), Key: key}, "")
 		return o.ETag
 	})
 	if inside {
-		return fmt.Errorf("%s is in this store itself: choose another backup repository", w.at)
+		return fmt.Errorf("%s is in this store itself: choose another backup repository", w.repo)
 	}
 	return err
 }
@@ -185,7 +185,7 @@ func (w *Writer) refuseOwnBucket(ctx context.Context) error {
 var errOtherWriter = errors.New("has the backup of another store")
 
 // checkOwner returns the newest point, and an error if another store has made it.
-func (s Store) checkOwner(ctx context.Context, at *backend.Place, points []Point, d detail) (*Loaded, error) {
+func (s Store) checkOwner(ctx context.Context, repo *backend.Backend, points []Point, d detail) (*Loaded, error) {
 	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil {
 		return nil, err
@@ -193,15 +193,15 @@ func (s Store) checkOwner(ctx context.Context, at *backend.Place, points []Point
 	if state.GetRestore().GetPaused() {
 		return nil, errors.New(`this store was restored, and makes no backups until "ozone backup resume"`)
 	}
-	newest, _, err := loadNewest(ctx, at, points, d)
+	newest, _, err := loadNewest(ctx, repo, points, d)
 	switch {
 	case err != nil || newest == nil:
 		return nil, err
 	case newest.Files[0].Cluster != state.Cluster:
-		return nil, fmt.Errorf("%s %w: restore it, or choose an empty backup repository", at, errOtherWriter)
+		return nil, fmt.Errorf("%s %w: restore it, or choose an empty backup repository", repo, errOtherWriter)
 	case newest.chain.recovery > state.Recovery:
 		return nil, fmt.Errorf("%s %w: a copy of this one that was restored on %s, and resumed. Stop this store, "+
-			"or give it an empty backup repository", at, errOtherWriter,
+			"or give it an empty backup repository", repo, errOtherWriter,
 			newest.Recovery().UTC().Format(time.RFC3339))
 	}
 	return newest, nil
@@ -248,8 +248,8 @@ func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 		return err
 	}
 	// MendKey also notices a swapped disk, which needs a new point even if the store has not changed.
-	if w.at.OnDisk() && w.header.Index > 0 {
-		if _, err := w.at.MendKey(ctx, w.last.Name()); err != nil {
+	if w.repo.OnDisk() && w.header.Index > 0 {
+		if _, err := w.repo.MendKey(ctx, w.last.Name()); err != nil {
 			return err
 		}
 	}
@@ -432,7 +432,7 @@ func (w *Writer) chainBegan() time.Time {
 
 // commit writes a restore point, and checks that the repository still has the previous point and the new packs.
 func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) error {
-	if err := w.at.CheckSame(ctx); err != nil { // looks for the point before
+	if err := w.repo.CheckSame(ctx); err != nil { // looks for the point before
 		return err
 	}
 	if err := w.checkNumberFree(ctx, point); err != nil {
@@ -440,10 +440,10 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 	}
 	w.rivals.known[point.chain] = point
 	w.endChain() // if the outcome stays unknown, the chain ends here
-	if err := writePoint(ctx, w.at, point.Name(), file, w.lockUntil()); err != nil {
+	if err := writePoint(ctx, w.repo, point.Name(), file, w.lockUntil()); err != nil {
 		return err
 	}
-	return w.at.CheckSame(ctx) // looks for the packs since then
+	return w.repo.CheckSame(ctx) // looks for the packs since then
 }
 
 // fetch asks for the changes since the last point, or for a base if one is due. om may answer with a base anyway.
@@ -550,5 +550,5 @@ func (m *metadataWriter) flush() error {
 	f := &backuppb.Pack{Name: newName(packsFolder, m.point), Size: uint64(len(data))}
 	m.file.Metadata = append(m.file.Metadata, f)
 	m.file.MetadataEnd = nil
-	return m.w.at.Write(m.ctx, f.Name, data, m.w.lockUntil())
+	return m.w.repo.Write(m.ctx, f.Name, data, m.w.lockUntil())
 }

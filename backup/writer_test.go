@@ -29,7 +29,7 @@ func must(t *testing.T, err error) {
 // unreliable is a store and a bucket. Of all calls to them, the one fails that takes left to zero.
 type unreliable struct {
 	*madeUpStore
-	at   *backend.Place
+	repo *backend.Backend
 	left atomic.Int64
 }
 
@@ -53,9 +53,9 @@ func newUnreliable(t *testing.T, address string) (u *unreliable, w *Writer) {
 	c := client.New(u, u, client.DefaultConfig())
 	t.Cleanup(func() { must(t, c.Close()) })
 	var err error
-	u.at, err = backend.Open(t.Context(), backend.Options{Address: address, Password: "long enough", Transport: u}, true)
+	u.repo, err = backend.Open(t.Context(), backend.Options{Address: address, Password: "long enough", Transport: u}, true)
 	must(t, err)
-	w, err = NewWriter(t.Context(), Store{Client: c, OMs: []ombackup.Source{u}}, u.at,
+	w, err = NewWriter(t.Context(), Store{Client: c, OMs: []ombackup.Source{u}}, u.repo,
 		Config{Keep: 30 * day, PackSize: 2 * madeUpBlock})
 	must(t, err)
 	return u, w
@@ -65,11 +65,11 @@ func (u *unreliable) addBlocks() { u.before, u.blocks, u.index = u.blocks, u.blo
 
 // wantAllBlocks checks that the newest point has every block, in packs that exist.
 func (u *unreliable) wantAllBlocks(t *testing.T) {
-	points, err := Points(t.Context(), u.at)
+	points, err := Points(t.Context(), u.repo)
 	must(t, err)
-	newest, damage, err := Newest(t.Context(), u.at, points)
+	newest, damage, err := Newest(t.Context(), u.repo, points)
 	must(t, errors.Join(append(damage, err)...))
-	files, err := u.at.List(t.Context(), packsFolder)
+	files, err := u.repo.List(t.Context(), packsFolder)
 	must(t, err)
 	catalog := NewCatalog(newest.Packs()).without(func(p *backuppb.Pack) bool { return !files.Has(p.Name, p.Size) })
 	for i := range u.blocks {
@@ -115,7 +115,7 @@ func TestDamageBreaksAllLaterPoints(t *testing.T) {
 			}
 		}
 	}
-	points, err := Points(t.Context(), u.at)
+	points, err := Points(t.Context(), u.repo)
 	must(t, err)
 	if len(intactWithout) != 9 {
 		t.Fatalf("the files are %v", intactWithout)
@@ -123,7 +123,7 @@ func TestDamageBreaksAllLaterPoints(t *testing.T) {
 	for name, want := range intactWithout {
 		content, err := os.ReadFile(name)
 		must(t, errors.Join(err, os.WriteFile(name, make([]byte, len(content)), 0o600)))
-		if v, err := Verify(t.Context(), u.at, points, func(int) {}); err != nil || len(v.Intact) != want {
+		if v, err := Verify(t.Context(), u.repo, points, func(int) {}); err != nil || len(v.Intact) != want {
 			t.Errorf("with damage in %s, %d points are intact instead of %d: %v", name, len(v.Intact), want, err)
 		}
 		must(t, os.WriteFile(name, content, 0o600))

@@ -25,7 +25,7 @@ var ErrDamaged = errors.New("missing or damaged")
 // the key file. Somebody else may have added it with an encryption of his own.
 var ErrRefused = errors.New("the bucket refuses to read it")
 
-// ErrNotThere is wrapped by the error for a place without key files.
+// ErrNotThere is wrapped by the error for a repository without key files.
 var ErrNotThere = errors.New("there is no backup")
 
 // storage is a folder or a bucket. Names have slashes. A missing file is fs.ErrNotExist.
@@ -73,8 +73,8 @@ type Options struct {
 	Transport http.RoundTripper
 }
 
-// Place is a backup whose key is known. It is safe for concurrent use.
-type Place struct {
+// Backend gives access to a backup repository whose key is known. It is safe for concurrent use.
+type Backend struct {
 	files   storage
 	keys    [][]byte // the first is used for writing; see readKeys
 	keyFile []byte   // the content of the file with the first
@@ -82,16 +82,16 @@ type Place struct {
 }
 
 // String returns the address without credentials.
-func (p *Place) String() string { return p.files.String() }
+func (be *Backend) String() string { return be.files.String() }
 
 // IsIn reports whether the backup is in a store, for whose objects etag returns the ETag or "".
-func (p *Place) IsIn(ctx context.Context, etag func(bucket, key string) string) (bool, error) {
-	b, ok := p.files.(*s3Bucket)
+func (be *Backend) IsIn(ctx context.Context, etag func(bucket, key string) string) (bool, error) {
+	b, ok := be.files.(*s3Bucket)
 	if !ok {
 		return false, nil
 	}
 	own := etag(b.bucket, b.prefix+keyFile)
-	versions, err := p.stored(ctx, keyFile)
+	versions, err := be.stored(ctx, keyFile)
 	return own != "" && slices.ContainsFunc(versions, func(v version) bool { return v.etag == own }), err
 }
 
@@ -106,8 +106,8 @@ func IsFolder(address string) bool {
 	return !hasCredentials || filepath.IsAbs(address)
 }
 
-// Open opens a backup. With create, it begins a new one if the place is empty.
-func Open(ctx context.Context, o Options, create bool) (*Place, error) {
+// Open opens a backup. With create, it begins a new one if the repository is empty.
+func Open(ctx context.Context, o Options, create bool) (*Backend, error) {
 	if o.Password == "" {
 		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD")
 	}
@@ -115,20 +115,20 @@ func Open(ctx context.Context, o Options, create bool) (*Place, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Place{files: files}
-	if err = p.readKeys(ctx, o.Password, likelyKeys); errors.Is(err, fs.ErrNotExist) {
+	be := &Backend{files: files}
+	if err = be.readKeys(ctx, o.Password, likelyKeys); errors.Is(err, fs.ErrNotExist) {
 		// At MinIO, the key files may only be hidden. No new backup must begin then.
-		err = cmp.Or(p.checkPrefix(ctx), err)
+		err = cmp.Or(be.checkPrefix(ctx), err)
 	}
 	if create && errors.Is(err, fs.ErrNotExist) {
-		err = p.createKey(ctx, o.Password)
+		err = be.createKey(ctx, o.Password)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, p.notThere()
+		return nil, be.notThere()
 	} else if err != nil {
-		return nil, fmt.Errorf("open the backup in %s: %w", p, err)
+		return nil, fmt.Errorf("open the backup in %s: %w", be, err)
 	}
-	return p, nil
+	return be, nil
 }
 
 func openStorage(o Options) (storage, error) {
@@ -140,68 +140,68 @@ func openStorage(o Options) (storage, error) {
 	return openFolder(o.Address)
 }
 
-func (p *Place) notThere() error {
-	if p.OnDisk() {
-		return fmt.Errorf("%w in %s: is its disk mounted?", ErrNotThere, p)
+func (be *Backend) notThere() error {
+	if be.OnDisk() {
+		return fmt.Errorf("%w in %s: is its disk mounted?", ErrNotThere, be)
 	}
-	return fmt.Errorf("%w in %s: is the address right?", ErrNotThere, p)
+	return fmt.Errorf("%w in %s: is the address right?", ErrNotThere, be)
 }
 
-// OnDisk reports whether the place is a folder. Its disk may be taken away or swapped at any time.
-func (p *Place) OnDisk() bool {
-	_, ok := p.files.(folder)
+// OnDisk reports whether the repository is a folder. Its disk may be taken away or swapped at any time.
+func (be *Backend) OnDisk() bool {
+	_, ok := be.files.(folder)
 	return ok
 }
 
 // Write encrypts and stores a file. It uses the memory of data, which should come from Buffer. Unless lockUntil is
 // zero, nobody can delete the file before then.
-func (p *Place) Write(ctx context.Context, name string, data []byte, lockUntil time.Time) error {
-	if p.OnDisk() { // the disk may have been unmounted or swapped since the last write
-		if err := p.checkThere(ctx); err != nil {
+func (be *Backend) Write(ctx context.Context, name string, data []byte, lockUntil time.Time) error {
+	if be.OnDisk() { // the disk may have been unmounted or swapped since the last write
+		if err := be.checkThere(ctx); err != nil {
 			return err
 		}
 	}
-	id, err := p.files.put(ctx, name, seal(fileCipher(p.keys[0], name), data), lockUntil)
+	id, err := be.files.put(ctx, name, seal(fileCipher(be.keys[0], name), data), lockUntil)
 	if err == nil && !strings.HasPrefix(name, Temporary) {
 		// CheckSame will look for this file.
-		p.written.mu.Lock()
-		defer p.written.mu.Unlock()
-		p.written.next = append(p.written.next, version{name: name, id: id})
+		be.written.mu.Lock()
+		defer be.written.mu.Unlock()
+		be.written.next = append(be.written.next, version{name: name, id: id})
 	}
-	return p.explain("write", name, err)
+	return be.explain("write", name, err)
 }
 
 // Read returns segment i of a file that was written with size bytes.
-func (p *Place) Read(ctx context.Context, name string, size, i int64) ([]byte, error) {
-	return p.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
-		return p.segments(ctx, name, id, size, i, i+1)
+func (be *Backend) Read(ctx context.Context, name string, size, i int64) ([]byte, error) {
+	return be.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
+		return be.segments(ctx, name, id, size, i, i+1)
 	})
 }
 
 // ReadAll returns a whole file. size is that with which it was written, or one from List.
-func (p *Place) ReadAll(ctx context.Context, name string, size int64) ([]byte, error) {
-	return p.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
+func (be *Backend) ReadAll(ctx context.Context, name string, size int64) ([]byte, error) {
+	return be.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
 		// A huge file may be junk that would fill the memory, so its first segment must decrypt before the rest is
 		// fetched. Packs are below this limit, and need only one request.
 		const maxUntestedSegments = 32
 		if segments(size) > maxUntestedSegments {
-			if _, err := p.segments(ctx, name, id, size, 0, 1); err != nil {
+			if _, err := be.segments(ctx, name, id, size, 0, 1); err != nil {
 				return nil, err
 			}
 		}
-		return p.segments(ctx, name, id, size, 0, segments(size))
+		return be.segments(ctx, name, id, size, 0, segments(size))
 	})
 }
 
 // read tries the current version of a file, and then all versions, until one decrypts. Somebody else's version may fail
 // in any way. The file counts as damaged only if each version could be read.
-func (p *Place) read(ctx context.Context, name string, size int64,
+func (be *Backend) read(ctx context.Context, name string, size int64,
 	try func(versionID string, size int64) ([]byte, error)) ([]byte, error) {
 	data, err := try("", size)
 	if err == nil {
 		return data, nil
 	}
-	versions, failure := p.versions(ctx, name)
+	versions, failure := be.versions(ctx, name)
 	for _, v := range versions {
 		if data, err = try(v.id, plainSize(v.size)); err == nil {
 			return data, nil
@@ -213,28 +213,28 @@ func (p *Place) read(ctx context.Context, name string, size int64,
 		}
 	}
 	if failure != nil && !isRefusal(failure) {
-		return nil, p.explain("read", name, failure)
+		return nil, be.explain("read", name, failure)
 	}
 	// The file is to blame only if the repository itself is still there.
-	if err := p.checkThere(ctx); err != nil {
+	if err := be.checkThere(ctx); err != nil {
 		return nil, err
 	} else if failure != nil {
-		return nil, p.explain("read", name, fmt.Errorf("%w: %w", ErrRefused, failure))
+		return nil, be.explain("read", name, fmt.Errorf("%w: %w", ErrRefused, failure))
 	}
-	return nil, fmt.Errorf("%s/%s is %w", p, name, ErrDamaged)
+	return nil, fmt.Errorf("%s/%s is %w", be, name, ErrDamaged)
 }
 
 // segments returns the decrypted segments [first, end) of a version, or ErrDamaged if no key decrypts them.
-func (p *Place) segments(ctx context.Context, name, id string, size, first, end int64) ([]byte, error) {
+func (be *Backend) segments(ctx context.Context, name, id string, size, first, end int64) ([]byte, error) {
 	off := first * sealedSegment
 	n := min(end*sealedSegment, sealedSize(size)) - off
-	for i := 0; i < len(p.keys) && n > 0; i++ {
+	for i := 0; i < len(be.keys) && n > 0; i++ {
 		// The bytes are fetched again for each key, because unseal overwrites them.
-		sealed, err := p.files.get(ctx, name, id, off, n)
+		sealed, err := be.files.get(ctx, name, id, off, n)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if data, ok := unseal(fileCipher(p.keys[i], name), sealed, first, size); ok && int64(len(sealed)) == n {
+		if data, ok := unseal(fileCipher(be.keys[i], name), sealed, first, size); ok && int64(len(sealed)) == n {
 			return data, nil
 		}
 	}
@@ -242,46 +242,46 @@ func (p *Place) segments(ctx context.Context, name, id string, size, first, end 
 }
 
 // stored returns the versions with a prefix that are not void.
-func (p *Place) stored(ctx context.Context, prefix string) ([]version, error) {
-	all, err := p.files.list(ctx, prefix)
+func (be *Backend) stored(ctx context.Context, prefix string) ([]version, error) {
+	all, err := be.files.list(ctx, prefix)
 	return slices.DeleteFunc(all, func(v version) bool { return v.void }), err
 }
 
-func (p *Place) versions(ctx context.Context, name string) ([]version, error) {
-	all, err := p.stored(ctx, name)
+func (be *Backend) versions(ctx context.Context, name string) ([]version, error) {
+	all, err := be.stored(ctx, name)
 	return slices.DeleteFunc(all, func(v version) bool { return v.name != name }), err
 }
 
 // Remove deletes a file, unless it is locked.
-func (p *Place) Remove(ctx context.Context, name string) (removed bool, err error) {
-	if err = p.files.remove(ctx, name); errors.Is(err, errLocked) {
+func (be *Backend) Remove(ctx context.Context, name string) (removed bool, err error) {
+	if err = be.files.remove(ctx, name); errors.Is(err, errLocked) {
 		return false, nil
 	}
-	return err == nil, p.explain("delete", name, err)
+	return err == nil, be.explain("delete", name, err)
 }
 
-// HasLocks reports whether the place is a bucket with object lock.
-func (p *Place) HasLocks(ctx context.Context) (bool, error) {
-	has, err := p.files.hasLocks(ctx)
-	return has, p.explain("ask for the object lock of", "", err)
+// HasLocks reports whether the repository is a bucket with object lock.
+func (be *Backend) HasLocks(ctx context.Context) (bool, error) {
+	has, err := be.files.hasLocks(ctx)
+	return has, be.explain("ask for the object lock of", "", err)
 }
 
 // Lock extends the lock of all versions of a file.
-func (p *Place) Lock(ctx context.Context, name string, until time.Time) error {
-	versions, err := p.versions(ctx, name)
+func (be *Backend) Lock(ctx context.Context, name string, until time.Time) error {
+	versions, err := be.versions(ctx, name)
 	for i := 0; i < len(versions) && err == nil; i++ {
-		err = p.files.lock(ctx, versions[i], until)
+		err = be.files.lock(ctx, versions[i], until)
 	}
-	return p.explain("lock", name, err)
+	return be.explain("lock", name, err)
 }
 
 // explain adds the operation and the file to an error. It returns nil for nil.
-func (p *Place) explain(what, name string, err error) error {
+func (be *Backend) explain(what, name string, err error) error {
 	if err == nil {
 		return nil
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		err = e.Err // otherwise the message would have the path twice
 	}
-	return fmt.Errorf("%s %s/%s: %w", what, p, name, authorities.WithAdvice(err))
+	return fmt.Errorf("%s %s/%s: %w", what, be, name, authorities.WithAdvice(err))
 }

@@ -254,8 +254,8 @@ func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 }
 
 // isLockedAt reports whether a version is known to have a lock at that time which nobody can lift.
-func (p *Place) isLockedAt(ctx context.Context, v version, at time.Time) bool {
-	b, ok := p.files.(*s3Bucket)
+func (be *Backend) isLockedAt(ctx context.Context, v version, at time.Time) bool {
+	b, ok := be.files.(*s3Bucket)
 	if !ok {
 		return false
 	}

@@ -16,32 +16,32 @@ import (
 // rememberedKeys is how many earlier key files a key file names, and how many versions are searched for them.
 const rememberedKeys = 64
 
-// ChangePassword encrypts the key of the backup with another password, and locks it until a time if the place has
+// ChangePassword encrypts the key of the backup with another password, and locks it until a time if the repository has
 // locks. It reports whether locked versions of the key files remain that the old password opens. If it is interrupted,
 // at least one of the two passwords works. No other method may run meanwhile.
-func (p *Place) ChangePassword(ctx context.Context, password string, lockUntil time.Time) (oldRemains bool, _ error) {
-	if slices.ContainsFunc(p.keys, func(key []byte) bool { return !bytes.Equal(key, p.keys[0]) }) {
-		return false, fmt.Errorf("%s has the key files of several backups, so its password cannot be changed", p)
+func (be *Backend) ChangePassword(ctx context.Context, password string, lockUntil time.Time) (oldRemains bool, _ error) {
+	if slices.ContainsFunc(be.keys, func(key []byte) bool { return !bytes.Equal(key, be.keys[0]) }) {
+		return false, fmt.Errorf("%s has the key files of several backups, so its password cannot be changed", be)
 	}
 	// The new key file names its predecessors by their salts, so that they can be found without their passwords.
-	old := parseKey(p.keyFile)
+	old := parseKey(be.keyFile)
 	earlier := append([][]byte{old.Salt}, old.Replaces...)
-	content, err := newKeyFile(p.keys[0], password, earlier[:min(len(earlier), rememberedKeys)])
+	content, err := newKeyFile(be.keys[0], password, earlier[:min(len(earlier), rememberedKeys)])
 	if err != nil {
 		return false, err
 	}
-	p.keyFile = content
-	if err := p.writeKey(ctx, keyFile, keyCopy); err != nil {
+	be.keyFile = content
+	if err := be.writeKey(ctx, keyFile, keyCopy); err != nil {
 		return false, err
 	}
-	locks, err := p.HasLocks(ctx)
+	locks, err := be.HasLocks(ctx)
 	if locks {
-		err = p.LockKey(ctx, lockUntil)
+		err = be.LockKey(ctx, lockUntil)
 	}
 	if err != nil {
 		return false, err
 	}
-	locked, err := p.removeReplacedKeys(ctx)
+	locked, err := be.removeReplacedKeys(ctx)
 	return len(locked) > 0, err
 }
 
@@ -65,36 +65,36 @@ func replaces(newer, older *backuppb.Key) bool {
 }
 
 // removeReplacedKeys deletes the versions of the key files with earlier passwords, and returns those that are locked.
-func (p *Place) removeReplacedKeys(ctx context.Context) (locked []version, _ error) {
-	own := parseKey(p.keyFile)
+func (be *Backend) removeReplacedKeys(ctx context.Context) (locked []version, _ error) {
+	own := parseKey(be.keyFile)
 	if len(own.Replaces) == 0 {
 		return nil, nil
 	}
-	contents, err := p.keyFiles(ctx, rememberedKeys)
+	contents, err := be.keyFiles(ctx, rememberedKeys)
 	if err != nil && !isRefusal(err) { // somebody else may have added a version that cannot be read
-		return nil, p.explain("read", keyFile, err)
+		return nil, be.explain("read", keyFile, err)
 	}
 	for v, content := range contents {
 		if !replaces(own, parseKey(content)) {
 			continue
 		}
-		if err := p.files.removeVersion(ctx, v); errors.Is(err, errLocked) {
+		if err := be.files.removeVersion(ctx, v); errors.Is(err, errLocked) {
 			locked = append(locked, v)
 		} else if err != nil {
-			return nil, p.explain("delete", v.name, err)
+			return nil, be.explain("delete", v.name, err)
 		}
 	}
 	return locked, nil
 }
 
-// checkPassword fails if the password has been changed since the place was opened. The new key files must not be taken
+// checkPassword fails if the password has been changed since the repository was opened. The new key files must not be taken
 // for damaged ones.
-func (p *Place) checkPassword(ctx context.Context) error {
-	contents, err := p.keyFiles(ctx, rememberedKeys)
+func (be *Backend) checkPassword(ctx context.Context) error {
+	contents, err := be.keyFiles(ctx, rememberedKeys)
 	for _, content := range contents {
-		if replaces(parseKey(content), parseKey(p.keyFile)) {
-			return fmt.Errorf("the password of %s has been changed: restart with the new OZONE_BACKUP_PASSWORD", p)
+		if replaces(parseKey(content), parseKey(be.keyFile)) {
+			return fmt.Errorf("the password of %s has been changed: restart with the new OZONE_BACKUP_PASSWORD", be)
 		}
 	}
-	return p.explain("read", keyFile, err)
+	return be.explain("read", keyFile, err)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// IsFull reports whether a write has failed because the disk, the store or a quota of the place is full.
+// IsFull reports whether a write has failed because the disk, the store or a quota of the repository is full.
 func IsFull(err error) bool {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return true

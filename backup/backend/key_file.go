@@ -42,14 +42,14 @@ func passwordCipher(password string, salt []byte) cipher.AEAD {
 
 // keyFiles returns the contents of the oldest versions of both key files, at most this many of each, and an error if
 // any could not be read.
-func (p *Place) keyFiles(ctx context.Context, most int) (contents map[version][]byte, failure error) {
-	versions, failure := p.stored(ctx, keyFile)
+func (be *Backend) keyFiles(ctx context.Context, most int) (contents map[version][]byte, failure error) {
+	versions, failure := be.stored(ctx, keyFile)
 	contents = map[version][]byte{}
 	seen := map[string]int{}
 	for _, v := range slices.Backward(versions) {
 		seen[v.name]++
 		if v.isKeyFile() && seen[v.name] <= most {
-			content, err := p.files.get(ctx, v.name, v.id, 0, maxKeyFile)
+			content, err := be.files.get(ctx, v.name, v.id, 0, maxKeyFile)
 			contents[v] = content
 			if err != nil && !errors.Is(err, fs.ErrNotExist) { // a bucket also reports an empty file as missing
 				failure = err
@@ -61,8 +61,8 @@ func (p *Place) keyFiles(ctx context.Context, most int) (contents map[version][]
 
 // readKeys finds the keys that the password opens. There are several if somebody has added the key file of another
 // backup with the same password, or if two writers have begun the backup at the same time.
-func (p *Place) readKeys(ctx context.Context, password string, most int) error {
-	contents, err := p.keyFiles(ctx, most)
+func (be *Backend) readKeys(ctx context.Context, password string, most int) error {
+	contents, err := be.keyFiles(ctx, most)
 	if len(contents) == 0 {
 		return cmp.Or(err, fs.ErrNotExist)
 	}
@@ -80,15 +80,15 @@ func (p *Place) readKeys(ctx context.Context, password string, most int) error {
 		}
 		current = true
 		if key, ok := unseal(passwordCipher(password, k.Salt), k.Sealed, 0, keySize); ok {
-			p.keys = append([][]byte{key}, p.keys...)
-			p.keyFile = content
+			be.keys = append([][]byte{key}, be.keys...)
+			be.keyFile = content
 		}
 	}
 	switch {
-	case p.keys != nil:
+	case be.keys != nil:
 		return nil
 	case len(contents) >= most: // there may be further versions, so widen the search
-		return p.readKeys(ctx, password, 8*most)
+		return be.readKeys(ctx, password, 8*most)
 	case older && !current:
 		return cmp.Or(err, dataformat.ErrOlder)
 	}
@@ -105,26 +105,26 @@ func newKeyFile(key []byte, password string, replaces [][]byte) ([]byte, error) 
 	return proto.Marshal(k)
 }
 
-func (p *Place) createKey(ctx context.Context, password string) (err error) {
+func (be *Backend) createKey(ctx context.Context, password string) (err error) {
 	key := make([]byte, keySize)
 	_, _ = rand.Read(key) // never fails, see crypto/rand
-	if p.keyFile, err = newKeyFile(key, password, nil); err != nil {
+	if be.keyFile, err = newKeyFile(key, password, nil); err != nil {
 		return err
 	}
-	switch files, err := p.stored(ctx, ""); {
+	switch files, err := be.stored(ctx, ""); {
 	case err != nil:
 		return err
 	case len(files) > 0:
 		return errors.New(`it has no file "key", but is not empty: put that file back, ` +
 			"or choose an empty backup repository")
 	}
-	p.keys = [][]byte{key}
-	return p.writeKey(ctx, keyFile, keyCopy)
+	be.keys = [][]byte{key}
+	return be.writeKey(ctx, keyFile, keyCopy)
 }
 
-func (p *Place) writeKey(ctx context.Context, names ...string) error {
+func (be *Backend) writeKey(ctx context.Context, names ...string) error {
 	for _, name := range names {
-		locks, err := p.HasLocks(ctx)
+		locks, err := be.HasLocks(ctx)
 		if err != nil {
 			return err
 		}
@@ -134,114 +134,114 @@ func (p *Place) writeKey(ctx context.Context, names ...string) error {
 			// base extends it.
 			until = time.Now().Add(7 * 24 * time.Hour)
 		}
-		if _, err := p.files.put(ctx, name, p.keyFile, until); err != nil {
-			return p.explain("write", name, err)
+		if _, err := be.files.put(ctx, name, be.keyFile, until); err != nil {
+			return be.explain("write", name, err)
 		}
 	}
 	return nil
 }
 
 // badKeys returns the names of the key files that do not have the key in use, and whether both are missing.
-func (p *Place) badKeys(ctx context.Context) (bad []string, empty bool, err error) {
+func (be *Backend) badKeys(ctx context.Context) (bad []string, empty bool, err error) {
 	bad = []string{keyFile, keyCopy}
 	// Widen the search until both files are found, or all their versions have been read.
 	for most := likelyKeys; ; most *= 8 {
-		contents, err := p.keyFiles(ctx, most)
+		contents, err := be.keyFiles(ctx, most)
 		for v, content := range contents {
-			if bytes.Equal(content, p.keyFile) {
+			if bytes.Equal(content, be.keyFile) {
 				bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name })
 			}
 		}
 		if len(bad) == 0 {
 			return nil, false, nil
 		} else if len(contents) < most {
-			return bad, len(contents) == 0, p.explain("read", keyFile, err)
+			return bad, len(contents) == 0, be.explain("read", keyFile, err)
 		}
 	}
 }
 
 // VerifyKeyFiles returns an error with advice if one of the two key files is missing or damaged.
-func (p *Place) VerifyKeyFiles(ctx context.Context) error {
-	bad, _, err := p.badKeys(ctx)
+func (be *Backend) VerifyKeyFiles(ctx context.Context) error {
+	bad, _, err := be.badKeys(ctx)
 	if err != nil || len(bad) == 0 {
 		return err
 	}
 	return fmt.Errorf(`%s/%s is %w. The restore points are intact, but depend on the other key file. The store's `+
 		`daily check and "ozone backup run" write the file again; or copy it yourself: %q and %q are equal`,
-		p, bad[0], ErrDamaged, keyFile, keyCopy)
+		be, bad[0], ErrDamaged, keyFile, keyCopy)
 }
 
 // checkThere tells a backup that lacks files from one whose disk is not mounted, or has been swapped.
-func (p *Place) checkThere(ctx context.Context) error {
-	switch bad, empty, err := p.badKeys(ctx); {
+func (be *Backend) checkThere(ctx context.Context) error {
+	switch bad, empty, err := be.badKeys(ctx); {
 	case err != nil:
 		return err
 	case len(bad) < 2: // one of the two key files is ours
-		return p.Probe(ctx)
+		return be.Probe(ctx)
 	case empty:
-		return p.notThere()
+		return be.notThere()
 	}
 	// There are other key files: those of a new password, or of another backup.
-	if err := p.checkPassword(ctx); err != nil {
+	if err := be.checkPassword(ctx); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s %w", p, ErrSwapped)
+	return fmt.Errorf("%s %w", be, ErrSwapped)
 }
 
 // MendKey writes the key files again if they are damaged, and returns their names. If both are, the file with the name
 // witness must show that this is still the same backup.
-func (p *Place) MendKey(ctx context.Context, witness string) (mended []string, err error) {
-	bad, _, err := p.badKeys(ctx)
+func (be *Backend) MendKey(ctx context.Context, witness string) (mended []string, err error) {
+	bad, _, err := be.badKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if len(bad) == 2 {
-		_, err = p.ReadAll(ctx, witness, 0) // with a wrong size, ReadAll takes the size from a listing
+		_, err = be.ReadAll(ctx, witness, 0) // with a wrong size, ReadAll takes the size from a listing
 	} else {
-		err = p.Probe(ctx)
+		err = be.Probe(ctx)
 	}
 	if err == nil && len(bad) > 0 {
-		err = p.checkPassword(ctx)
+		err = be.checkPassword(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return bad, p.writeKey(ctx, bad...)
+	return bad, be.writeKey(ctx, bad...)
 }
 
 // LockKey extends the lock of the key files, unless three quarters of the time are covered already. Key files with
 // earlier passwords are deleted instead, once that is possible.
-func (p *Place) LockKey(ctx context.Context, until time.Time) error {
-	replaced, err := p.removeReplacedKeys(ctx)
+func (be *Backend) LockKey(ctx context.Context, until time.Time) error {
+	replaced, err := be.removeReplacedKeys(ctx)
 	if err != nil {
 		return err
 	}
-	versions, err := p.stored(ctx, keyFile)
+	versions, err := be.stored(ctx, keyFile)
 	enough := until.Add(-time.Until(until) / 4)
 	for _, v := range versions {
 		inUse := v.isKeyFile() && !slices.Contains(replaced, v)
-		if inUse && !p.isLockedAt(ctx, v, enough) {
-			err = cmp.Or(err, p.files.lock(ctx, v, until))
+		if inUse && !be.isLockedAt(ctx, v, enough) {
+			err = cmp.Or(err, be.files.lock(ctx, v, until))
 		}
 	}
-	return p.explain("lock", keyFile, err)
+	return be.explain("lock", keyFile, err)
 }
 
 // KeyVersions returns the ids of the versions of the key files in a bucket with object lock, the oldest first. A copy
 // of the backup has other ones. Files from before the bucket had versions have no id, so then it adds a version.
-func (p *Place) KeyVersions(ctx context.Context) (ids []string, err error) {
-	ids, err = p.keyVersionIDs(ctx)
+func (be *Backend) KeyVersions(ctx context.Context) (ids []string, err error) {
+	ids, err = be.keyVersionIDs(ctx)
 	if ids == nil && err == nil {
-		if err = p.writeKey(ctx, keyCopy); err == nil {
-			ids, err = p.keyVersionIDs(ctx)
+		if err = be.writeKey(ctx, keyCopy); err == nil {
+			ids, err = be.keyVersionIDs(ctx)
 		}
 	}
-	return ids, p.explain("list", keyFile, err)
+	return ids, be.explain("list", keyFile, err)
 }
 
 // keyVersionIDs returns the ids of those versions of the key files that have one, the oldest first.
-func (p *Place) keyVersionIDs(ctx context.Context) (ids []string, _ error) {
-	versions, err := p.stored(ctx, keyFile)
+func (be *Backend) keyVersionIDs(ctx context.Context) (ids []string, _ error) {
+	versions, err := be.stored(ctx, keyFile)
 	for _, v := range slices.Backward(versions) {
 		if v.id != "" && v.id != "null" {
 			ids = append(ids, v.id)

@@ -34,11 +34,11 @@ func (f Files) Has(name string, size uint64) bool { return slices.Contains(f[nam
 // List returns the files below a folder, such as "packs/". They are in subfolders, whose names begin with a digit. If
 // some may be hidden, it returns the others and ErrHidden. One listing decides both, because a delete marker can be
 // added and removed at any moment.
-func (p *Place) List(ctx context.Context, folder string) (Files, error) {
+func (be *Backend) List(ctx context.Context, folder string) (Files, error) {
 	name := strings.TrimSuffix(folder, "/")
-	versions, err := p.files.list(ctx, name)
+	versions, err := be.files.list(ctx, name)
 	if err != nil {
-		return nil, p.explain("list", folder, err)
+		return nil, be.explain("list", folder, err)
 	}
 	files := Files{}
 	var hidden error
@@ -46,22 +46,22 @@ func (p *Place) List(ctx context.Context, folder string) (Files, error) {
 		rest, inside := strings.CutPrefix(v.name, folder)
 		shadowsSubfolder := inside && isSubfolderName(rest)
 		if v.name == name || shadowsSubfolder {
-			hidden = hiddenBy(p.String() + "/" + v.name)
+			hidden = hiddenBy(be.String() + "/" + v.name)
 		} else if inside && !v.void {
 			files[v.name] = append(files[v.name], plainSize(v.size))
 		}
 	}
 	// The repository may be gone, or its disk swapped. That must not look like a loss of files.
-	if len(files) == 0 || p.OnDisk() {
-		if err := p.checkThere(ctx); err != nil {
+	if len(files) == 0 || be.OnDisk() {
+		if err := be.checkThere(ctx); err != nil {
 			return nil, err
 		}
 	}
-	mayHide := p.AtMinIO() || p.OnDisk() // a folder may be a copy of a bucket at MinIO
+	mayHide := be.AtMinIO() || be.OnDisk() // a folder may be a copy of a bucket at MinIO
 	if hidden != nil && mayHide {
 		return files, hidden
 	}
-	return files, p.checkPrefix(ctx)
+	return files, be.checkPrefix(ctx)
 }
 
 // isSubfolderName reports whether a name begins with a digit and has no slash.
@@ -73,31 +73,31 @@ func isSubfolderName(name string) bool {
 }
 
 // Folders returns the names of the subfolders of a folder, such as "points/". Its cost does not depend on their files.
-func (p *Place) Folders(ctx context.Context, folder string) ([]string, error) {
-	names, err := p.files.folders(ctx, folder)
-	return names, p.explain("list", folder, err)
+func (be *Backend) Folders(ctx context.Context, folder string) ([]string, error) {
+	names, err := be.files.folders(ctx, folder)
+	return names, be.explain("list", folder, err)
 }
 
 // AtMinIO reports whether the backup is in a MinIO, whose object lock does not hold against the key of the bucket. Of
 // the ways in which that key can hide files, List notices only the plainest.
-func (p *Place) AtMinIO() bool {
-	b, ok := p.files.(*s3Bucket)
+func (be *Backend) AtMinIO() bool {
+	b, ok := be.files.(*s3Bucket)
 	return ok && b.isMinIO.Load()
 }
 
 // checkPrefix returns ErrHidden if something has the name of the backup's own folder, or of one above it. That hides
 // all files, or at a MinIO with several erasure sets only some of them.
-func (p *Place) checkPrefix(ctx context.Context) error {
-	if !p.AtMinIO() {
+func (be *Backend) checkPrefix(ctx context.Context) error {
+	if !be.AtMinIO() {
 		return nil
 	}
-	b := p.files.(*s3Bucket)
+	b := be.files.(*s3Bucket)
 	for i := range len(b.prefix) { // for the prefix "a/b/", look for "a" and "a/b"
 		if b.prefix[i] != '/' {
 			continue
 		}
 		if found, err := b.hasKey(ctx, b.prefix[:i]); err != nil {
-			return p.explain("list", "", err)
+			return be.explain("list", "", err)
 		} else if found {
 			return hiddenBy(b.address(b.prefix[:i]))
 		}
@@ -106,12 +106,12 @@ func (p *Place) checkPrefix(ctx context.Context) error {
 }
 
 // WithPrefix returns the files whose names begin with one of the prefixes. It does not look for hidden files.
-func (p *Place) WithPrefix(ctx context.Context, prefixes ...string) (Files, error) {
+func (be *Backend) WithPrefix(ctx context.Context, prefixes ...string) (Files, error) {
 	files := Files{}
 	for _, prefix := range prefixes {
-		versions, err := p.stored(ctx, prefix)
+		versions, err := be.stored(ctx, prefix)
 		if err != nil {
-			return nil, p.explain("list", prefix, err)
+			return nil, be.explain("list", prefix, err)
 		}
 		for _, v := range versions {
 			files[v.name] = append(files[v.name], plainSize(v.size))
@@ -122,17 +122,17 @@ func (p *Place) WithPrefix(ctx context.Context, prefixes ...string) (Files, erro
 
 // Inventory returns at least the files below some folders, with one listing of a bucket. If a key file is missing, it
 // calls MendKey with witness.
-func (p *Place) Inventory(ctx context.Context, witness string, folders ...string) (Files, error) {
+func (be *Backend) Inventory(ctx context.Context, witness string, folders ...string) (Files, error) {
 	prefixes := []string{""}
-	if p.OnDisk() { // a disk may have other folders that cannot be read
+	if be.OnDisk() { // a disk may have other folders that cannot be read
 		prefixes = append([]string{keyFile}, folders...)
 	}
-	files, err := p.WithPrefix(ctx, prefixes...)
+	files, err := be.WithPrefix(ctx, prefixes...)
 	if err != nil {
 		return nil, err
 	}
 	if files[keyFile] == nil || files[keyCopy] == nil {
-		_, err = p.MendKey(ctx, witness)
+		_, err = be.MendKey(ctx, witness)
 	}
 	return files, err
 }

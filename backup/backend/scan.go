@@ -10,9 +10,9 @@ const scanSegments = 8
 
 // Scan is like ReadAll, but passes the content to consume as a stream, and holds only a few segments. consume must
 // return the errors of the stream. If a version of the file is damaged, consume is called again for the next version.
-func (p *Place) Scan(ctx context.Context, name string, size int64, consume func(io.Reader) error) error {
-	_, err := p.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
-		fetch := func(first, end int64) ([]byte, error) { return p.segments(ctx, name, id, size, first, end) }
+func (be *Backend) Scan(ctx context.Context, name string, size int64, consume func(io.Reader) error) error {
+	_, err := be.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
+		fetch := func(first, end int64) ([]byte, error) { return be.segments(ctx, name, id, size, first, end) }
 		return nil, consume(&segmentReader{fetch: fetch, count: segments(size)})
 	})
 	return err

@@ -30,13 +30,13 @@ func (e *MissingKeysError) Error() string {
 
 // TryKeys tries the encryption keys of every point in a chain, up to the given one. It returns a *MissingKeysError for
 // the first point that lacks some. It unpacks the metadata into a temporary folder.
-func TryKeys(ctx context.Context, at *backend.Place, last *backup.Loaded, keyrings []backup.Keyring) (err error) {
+func TryKeys(ctx context.Context, repo *backend.Backend, last *backup.Loaded, keyrings []backup.Keyring) (err error) {
 	dir, err := os.MkdirTemp("", "ozone-verify-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	z, err := zstd.NewReader(&metadata{ctx: ctx, at: at, points: last.Files, progress: func(int) {}})
+	z, err := zstd.NewReader(&metadata{ctx: ctx, repo: repo, points: last.Files, progress: func(int) {}})
 	if err != nil {
 		return err
 	}

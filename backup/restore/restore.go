@@ -51,8 +51,8 @@ type Result struct {
 }
 
 // Restore creates om's directory. It leaves nothing in it if it fails.
-func Restore(ctx context.Context, at *backend.Place, point *backup.Loaded, o Options) (Result, error) {
-	files, hidden := at.List(ctx, "packs/")
+func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o Options) (Result, error) {
+	files, hidden := repo.List(ctx, "packs/")
 	if err := backend.UnlessHidden(hidden); err != nil {
 		return Result{}, err
 	}
@@ -64,14 +64,14 @@ func Restore(ctx context.Context, at *backend.Place, point *backup.Loaded, o Opt
 		} else if hidden != nil {
 			why = hidden.Error()
 		} else {
-			why = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", at, p.Name)
+			why = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", repo, p.Name)
 		}
 	}
-	last, err := backup.LastPoints(ctx, at, o.Points)
+	last, err := backup.LastPoints(ctx, repo, o.Points)
 	if err != nil {
 		return Result{}, err
 	}
-	z, err := zstd.NewReader(&metadata{ctx: ctx, at: at, points: point.Files, progress: o.Progress})
+	z, err := zstd.NewReader(&metadata{ctx: ctx, repo: repo, points: point.Files, progress: o.Progress})
 	if err != nil {
 		return Result{}, err
 	}
@@ -125,7 +125,7 @@ func beginning(last []backup.Point) time.Time {
 // metadata reads the compressed metadata of consecutive points.
 type metadata struct {
 	ctx      context.Context
-	at       *backend.Place
+	repo     *backend.Backend
 	progress func(int)
 	points   []*backuppb.Point
 	file     int // the next one of the first point
@@ -144,7 +144,7 @@ func (m *metadata) Read(b []byte) (n int, err error) {
 			m.file = 0
 			continue
 		}
-		if m.rest, err = m.at.ReadAll(m.ctx, p.Metadata[m.file].Name, int64(p.Metadata[m.file].Size)); err != nil {
+		if m.rest, err = m.repo.ReadAll(m.ctx, p.Metadata[m.file].Name, int64(p.Metadata[m.file].Size)); err != nil {
 			return 0, err
 		}
 		m.file++

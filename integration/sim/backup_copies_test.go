@@ -384,13 +384,13 @@ func TestPasswordIsChanged(t *testing.T) {
 					c.awaitProblem(5*time.Minute, "has been changed")
 				}
 				c.stop("s3g1")
-				if _, err := backend.Open(v.ctx(), c.backup.Place(vaultAddress), false); (err == nil) != locks {
+				if _, err := backend.Open(v.ctx(), c.backup.BackendOptions(vaultAddress), false); (err == nil) != locks {
 					t.Errorf("with the old password: %v", err)
 				}
 				c.backup.Password = "a new password"
 				c.start("s3g1")
 				c.awaitBackup(2 * time.Minute)
-				at, err := backend.Open(v.ctx(), c.backup.Place(vaultAddress), false)
+				at, err := backend.Open(v.ctx(), c.backup.BackendOptions(vaultAddress), false)
 				v.must(err)
 				points, err := backup.Points(v.ctx(), at)
 				v.must(err)

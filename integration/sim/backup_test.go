@@ -590,7 +590,7 @@ func TestAttackerWithThePassword(t *testing.T) {
 		time.Sleep(time.Second)
 		c.store("a", 100)
 		c.awaitBackup(2 * time.Minute)
-		forger, err := backend.Open(v.ctx(), v.config().Place(vaultAddress), false)
+		forger, err := backend.Open(v.ctx(), v.config().BackendOptions(vaultAddress), false)
 		v.must(err)
 		for _, folder := range []string{"packs/", "points/"} {
 			files, err := forger.List(v.ctx(), folder)
@@ -867,7 +867,7 @@ func TestDisksTakeTurns(t *testing.T) {
 	withBackup(t, false, nil, func(c *cluster, _ *vault) {
 		usb, away := c.root+"/usb", c.root+"/away"
 		for _, dir := range []string{usb, away} {
-			_, err := backend.Open(c.ctx(), c.backup.Place(dir), true)
+			_, err := backend.Open(c.ctx(), c.backup.BackendOptions(dir), true)
 			c.must(err)
 		}
 		c.kill("s3g1")
@@ -879,7 +879,7 @@ func TestDisksTakeTurns(t *testing.T) {
 			c.must(errors.Join(os.Rename(usb, usb+".hand"), os.Rename(away, usb), os.Rename(usb+".hand", away)))
 			swapped := time.Now()
 			c.awaitBackup(3 * time.Minute)
-			at, err := backend.Open(c.ctx(), c.backup.Place(usb), false)
+			at, err := backend.Open(c.ctx(), c.backup.BackendOptions(usb), false)
 			c.must(err)
 			points, err := backup.Points(c.ctx(), at)
 			c.must(err)

@@ -184,7 +184,7 @@ func (v *vault) takeRequests() (requests map[string]int) {
 }
 
 // points lists the backup.
-func (v *vault) points() (*backend.Place, []backup.Point) {
+func (v *vault) points() (*backend.Backend, []backup.Point) {
 	v.t.Helper()
 	at, err := backend.Open(v.ctx(), backend.Options{Address: vaultAddress, Password: password, Transport: v.direct,
 		Attacked: v.attacked}, false)
@@ -212,7 +212,7 @@ func (v *vault) overwrite(key string, size int64) {
 }
 
 // restoreTo does what "ozone backup restore" does with the last of some points, and starts the site.
-func (v *vault) restoreTo(c *cluster, at *backend.Place, points []backup.Point, trial bool) *cluster {
+func (v *vault) restoreTo(c *cluster, at *backend.Backend, points []backup.Point, trial bool) *cluster {
 	v.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	defer cancel()
@@ -243,7 +243,7 @@ func (v *vault) restoreTo(c *cluster, at *backend.Place, points []backup.Point, 
 }
 
 // tryPoint returns the objects of a trial restore of the last of some points.
-func (v *vault) tryPoint(at *backend.Place, points []backup.Point) map[string][32]byte {
+func (v *vault) tryPoint(at *backend.Backend, points []backup.Point) map[string][32]byte {
 	v.t.Helper()
 	c := v.restoreTo(newSite(v.t, 1, 1<<30), at, points, true)
 	defer c.close()

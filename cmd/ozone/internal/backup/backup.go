@@ -50,7 +50,7 @@ func failed(err error) error {
 // open opens a backup and lists its points, of which it must have one. If some may be hidden, it returns the others
 // with backend.ErrHidden.
 func open(ctx context.Context, s *cli.Session, address string,
-	attacked time.Time) (*backend.Place, []backup.Point, error) {
+	attacked time.Time) (*backend.Backend, []backup.Point, error) {
 	settings, err := s.OutgoingConfig()
 	if err != nil {
 		return nil, nil, err
@@ -59,21 +59,21 @@ func open(ctx context.Context, s *cli.Session, address string,
 	if err != nil {
 		return nil, nil, err
 	}
-	where := cfg.Place(address)
+	where := cfg.BackendOptions(address)
 	where.Attacked = attacked
-	at, err := backend.Open(ctx, where, false)
+	repo, err := backend.Open(ctx, where, false)
 	if err != nil {
 		return nil, nil, failed(err)
 	}
-	if at.AtMinIO() {
+	if repo.AtMinIO() {
 		fmt.Fprintln(s.Err, "Note: at MinIO, a thief of the bucket's key can hide restore points. "+
 			"Check that the newest one has the date that you expect.")
 	}
-	points, err := backup.Points(ctx, at)
+	points, err := backup.Points(ctx, repo)
 	if err == nil && len(points) == 0 {
-		err = fmt.Errorf("the backup in %s has no complete restore point yet", at)
+		err = fmt.Errorf("the backup in %s has no complete restore point yet", repo)
 	}
-	return at, points, failed(err)
+	return repo, points, failed(err)
 }
 
 // timeOf returns the time of a point, rounded up so that --at finds the point with it.
@@ -102,16 +102,16 @@ func newListCommand(s *cli.Session) *cobra.Command {
 
   ozone backup list /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			at, points, hidden := open(cmd.Context(), s, args[0], time.Time{})
+			repo, points, hidden := open(cmd.Context(), s, args[0], time.Time{})
 			if len(points) == 0 || backend.UnlessHidden(hidden) != nil {
 				return hidden
 			}
-			points, junk, err := backup.Genuine(cmd.Context(), at, points)
+			points, junk, err := backup.Genuine(cmd.Context(), repo, points)
 			for _, why := range junk {
 				fmt.Fprintf(s.Err, "Warning: %v, and is left out.\n", why)
 			}
 			if err == nil && len(points) == 0 {
-				err = fmt.Errorf("the backup in %s has no restore point that can be read", at)
+				err = fmt.Errorf("the backup in %s has no restore point that can be read", repo)
 			}
 			if err == nil {
 				err = printPoints(s, points, all)
@@ -182,12 +182,12 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 
   ozone backup verify /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			at, points, err := open(cmd.Context(), s, args[0], time.Time{})
+			repo, points, err := open(cmd.Context(), s, args[0], time.Time{})
 			if err != nil {
 				return err
 			}
 			bar := cli.NewProgress(s.Err, -1, "verifying")
-			v, err := backup.Verify(cmd.Context(), at, points, bar.Add)
+			v, err := backup.Verify(cmd.Context(), repo, points, bar.Add)
 			bar.Close()
 			if err != nil {
 				return failed(err)
@@ -197,7 +197,7 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 					"Warning: %v, but was never a restore point of this backup. Who else writes there?\n", junk)
 			}
 			if len(v.Broken) == 0 {
-				if err := cmp.Or(verifyKeys(cmd.Context(), s, at, v), at.VerifyKeyFiles(cmd.Context())); err != nil {
+				if err := cmp.Or(verifyKeys(cmd.Context(), s, repo, v), repo.VerifyKeyFiles(cmd.Context())); err != nil {
 					return failed(err)
 				}
 				return s.Printf("%s can be restored; %s were read.\n",
@@ -213,21 +213,21 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 }
 
 // verifyKeys tries the encryption keys of each restore point, as a restore does.
-func verifyKeys(ctx context.Context, s *cli.Session, at *backend.Place, v backup.Verdict) error {
+func verifyKeys(ctx context.Context, s *cli.Session, repo *backend.Backend, v backup.Verdict) error {
 	settings, err := s.Config()
 	if err != nil {
 		return err
 	}
 	configured, _ := backup.EncryptionKeys(settings) // see keyrings
 	for _, chain := range v.Chains() {
-		last, _, err := backup.Choose(ctx, at, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
+		last, _, err := backup.Choose(ctx, repo, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
 		if err != nil {
 			return err
 		}
 		// The keys in the backup are tried alone first, so that the user learns if the configured ones are needed too.
-		err = restore.TryKeys(ctx, at, last, keyrings(last, nil))
+		err = restore.TryKeys(ctx, repo, last, keyrings(last, nil))
 		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks && noteFurtherKeys(s, last, configured) {
-			err = restore.TryKeys(ctx, at, last, keyrings(last, configured))
+			err = restore.TryKeys(ctx, repo, last, keyrings(last, configured))
 		}
 		if missing, ok := errors.AsType[*restore.MissingKeysError](err); ok {
 			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but at least the restore point of %s lacks "+

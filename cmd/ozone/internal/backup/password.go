@@ -35,17 +35,17 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			if !lines.Scan() || lines.Text() == cfg.Password {
 				return cli.Usagef("pass a new password on standard input")
 			}
-			at, err := backend.Open(cmd.Context(), cfg.Place(args[0]), false)
+			repo, err := backend.Open(cmd.Context(), cfg.BackendOptions(args[0]), false)
 			if err != nil {
 				return failed(err)
 			}
 			var oldRemains bool
 			change := func() (err error) {
 				lockUntil := time.Now().Add(2 * cfg.Keep) // as for every new file of a backup
-				oldRemains, err = at.ChangePassword(cmd.Context(), lines.Text(), lockUntil)
+				oldRemains, err = repo.ChangePassword(cmd.Context(), lines.Text(), lockUntil)
 				return err
 			}
-			if at.OnDisk() {
+			if repo.OnDisk() {
 				err = cli.AsOwner(args[0], change)
 			} else {
 				err = change()

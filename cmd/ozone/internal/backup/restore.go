@@ -77,22 +77,22 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 			if err := r.checkOptions(); err != nil {
 				return err
 			}
-			at, point, err := r.choose(cmd.Context(), args[0])
+			repo, point, err := r.choose(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
 			if r.bucket != "" {
-				return failed(r.restoreBucket(cmd.Context(), args[0], at, point))
+				return failed(r.restoreBucket(cmd.Context(), args[0], repo, point))
 			}
 			var result restore.Result
 			err = cli.AsOwner(r.keysDir(), func() error {
-				result, err = r.restore(cmd.Context(), at, point)
+				result, err = r.restore(cmd.Context(), repo, point)
 				return err
 			})
 			if err != nil {
 				return failed(err)
 			}
-			return r.explain(at, point, result, args[1:])
+			return r.explain(repo, point, result, args[1:])
 		},
 	}
 	f := cmd.Flags()
@@ -142,8 +142,8 @@ func (r *restoring) keysDir() string {
 }
 
 // choose returns the point that the options ask for.
-func (r *restoring) choose(ctx context.Context, address string) (*backend.Place, *backup.Loaded, error) {
-	at, points, err := open(ctx, r.Session, address, r.Attacked)
+func (r *restoring) choose(ctx context.Context, address string) (*backend.Backend, *backup.Loaded, error) {
+	repo, points, err := open(ctx, r.Session, address, r.Attacked)
 	switch {
 	case len(points) == 0 || backend.UnlessHidden(err) != nil:
 		return nil, nil, err
@@ -154,18 +154,18 @@ func (r *restoring) choose(ctx context.Context, address string) (*backend.Place,
 		fmt.Fprintf(r.Err, "Warning: %v.\n", errors.Unwrap(err))
 	}
 	r.Points = points
-	point, warnings, err := backup.Choose(ctx, at, points, r.wish)
+	point, warnings, err := backup.Choose(ctx, repo, points, r.wish)
 	for _, warning := range warnings {
 		fmt.Fprintf(r.Err, "Warning: %v.\n", warning)
 	}
 	if err == nil && r.wish.Name == "" {
-		r.warnOfRollback(ctx, at, point.Point)
+		r.warnOfRollback(ctx, repo, point.Point)
 	}
-	return at, point, r.withAdvice(err)
+	return repo, point, r.withAdvice(err)
 }
 
-func (r *restoring) warnOfRollback(ctx context.Context, at *backend.Place, chosen backup.Point) {
-	if before, found := backup.BeforeRollback(ctx, at, r.Points, chosen); found {
+func (r *restoring) warnOfRollback(ctx context.Context, repo *backend.Backend, chosen backup.Point) {
+	if before, found := backup.BeforeRollback(ctx, repo, r.Points, chosen); found {
 		fmt.Fprintf(r.Err, "Warning: after %s, the store went back to an older state, so this restore lacks some "+
 			"changes. If an old disk or a clone was started by mistake, restore again with --point %s.\n",
 			timeOf(before), before.ShortName())
@@ -191,7 +191,7 @@ func (r *restoring) withAdvice(err error) error {
 }
 
 // restore writes the keys and then the metadata, so that a store never starts without its keys.
-func (r *restoring) restore(ctx context.Context, at *backend.Place, point *backup.Loaded) (_ restore.Result, err error) {
+func (r *restoring) restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded) (_ restore.Result, err error) {
 	settings, err := r.Config()
 	if err != nil {
 		return restore.Result{}, err
@@ -243,7 +243,7 @@ func (r *restoring) restore(ctx context.Context, at *backend.Place, point *backu
 	r.Progress = bar.Add
 	r.Keyrings = keyrings(point, r.configuredKeys)
 	noteFurtherKeys(r.Session, point, r.configuredKeys)
-	return restore.Restore(ctx, at, point, r.Options)
+	return restore.Restore(ctx, repo, point, r.Options)
 }
 
 // keyrings returns the encryption keys in a restore point and in the settings. Keys that cannot be read are left out,
@@ -349,11 +349,11 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 }
 
 // explain says what was restored, and what to do next.
-func (r *restoring) explain(at *backend.Place, point *backup.Loaded, result restore.Result, folders []string) error {
+func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result restore.Result, folders []string) error {
 	var b strings.Builder
 	b.WriteString(r.describe(point, result))
 	base := point.Files[0]
-	address := at.String()
+	address := repo.String()
 	if base.EncryptionKeys == nil {
 		b.WriteString(
 			"This restore point has no keys for server-side encryption. If the store had any, name them again.\n")

@@ -31,7 +31,7 @@ import (
 const bucketThreads = 16
 
 // restoreBucket runs a trial in a temporary folder, and imports one of its buckets into the running store.
-func (r *restoring) restoreBucket(ctx context.Context, address string, at *backend.Place,
+func (r *restoring) restoreBucket(ctx context.Context, address string, repo *backend.Backend,
 	point *backup.Loaded) (err error) {
 	dir, err := os.MkdirTemp("", "ozone-restore-")
 	if err != nil {
@@ -42,7 +42,7 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, at *backe
 	r.ID = conf.Default().String("ozone.om.node.id")
 	// The import fails for each object of this bucket that cannot be read, and other buckets do not matter.
 	r.Incomplete = true
-	if result, err := r.restore(ctx, at, point); err != nil {
+	if result, err := r.restore(ctx, repo, point); err != nil {
 		return err
 	} else if slices.Contains(result.Excluded, r.bucket) {
 		return fmt.Errorf("the restore point of %s has no objects of bucket %s, because the backup has left the "+

@@ -86,11 +86,11 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 func runAsOwner(ctx context.Context, s *cli.Session, store backup.Store, cfg backup.Config, repository string,
 	create bool) error {
 	write := func() error {
-		at, err := backup.OpenForWriting(ctx, cfg.Place(repository), create)
+		repo, err := backup.OpenForWriting(ctx, cfg.BackendOptions(repository), create)
 		if err != nil {
 			return err
 		}
-		return run(ctx, s, store, at, cfg)
+		return run(ctx, s, store, repo, cfg)
 	}
 	if _, err := os.Stat(repository); err != nil { // a bucket, or a new folder
 		return write()
@@ -186,8 +186,8 @@ func compareKeys(ctx context.Context, store *backup.Store, optional bool) error 
 }
 
 // run makes a restore point and checks the backup. It repeats both if another round may succeed.
-func run(ctx context.Context, s *cli.Session, store backup.Store, at *backend.Place, cfg backup.Config) error {
-	w, err := backup.NewWriter(ctx, store, at, cfg)
+func run(ctx context.Context, s *cli.Session, store backup.Store, repo *backend.Backend, cfg backup.Config) error {
+	w, err := backup.NewWriter(ctx, store, repo, cfg)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *backend.Pl
 		again := lacksData || mayFitNow
 		err = cmp.Or(err, checkErr)
 		for _, name := range c.MendedKeys {
-			fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", at, name)
+			fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", repo, name)
 		}
 		for _, damage := range c.Damage {
 			fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older restore points may be incomplete.\n", damage)
@@ -221,7 +221,7 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, at *backend.Pl
 			if len(cfg.Exclude) > 0 {
 				fmt.Fprintf(s.Err, "Note: the backup %s.\n", w.DescribeExcluded(ctx))
 			}
-			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), at,
+			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), repo,
 				humanize.IBytes(total))
 		case !again || attempt == attempts:
 			return err

@@ -21,20 +21,20 @@ type witnesses struct {
 	due, next []version // written before the last CheckSame, and since
 }
 
-// Expect names a file that the place has, for CheckSame to look for.
-func (p *Place) Expect(name string) {
-	p.written.mu.Lock()
-	defer p.written.mu.Unlock()
-	p.written.due = []version{{name: name}}
+// Expect names a file that the repository has, for CheckSame to look for.
+func (be *Backend) Expect(name string) {
+	be.written.mu.Lock()
+	defer be.written.mu.Unlock()
+	be.written.due = []version{{name: name}}
 }
 
 // Forget keeps CheckSame from looking for files that are deleted on purpose.
-func (p *Place) Forget(files Files) {
-	p.written.mu.Lock()
-	defer p.written.mu.Unlock()
+func (be *Backend) Forget(files Files) {
+	be.written.mu.Lock()
+	defer be.written.mu.Unlock()
 	isDeleted := func(v version) bool { return files[v.name] != nil }
-	p.written.due = slices.DeleteFunc(slices.Concat(p.written.due, p.written.next), isDeleted)
-	p.written.next = nil
+	be.written.due = slices.DeleteFunc(slices.Concat(be.written.due, be.written.next), isDeleted)
+	be.written.next = nil
 }
 
 // CheckSame fails with ErrSwapped if the repository lacks a witness that is due. Otherwise the files written since the
@@ -42,49 +42,49 @@ func (p *Place) Forget(files Files) {
 //
 // Invariant: each file is looked for after later files were written, and the next call looks for those. A rollback
 // that removes a file after its check also removes the later files, so it is always noticed.
-func (p *Place) CheckSame(ctx context.Context) error {
-	err := p.Probe(ctx)
-	if errors.Is(err, ErrSwapped) && !p.OnDisk() {
+func (be *Backend) CheckSame(ctx context.Context) error {
+	err := be.Probe(ctx)
+	if errors.Is(err, ErrSwapped) && !be.OnDisk() {
 		// If the bucket was emptied during a round, it now has new packs but no key file. It could neither be opened
 		// nor take a new backup, so the key files are written again.
-		if bad, empty, failure := p.badKeys(ctx); empty && failure == nil {
-			return cmp.Or(p.writeKey(ctx, bad...), err)
+		if bad, empty, failure := be.badKeys(ctx); empty && failure == nil {
+			return cmp.Or(be.writeKey(ctx, bad...), err)
 		}
 	}
-	p.written.mu.Lock()
-	defer p.written.mu.Unlock()
-	if err == nil && p.written.next != nil {
-		p.written.due = p.written.next
-		p.written.next = nil
+	be.written.mu.Lock()
+	defer be.written.mu.Unlock()
+	if err == nil && be.written.next != nil {
+		be.written.due = be.written.next
+		be.written.next = nil
 	}
 	return err
 }
 
 // Probe fails if CheckSame would fail, but changes nothing.
-func (p *Place) Probe(ctx context.Context) error {
-	p.written.mu.Lock()
-	due := p.written.due
-	p.written.mu.Unlock()
+func (be *Backend) Probe(ctx context.Context) error {
+	be.written.mu.Lock()
+	due := be.written.due
+	be.written.mu.Unlock()
 	listed := map[string][]version{}
 	for _, want := range due {
-		if err := p.lookFor(ctx, want, listed); errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s is %v, so %s %w", want.name, ErrDamaged, p, ErrSwapped)
+		if err := be.lookFor(ctx, want, listed); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s is %v, so %s %w", want.name, ErrDamaged, be, ErrSwapped)
 		} else if err != nil {
-			return p.explain("look for", want.name, err)
+			return be.explain("look for", want.name, err)
 		}
 	}
 	return nil
 }
 
 // lookFor returns fs.ErrNotExist if a version is missing. listed has the results of earlier requests, by name.
-func (p *Place) lookFor(ctx context.Context, want version, listed map[string][]version) error {
-	if p.OnDisk() { // this happens before each write, for which a listing would be too slow
-		_, err := p.files.get(ctx, want.name, "", 0, 1)
+func (be *Backend) lookFor(ctx context.Context, want version, listed map[string][]version) error {
+	if be.OnDisk() { // this happens before each write, for which a listing would be too slow
+		_, err := be.files.get(ctx, want.name, "", 0, 1)
 		return err
 	}
 	if listed[want.name] == nil {
 		// The packs of a round differ only after the last dash, so one request lists them all.
-		versions, err := p.stored(ctx, want.name[:strings.LastIndex(want.name, "-")+1])
+		versions, err := be.stored(ctx, want.name[:strings.LastIndex(want.name, "-")+1])
 		if err != nil {
 			return err
 		}
