@@ -84,7 +84,8 @@ func (s *severalDisks) drainTime() time.Duration { return 0 }
 
 // openDisks opens the labels and the journal, and begins to look after them.
 func (s *severalDisks) openDisks(ctx context.Context) error {
-	c, o := s.c, s.diskOptions()
+	c := s.c
+	o := s.diskOptions()
 	scheme, _ := client.ParseScheme(c.scheme())
 	o.Parity = scheme.Parity
 	o.Keys = c.completeKeys
@@ -132,15 +133,15 @@ func (s *severalDisks) openClient() {
 	cfg.OMProgress = s.set.SlowProgress
 	cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
 	s.c.openClient(cfg)
-	s.set.SharePace(s.c.client.Pace())
+	s.set.ShareOutlierWatch(s.c.client.Outliers())
 }
 
 // startFirstDatanodes starts the datanodes, waits until om has heard from them, and writes their ids to the labels.
 func (s *severalDisks) startFirstDatanodes(ctx context.Context) error {
-	if err := s.membersMu.LockContext(ctx); err != nil {
+	if err := s.disksMu.LockContext(ctx); err != nil {
 		return err
 	}
-	defer s.membersMu.Unlock()
+	defer s.disksMu.Unlock()
 	s.startDatanodes()
 	nodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {

@@ -81,7 +81,7 @@ func (k *call) run(caller context.Context, send func(context.Context) error) (er
 	if maySpinUp && k.c.cfg.SpinUp > 0 {
 		limit = max(limit, k.c.cfg.SpinUp)
 	} else { // only then is the call measured, because a disk that spins up would look like an outlier
-		k.measured = k.c.Pace().Begin(outlier.Source{Node: k.node.GetId(), Kind: k.kind})
+		k.measured = k.c.Outliers().Begin(outlier.Source{Node: k.node.GetId(), Kind: k.kind})
 	}
 	k.mu.Lock()
 	k.timer = time.AfterFunc(limit, func() { k.checkSilence(limit, cancel) })

@@ -72,7 +72,7 @@ func (c *Client) Close() error {
 	c.cancel()
 	ended := make(chan struct{})
 	go func() { // ends with the last call
-		c.Pace().Close()
+		c.Outliers().Close()
 		c.wg.Wait()
 		close(ended)
 	}()

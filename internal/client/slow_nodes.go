@@ -13,7 +13,7 @@ import (
 )
 
 // Outliers returns the detector of slow datanodes, so that other users of the same disks can share it.
-func (c *Client) Pace() *outlier.Watch { return c.health.outliers }
+func (c *Client) Outliers() *outlier.Watch { return c.health.outliers }
 
 // watchedNodes implements outlier.Nodes.
 type watchedNodes struct{ c *Client }
@@ -46,7 +46,7 @@ var errNodeSlow = errors.New("a datanode is far slower than the others")
 // hasQuickerLease reports whether a datanode of l has become slow since l was granted, and the next lease has fewer
 // slow datanodes.
 func (w *writer) hasQuickerLease(ctx context.Context, l *lease) bool {
-	slow := w.c.Pace().Slow()
+	slow := w.c.Outliers().Slow()
 	slowReplicas := countAmong(l.replicas, slow)
 	if slowReplicas == 0 || slices.Equal(l.knownSlow, slow) {
 		return false
@@ -60,7 +60,7 @@ func (w *writer) leaveSlowNodes() error {
 	if w.cur == nil {
 		return nil
 	}
-	slow := w.c.Pace().Slow()
+	slow := w.c.Outliers().Slow()
 	if w.hasQuickerLease(w.ctx, &w.cur.lease) {
 		return w.interrupt()
 	}

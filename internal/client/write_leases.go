@@ -132,7 +132,7 @@ func (p *leasePool) usable(l lease, now time.Time) bool {
 		return false
 	}
 	// If other datanodes are slow by now, om may choose better replicas.
-	if !slices.Equal(l.knownSlow, p.c.Pace().Slow()) {
+	if !slices.Equal(l.knownSlow, p.c.Outliers().Slow()) {
 		return false
 	}
 	return l.onFailedNodes || !slices.ContainsFunc(l.replicas, p.c.health.hasFailed)
@@ -179,7 +179,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 		Count: uint32(count), Replication: kind.Replication, Scheme: kind.Scheme, FixedScheme: kind.fixed,
 		ExcludeNodes: nodes, FailedAgoNs: p.c.health.failedAgo(nodes), ExcludeContainers: p.c.health.closed.keys(),
 		ExcludesFullNodes: slices.ContainsFunc(nodes, p.c.health.full.has), Small: kind.small,
-		UnreachableNodes: p.c.health.unreachableNodes(), SlowNodes: p.c.Pace().Slow(),
+		UnreachableNodes: p.c.health.unreachableNodes(), SlowNodes: p.c.Outliers().Slow(),
 	}
 	if len(nodes) > 0 {
 		short, cancel := context.WithTimeout(ctx, excludeTimeout)
@@ -203,7 +203,7 @@ func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]
 
 // isOutdated reports whether the client has learnt more about the datanodes since it made a request.
 func (p *leasePool) isOutdated(op *ompb.AllocateBlocks) bool {
-	return !slices.Equal(op.SlowNodes, p.c.Pace().Slow()) ||
+	return !slices.Equal(op.SlowNodes, p.c.Outliers().Slow()) ||
 		hasOthers(p.c.health.failed.keys(), op.ExcludeNodes) ||
 		hasOthers(p.c.health.unreachableNodes(), op.UnreachableNodes) ||
 		hasOthers(p.c.health.closed.keys(), op.ExcludeContainers)
