@@ -77,19 +77,19 @@ func (c *Client) ListChangeSets(ctx context.Context, ref BucketRef, o UndoOption
 	}), nil
 }
 
-// Place describes a folder or an object for an undo.
-type Place struct {
+// UndoScope describes a folder or an object for an undo.
+type UndoScope struct {
 	Exists         bool        // in the bucket or in its history
 	BeforeLastLoss PointInTime // before the object was last deleted or overwritten; zero: not in the history
 }
 
-// FindPlace looks for the keys that an undo selects. Of the options, it uses Prefix, SingleKey, By and DeletedID.
-func (c *Client) FindPlace(ctx context.Context, ref BucketRef, o UndoOptions) (Place, error) {
+// FindUndoScope looks for the keys that an undo selects. Of the options, it uses Prefix, SingleKey, By and DeletedID.
+func (c *Client) FindUndoScope(ctx context.Context, ref BucketRef, o UndoOptions) (UndoScope, error) {
 	resp, err := c.submit(ctx, ompb.New(&ompb.FindUndoScope{
 		Ref: bucketRefTo(ref), DeletedId: o.DeletedID, Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By,
 	}))
-	place := resp.GetUndoScope()
-	return Place{Exists: place.GetExists(), BeforeLastLoss: PointInTime{Index: place.GetBeforeLastLoss()}}, err
+	scope := resp.GetUndoScope()
+	return UndoScope{Exists: scope.GetExists(), BeforeLastLoss: PointInTime{Index: scope.GetBeforeLastLoss()}}, err
 }
 
 // HasChangesBy reports whether a bucket or its history has an object that a named user has written or removed.
