@@ -281,7 +281,7 @@ func (s *Server) fetchBackup(ctx context.Context, oms []ombackup.Source, want *o
 // backupsDir returns the folder for backups on the first disk that works and has space, "" if there is none.
 func (s *Server) backupsDir() string {
 	for _, d := range s.set.Disks() {
-		if !d.Failed && d.Remaining >= ombackup.MinRoom {
+		if !d.Failed && d.Remaining >= ombackup.MinFree {
 			return filepath.Join(d.Path, backupsDir)
 		}
 	}

@@ -88,7 +88,7 @@ func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 		st := s.view.Status(n.GetNode().GetId())
 		machine := fleet.DomainOf(n.GetNode())
 		switch {
-		case n.State() != ompb.InService || st.Health == fleet.Dead || !st.HasDisk(ombackup.MinRoom):
+		case n.State() != ompb.InService || st.Health == fleet.Dead || !st.HasDisk(ombackup.MinFree):
 		case machines[machine]:
 			neighbours = append(neighbours, st.ID)
 		default:

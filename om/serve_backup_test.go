@@ -76,7 +76,7 @@ func TestFewDatanodesKeepBackups(t *testing.T) {
 		t.Errorf("%v keep backups", ids)
 	}
 	// Datanodes without room leave it to the next ones.
-	nodes[0].beat.Disks[0].Remaining, nodes[2].beat.Disks[0].Failed = ombackup.MinRoom-1, true
+	nodes[0].beat.Disks[0].Remaining, nodes[2].beat.Disks[0].Failed = ombackup.MinFree-1, true
 	for _, n := range nodes {
 		n.heartbeat()
 	}

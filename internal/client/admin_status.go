@@ -157,7 +157,7 @@ func (c *Client) ReportProblems(ctx context.Context, source string, found []prob
 
 // UsableSpace returns how many bytes of large objects still fit into a bucket with the redundancy of b, and how many
 // would fit if the disks were empty. Quotas are not considered.
-func (c *Client) Room(ctx context.Context, b Bucket) (free, whenEmpty uint64, err error) {
+func (c *Client) UsableSpace(ctx context.Context, b Bucket) (free, whenEmpty uint64, err error) {
 	redundancy := &ompb.ReplicationConfig{Replication: b.Replication, Scheme: b.Scheme}
 	resp, err := c.submit(ctx, ompb.New(&ompb.GetStatus{RoomFor: redundancy}))
 	return resp.GetStatus().GetRoomBytes(), resp.GetStatus().GetRoomWhenEmptyBytes(), err

@@ -37,8 +37,8 @@ const (
 	maxHeader = 64 << 10
 )
 
-// MinRoom is how many free bytes a disk of a datanode must have for backups.
-const MinRoom = 1 << 30
+// MinFree is how many free bytes a disk of a datanode must have for backups.
+const MinFree = 1 << 30
 
 // ErrDamaged is wrapped by the error for a file that is not a complete backup.
 var ErrDamaged = errors.New("not a complete backup")

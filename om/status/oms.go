@@ -93,11 +93,11 @@ func metadataCopies(f *Facts) *ompb.Problem {
 		case isTooSmallForBackups(n):
 			small++
 			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free, even when empty", name,
-				humanize.IBytes(ombackup.MinRoom)))
+				humanize.IBytes(ombackup.MinFree)))
 		case !n.HasDisk(0):
 			lacking = append(lacking, name+": it has reported no working disk")
-		case !n.HasDisk(ombackup.MinRoom):
-			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free", name, humanize.IBytes(ombackup.MinRoom)))
+		case !n.HasDisk(ombackup.MinFree):
+			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free", name, humanize.IBytes(ombackup.MinFree)))
 		case n.OldBackup > 0:
 			late++
 			lacking = append(lacking, fmt.Sprintf("%s: its copy is %s old", name, n.OldBackup.Round(time.Second)))
@@ -112,7 +112,7 @@ func metadataCopies(f *Facts) *ompb.Problem {
 	found.Detail = fmt.Sprintf("%s should have one, and only %d do.", plural(want, "datanode"), have)
 	if alive-small < want {
 		found.First = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
-			humanize.IBytes(2*ombackup.MinRoom))
+			humanize.IBytes(2*ombackup.MinFree))
 	}
 	return found.IfAny()
 }
@@ -121,9 +121,9 @@ func metadataCopies(f *Facts) *ompb.Problem {
 func isTooSmallForBackups(n fleet.Status) bool {
 	mayFit := func(d *dnpb.Disk) bool {
 		isUnknown := d.Failed || d.Capacity == 0
-		return isUnknown || diskspace.FreeWhenEmpty(d.Capacity) >= ombackup.MinRoom
+		return isUnknown || diskspace.FreeWhenEmpty(d.Capacity) >= ombackup.MinFree
 	}
-	return len(n.Disks) > 0 && !n.HasDisk(ombackup.MinRoom) && !slices.ContainsFunc(n.Disks, mayFit)
+	return len(n.Disks) > 0 && !n.HasDisk(ombackup.MinFree) && !slices.ContainsFunc(n.Disks, mayFit)
 }
 
 func differingOMs(f *Facts) *ompb.Problem {

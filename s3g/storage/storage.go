@@ -30,7 +30,7 @@ type Cluster interface {
 	ListNodes(ctx context.Context) ([]client.NodeInfo, error)
 	Roles(ctx context.Context) (client.Roles, error)
 	Status(ctx context.Context) (client.ClusterStatus, error)
-	Room(ctx context.Context, b client.Bucket) (free, whenEmpty uint64, err error)
+	UsableSpace(ctx context.Context, b client.Bucket) (free, whenEmpty uint64, err error)
 	ChangeDisks(ctx context.Context, add, remove string, force bool) error
 }
 

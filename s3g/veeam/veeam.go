@@ -87,7 +87,7 @@ func (inMemory) Close() error { return nil }
 
 // capacity returns the space for objects in b: the room that om computes, or the quota of the bucket if it is lower.
 func (s *Store) capacity(ctx context.Context, b client.Bucket) (c capacityInfo, err error) {
-	free, total, err := s.Room(ctx, b)
+	free, total, err := s.UsableSpace(ctx, b)
 	if err != nil {
 		return c, err
 	}
