@@ -34,7 +34,7 @@ type Target struct {
 	Oldest               time.Time // of the oldest unsent change; zero: there is none
 	Failure              string    // the key and the error of the first failed change
 	Trouble              string    // why nothing can be sent at present
-	Doubt                string    // why the target may lack objects although nothing waits, and what to do
+	WhyUnverified        string    // why the target may lack objects although nothing waits, and what to do
 
 	row *ompb.ReplicationTarget
 }
@@ -171,7 +171,7 @@ func targetFrom(t *ompb.ReplicationTarget) Target {
 		ID:            t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
 		Source:  BucketRef{Volume: t.GetSourceVolume(), Bucket: t.GetSourceBucket()},
 		Waiting: t.GetWaiting() - t.GetFailed(), Failed: t.GetFailed(), Sent: t.GetSent(), SentBytes: t.GetSentBytes(),
-		LeftOut: t.GetLeftOut(), Doubt: t.Doubt(), LostDeletions: t.GetLostDeletions(),
+		LeftOut: t.GetLeftOut(), WhyUnverified: t.Doubt(), LostDeletions: t.GetLostDeletions(),
 		Scanning: t.GetScan() != nil, ScanBegan: fromNS(t.GetScanBeganNs()), ScanEnded: fromNS(t.GetScanEndedNs()),
 		Oldest: fromNS(t.GetOldestNs()), Failure: t.GetFailure(), Trouble: t.GetTrouble(), row: t,
 	}

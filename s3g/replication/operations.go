@@ -80,8 +80,8 @@ func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ clie
 	}
 	m := minio.Metrics{Stats: map[string]minio.TargetMetrics{}}
 	for _, t := range targets {
-		if t.Enabled && t.Doubt != "" {
-			return ozerr.New(ozerr.InvalidRequest, "%s/%s: %s", t.URL, t.Bucket, t.Doubt)
+		if t.Enabled && t.WhyUnverified != "" {
+			return ozerr.New(ozerr.InvalidRequest, "%s/%s: %s", t.URL, t.Bucket, t.WhyUnverified)
 		}
 		m.Stats[ARN(t)] = minio.TargetMetrics{ReplicatedCount: t.Sent, ReplicatedSize: t.SentBytes,
 			PendingCount: t.Waiting, FailedCount: t.Failed, Failed: failures(t.Failed)}
@@ -131,7 +131,7 @@ func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.B
 		switch {
 		case t.Scanning, behind && t.Waiting > 0:
 			state = "Ongoing"
-		case t.ScanEnded.IsZero() || t.Doubt != "":
+		case t.ScanEnded.IsZero() || t.WhyUnverified != "":
 			continue // there was no resync, or its result no longer holds
 		case behind:
 			state = "Failed"

@@ -146,8 +146,8 @@ func Summary(t client.Target) string {
 	case !t.Oldest.IsZero():
 		state = fmt.Sprintf("%s behind, %d waiting", max(time.Since(t.Oldest), 0).Round(time.Second), t.Waiting)
 	}
-	if t.Doubt != "" {
-		state += "; " + t.Doubt
+	if t.WhyUnverified != "" {
+		state += "; " + t.WhyUnverified
 	}
 	if t.Failed > 0 {
 		state += fmt.Sprintf("; %d failed, such as %s", t.Failed, t.Failure)

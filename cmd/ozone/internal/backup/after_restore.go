@@ -103,9 +103,9 @@ func spareOriginal(ctx context.Context, c *client.Client) error {
 func nameUnchecked(ctx context.Context, s *cli.Session, c *client.Client) error {
 	targets, err := c.ListTargets(ctx, client.BucketRef{})
 	for _, t := range targets {
-		mayLackObjects := t.Enabled && t.Doubt != ""
+		mayLackObjects := t.Enabled && t.WhyUnverified != ""
 		if err == nil && mayLackObjects {
-			err = s.Printf("%s/%s: %s.\n", t.URL, t.Bucket, t.Doubt)
+			err = s.Printf("%s/%s: %s.\n", t.URL, t.Bucket, t.WhyUnverified)
 		}
 	}
 	return err

@@ -82,7 +82,8 @@ OZONE_TARGET_SECRET_KEY.
 			}
 			a.Region = region
 			if a.AccessKey == "" {
-				a.AccessKey, a.Secret = s.Variable("OZONE_TARGET_ACCESS_KEY"), s.Variable("OZONE_TARGET_SECRET_KEY")
+				a.AccessKey = s.Variable("OZONE_TARGET_ACCESS_KEY")
+				a.Secret = s.Variable("OZONE_TARGET_SECRET_KEY")
 			}
 			t, err := replication.Register(ctx, c, uri.BucketRef(), 0, a)
 			if err == nil && !noRule {
@@ -110,7 +111,8 @@ func parseTarget(text string) (a client.TargetAddress, err error) {
 	}
 	u, err := url.Parse(scheme + "://" + rest)
 	if err == nil {
-		a.URL, a.Bucket = u.Scheme+"://"+u.Host, strings.Trim(u.Path, "/")
+		a.URL = u.Scheme + "://" + u.Host
+		a.Bucket = strings.Trim(u.Path, "/")
 	}
 	if a.Bucket == "" || strings.Contains(a.Bucket, "/") {
 		return a, cli.Usagef("a target has the form https://KEY:SECRET@host/bucket")
@@ -127,17 +129,25 @@ func eachTarget(f func(context.Context, cli.Cluster, client.Target) error,
 		if err == nil && len(args) > 0 {
 			named, err = parseTarget(args[0])
 		}
+		if err != nil {
+			return err
+		}
 		found := false
 		for _, t := range targets {
-			if err == nil && (len(args) == 0 || (t.URL == named.URL && t.Bucket == named.Bucket)) {
-				found, err = true, f(ctx, c, t)
+			isNamed := t.URL == named.URL && t.Bucket == named.Bucket
+			if len(args) > 0 && !isNamed {
+				continue
+			}
+			found = true
+			if err := f(ctx, c, t); err != nil {
+				return err
 			}
 		}
-		if err == nil && !found {
+		if !found {
 			return ozerr.New(ozerr.InvalidArgument, `bucket %s has no such target; "ozone replicate add" adds one`,
 				uri.Bucket)
 		}
-		return err
+		return nil
 	}
 }
 
@@ -178,7 +188,9 @@ const differencePatience = 15 * time.Second
 // awaitTarget waits until no change waits for a target, and then compares the target with its source.
 func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, trusted *x509.CertPool,
 	patience time.Duration) error {
-	for name := t.URL + "/" + t.Bucket; ticks.Sleep(ctx, 100*time.Millisecond); {
+	const pollInterval = 100 * time.Millisecond
+	name := t.URL + "/" + t.Bucket
+	for ticks.Sleep(ctx, pollInterval) {
 		now, _, err := c.ListUnsent(ctx, &t, true, nil)
 		switch {
 		case err != nil:
@@ -186,11 +198,12 @@ func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, trusted *x
 		case !now.Enabled:
 			return ozerr.New(ozerr.InvalidRequest, "no enabled rule uses %s", name)
 		case now.Scanning || now.Waiting > 0:
+			continue
 		case now.Failed > 0:
 			return ozerr.New(ozerr.Unavailable, `%d changes have not arrived at %s; "ozone replicate backlog" says why`,
 				now.Failed, name)
-		case now.Doubt != "":
-			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.Doubt)
+		case now.WhyUnverified != "":
+			return ozerr.New(ozerr.Unavailable, "%s: %s", name, now.WhyUnverified)
 		default:
 			if err := replication.CheckSender(ctx, c, now); err != nil {
 				return err
