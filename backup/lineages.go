@@ -178,7 +178,8 @@ func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInf
 // points was not a last point at the time of the restore, or if a further point may be under way.
 func unchangedLastPoints(ctx context.Context, repo *backend.Backend, restored *ompb.RestoreInfo,
 	progress progressWatch) ([]Point, error) {
-	left, err := progress.silenceLeft(ctx, repo) // first, because a writer removes these files after it has added a point
+	// The progress files are listed first, because a writer removes them after it has added a point.
+	left, err := progress.silenceLeft(ctx, repo)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,9 @@ const (
 	withoutBlocks detail = false
 )
 
-func readPoint(ctx context.Context, repo *backend.Backend, name string, size int64, d detail) (p *backuppb.Point, _ error) {
+// readPoint reads the file of a point, or a progress file. A file that the bucket refuses counts as damaged.
+func readPoint(ctx context.Context, repo *backend.Backend, name string, size int64,
+	d detail) (p *backuppb.Point, _ error) {
 	err := repo.Scan(ctx, name, size, func(content io.Reader) (err error) {
 		p, err = decodePoint(bufio.NewReader(content), d)
 		return err

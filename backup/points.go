@@ -208,7 +208,8 @@ func Newest(ctx context.Context, repo *backend.Backend, points []Point) (newest 
 }
 
 // loadNewest implements Newest. It loads each chain at most once, as far as the chain is intact.
-func loadNewest(ctx context.Context, repo *backend.Backend, points []Point, d detail) (_ *Loaded, damage []error, _ error) {
+func loadNewest(ctx context.Context, repo *backend.Backend, points []Point,
+	d detail) (_ *Loaded, damage []error, _ error) {
 	tried := map[chain]*Loaded{}
 	ends := chainEnds(points)
 	for _, p := range slices.Backward(points) {

@@ -136,7 +136,8 @@ func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*d
 	points, err := Points(ctx, repo)
 	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == restored.GetPoint() })
 	if backend.UnlessHidden(err) != nil || i < 0 {
-		return nil, cmp.Or(err, fmt.Errorf("%s lacks %s, from which this store was restored", repo, restored.GetPoint()))
+		return nil, cmp.Or(err,
+			fmt.Errorf("%s lacks %s, from which this store was restored", repo, restored.GetPoint()))
 	}
 	point, err := load(ctx, repo, points, points[i], withBlocks)
 	if err != nil {

@@ -106,7 +106,8 @@ func (v Verdict) Chains() [][]Point {
 }
 
 // Verify reads every file that the points need. It calls progress with the size of each.
-func Verify(ctx context.Context, repo *backend.Backend, points []Point, progress func(bytes int)) (v Verdict, err error) {
+func Verify(ctx context.Context, repo *backend.Backend, points []Point,
+	progress func(bytes int)) (v Verdict, err error) {
 	listed, err := repo.List(ctx, packsFolder)
 	if err != nil {
 		return v, err

@@ -19,7 +19,8 @@ const rememberedKeys = 64
 // ChangePassword encrypts the key of the backup with another password, and locks it until a time if the repository has
 // locks. It reports whether locked versions of the key files remain that the old password opens. If it is interrupted,
 // at least one of the two passwords works. No other method may run meanwhile.
-func (be *Backend) ChangePassword(ctx context.Context, password string, lockUntil time.Time) (oldRemains bool, _ error) {
+func (be *Backend) ChangePassword(ctx context.Context, password string,
+	lockUntil time.Time) (oldRemains bool, _ error) {
 	if slices.ContainsFunc(be.keys, func(key []byte) bool { return !bytes.Equal(key, be.keys[0]) }) {
 		return false, fmt.Errorf("%s has the key files of several backups, so its password cannot be changed", be)
 	}
@@ -87,8 +88,8 @@ func (be *Backend) removeReplacedKeys(ctx context.Context) (locked []version, _ 
 	return locked, nil
 }
 
-// checkPassword fails if the password has been changed since the repository was opened. The new key files must not be taken
-// for damaged ones.
+// checkPassword fails if the password has been changed since the repository was opened. The new key files must not be
+// taken for damaged ones.
 func (be *Backend) checkPassword(ctx context.Context) error {
 	contents, err := be.keyFiles(ctx, rememberedKeys)
 	for _, content := range contents {

@@ -197,7 +197,8 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 					"Warning: %v, but was never a restore point of this backup. Who else writes there?\n", junk)
 			}
 			if len(v.Broken) == 0 {
-				if err := cmp.Or(verifyKeys(cmd.Context(), s, repo, v), repo.VerifyKeyFiles(cmd.Context())); err != nil {
+				err := cmp.Or(verifyKeys(cmd.Context(), s, repo, v), repo.VerifyKeyFiles(cmd.Context()))
+				if err != nil {
 					return failed(err)
 				}
 				return s.Printf("%s can be restored; %s were read.\n",

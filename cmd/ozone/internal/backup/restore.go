@@ -191,7 +191,8 @@ func (r *restoring) withAdvice(err error) error {
 }
 
 // restore writes the keys and then the metadata, so that a store never starts without its keys.
-func (r *restoring) restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded) (_ restore.Result, err error) {
+func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
+	point *backup.Loaded) (_ restore.Result, err error) {
 	settings, err := r.Config()
 	if err != nil {
 		return restore.Result{}, err
@@ -349,7 +350,8 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 }
 
 // explain says what was restored, and what to do next.
-func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result restore.Result, folders []string) error {
+func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result restore.Result,
+	folders []string) error {
 	var b strings.Builder
 	b.WriteString(r.describe(point, result))
 	base := point.Files[0]
