@@ -77,12 +77,12 @@ func TestWrongClockMisdatesNoLaterPoint(t *testing.T) {
 	u.ahead = 365 * day
 	h := ombackup.Header{Time: time.Now().Add(u.ahead)}
 	wrong := w.next(h)
-	must(t, writePoint(t.Context(), u.at, wrong.Name(), &backuppb.Point{Cluster: "c"}, time.Time{}))
+	must(t, writePoint(t.Context(), u.repo, wrong.Name(), &backuppb.Point{Cluster: "c"}, time.Time{}))
 	w.advanceTo(wrong, nil, h)
 	for number := range 2 {
 		u.addBlocks()
 		must(t, w.Round(t.Context(), false))
-		points, err := Points(t.Context(), u.at)
+		points, err := Points(t.Context(), u.repo)
 		must(t, err)
 		if p := points[len(points)-1]; p.Name() != w.last.Name() || p.InFuture() || p.number != number {
 			t.Errorf("the last point is %s, after %s was written", p.Name(), w.last.Name())

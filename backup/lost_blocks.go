@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-
-	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 )
 
 const (
