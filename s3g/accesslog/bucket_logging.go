@@ -44,7 +44,7 @@ func (s *Service) Enable(interval time.Duration, memory int64, lost func(lines f
 	s.Log = New(s.findTarget, interval, memory, lost, log)
 }
 
-const maxLogPrefix = 512 // leaves room for the rest of a key
+const maxLogPrefix = 512 // leaves half of the 1024 bytes for the rest of a key
 
 // GetBucketLogging handles GET ?logging. Without a log the response is an empty configuration.
 func (s *Service) GetBucketLogging(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
@@ -103,21 +103,30 @@ func (s *Service) checkLogging(r *request.Request, on *request.Resource, b clien
 	if errors.Is(err, ozerr.BucketNotFound) {
 		return refused
 	}
-	if err != nil || !s.access.Secure {
+	if err != nil {
 		return err
+	}
+	if !s.access.Secure { // open mode enforces no permissions
+		return nil
 	}
 	if target.Owner != b.Owner {
 		return refused.With("The owner for the bucket to be logged and the target bucket must be the same.")
 	}
 	delivery, err := s.delivery(r.Context(), b, target, l.TargetPrefix)
-	if err != nil || delivery.Decide().Allowed {
+	if err != nil {
 		return err
 	}
+	if delivery.Decide().Allowed {
+		return nil
+	}
+	// The caller's own permission is enough too, unless the policy explicitly denies the logging service.
 	ref := client.KeyRef{BucketRef: client.S3Bucket(l.TargetBucket), Key: delivery.Key}
-	if err := s.access.Decide(r, on, access.Need{Action: delivery.Action, Bucket: target, Ref: ref}); err != nil &&
-		!errors.Is(err, s3err.AccessDenied) {
+	err = s.access.Decide(r, on, access.Need{Action: delivery.Action, Bucket: target, Ref: ref})
+	callerDenied := errors.Is(err, s3err.AccessDenied)
+	if err != nil && !callerDenied {
 		return err
-	} else if err != nil || delivery.Denied() {
+	}
+	if callerDenied || delivery.Denied() {
 		return refused.With("The policy of the target bucket must allow logging.s3.amazonaws.com to put objects with " +
 			"the target prefix.")
 	}
@@ -128,8 +137,11 @@ func validKeyFormat(f *s3xml.TargetObjectKeyFormat) bool {
 	if f == nil || f.Partitioned == nil {
 		return true
 	}
+	if f.Simple != nil { // the two formats exclude each other
+		return false
+	}
 	source := f.Partitioned.DateSource
-	return f.Simple == nil && (source == "" || source == "EventTime" || source == "DeliveryTime")
+	return source == "" || source == "EventTime" || source == "DeliveryTime"
 }
 
 // delivery returns the question whether the logging service may write the log of a bucket.

@@ -25,15 +25,15 @@ import (
 type Finder func(ctx context.Context, bucket string) (*Target, error)
 
 const (
-	maxObject  = 4 << 20 // bytes; with this many, lines are stored before the interval ends
-	maxBatches = 10_000  // buckets with requests since the last delivery
-	maxAge     = time.Hour
-	maxQuiet   = 10_000
+	maxObject  = 4 << 20     // bytes; with this many, lines are stored before the interval ends
+	maxBatches = 10_000      // buckets with requests since the last delivery
+	maxAge     = time.Hour   // for which a failing delivery is retried
+	maxQuiet   = 10_000      // buckets that are cached as having no log
 	quietTime  = time.Minute // how long a bucket is cached as having no log
 	tick       = time.Second
 	retryTime  = 30 * time.Second // after a failure
 	putTimeout = 30 * time.Second
-	stopGrace  = 3 * time.Second
+	stopGrace  = 3 * time.Second // for a delivery that is under way when Run ends
 )
 
 // Log collects lines and delivers them.
@@ -98,7 +98,9 @@ func (l *Log) Add(r *Record) {
 	defer l.mu.Unlock()
 	id := batchID{r.Bucket, r.Time.UTC().Truncate(24 * time.Hour)}
 	b := l.batches[id]
-	if int64(l.size) > l.memory || (b == nil && len(l.batches) >= maxBatches) {
+	outOfMemory := int64(l.size) > l.memory
+	tooManyBatches := b == nil && len(l.batches) >= maxBatches
+	if outOfMemory || tooManyBatches {
 		l.lost(1)
 		return
 	}
@@ -110,8 +112,9 @@ func (l *Log) Add(r *Record) {
 	before := len(b.lines)
 	b.lines = r.appendTo(b.lines)
 	l.size += len(b.lines) - before
-	if before < maxObject && len(b.lines) >= maxObject {
-		b.next = time.Time{}
+	justFilled := before < maxObject && len(b.lines) >= maxObject
+	if justFilled {
+		b.next = time.Time{} // due at once
 		l.notify()
 	}
 }
@@ -129,7 +132,9 @@ func (l *Log) notify() {
 func (l *Log) Run(ctx context.Context) {
 	delivering, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
+	cancelAfterGrace := func() { time.AfterFunc(stopGrace, cancel) }
+	unregister := context.AfterFunc(ctx, cancelAfterGrace)
+	defer unregister()
 	for ticks.Wait(ctx, ticks.UntilNext(min(tick, l.interval)), l.wake) {
 		l.deliver(delivering, false)
 	}
@@ -149,10 +154,11 @@ func (l *Log) deliver(ctx context.Context, all bool) {
 		if err != nil {
 			l.log.Warn().Err(err).Str("bucket", id.bucket).Msg("could not store the access log of a bucket, will retry")
 		}
-		l.settle(id, b, n, err)
+		l.settle(id, n, err)
 	}
 }
 
+// due returns the batches that are due, or all of them. They are copies, so they can be stored without the lock.
 func (l *Log) due(all bool) map[batchID]batch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,54 +172,61 @@ func (l *Log) due(all bool) map[batchID]batch {
 	return due
 }
 
-// store stores the lines of b if they are due or now is true. It returns how many bytes of b are no
+// store stores the lines of b if they are due or flush is true. It returns how many bytes of b are no
 // longer needed.
-func (l *Log) store(ctx context.Context, id batchID, b batch, now bool) (int, error) {
+func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
 	target, err := l.find(ctx, id.bucket)
 	if err != nil {
 		return 0, err
 	}
-	if target == nil {
+	if target == nil { // the bucket has no log, so its lines are dropped
 		l.quiet.Add(id.bucket, time.Now().Add(quietTime))
 		return len(b.lines), nil
 	}
-	if !now && len(b.lines) < maxObject && time.Since(b.since) < l.interval {
+	stillCollecting := len(b.lines) < maxObject && time.Since(b.since) < l.interval
+	if stillCollecting && !flush {
 		return 0, nil
 	}
-	content := make([]byte, 0, len(b.lines)+bytes.Count(b.lines, []byte("\n"))*(len(target.Owner)+1))
+	// The first field of each line is the owner of the bucket, who was not known when the line was added.
+	lineCount := bytes.Count(b.lines, []byte("\n"))
+	content := make([]byte, 0, len(b.lines)+lineCount*(len(target.Owner)+1))
 	for line := range bytes.Lines(b.lines) {
-		content = append(append(append(content, target.Owner...), ' '), line...)
+		content = append(content, target.Owner...)
+		content = append(content, ' ')
+		content = append(content, line...)
 	}
 	return len(b.lines), target.Put(ctx, target.key(id.bucket, id.day, time.Now()), content)
 }
 
-// settle removes the first n bytes of a batch, or decides when to look at it again.
-func (l *Log) settle(id batchID, seen batch, n int, err error) {
+// settle applies the result of store to a batch: it removes the first n bytes, and decides when the rest is due.
+func (l *Log) settle(id batchID, n int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := l.batches[id]
 	now := time.Now()
 	switch {
-	case err != nil && now.Sub(b.since) > maxAge+l.interval:
+	case err != nil && now.Sub(b.since) > maxAge+l.interval: // retried for too long: give up
 		l.lost(float64(bytes.Count(b.lines, []byte("\n"))))
 		n = len(b.lines)
 	case err != nil:
 		b.next = now.Add(retryTime)
 		return
-	case n == 0 && len(b.lines) >= maxObject: // since it was looked at
+	case n == 0 && len(b.lines) >= maxObject: // it has filled up while store ran, and stays due
 		return
-	case n == 0:
+	case n == 0: // still collecting
 		b.next = b.since.Add(l.interval)
 		return
 	}
 	l.size -= n
-	if b.lines = bytes.Clone(b.lines[n:]); len(b.lines) == 0 {
+	b.lines = bytes.Clone(b.lines[n:]) // those added while store ran; the copy frees the memory of the others
+	if len(b.lines) == 0 {
 		delete(l.batches, id)
 		return
 	}
-	b.since, b.next = now, now.Add(l.interval)
+	b.since = now
+	b.next = now.Add(l.interval)
 }
 
 // putLog stores an object of an access log. It belongs to the owner of the bucket, and gets the default

@@ -49,10 +49,13 @@ func (r *Record) appendTo(b []byte) []byte {
 	b = appendQuoted(b, r.Request)
 	b = appendNumber(b, int64(r.Status))
 	b = appendField(b, r.ErrorCode)
-	b = appendNumber(appendNumber(b, r.Sent), r.ObjectSize)
-	b = appendMilliseconds(appendMilliseconds(b, r.Total), r.TurnAround)
+	b = appendNumber(b, r.Sent)
+	b = appendNumber(b, r.ObjectSize)
+	b = appendMilliseconds(b, r.Total)
+	b = appendMilliseconds(b, r.TurnAround)
 	b = appendQuoted(b, r.Referer)
 	b = appendQuoted(b, r.UserAgent)
+	// The request id also serves as AWS's host id, as in the header x-amz-id-2.
 	for _, s := range [...]string{r.VersionID, r.RequestID, r.SignatureVersion, r.CipherSuite, r.Authentication, r.Host,
 		r.TLSVersion} {
 		b = appendField(b, s)
@@ -89,11 +92,14 @@ func appendQuoted(b []byte, s string) []byte {
 }
 
 // appendEscaped appends s. It percent-encodes quotes, control characters, bytes that are not ASCII,
-// and the character also.
-func appendEscaped(b []byte, s string, also byte) []byte {
+// and the delimiter that ends the field.
+func appendEscaped(b []byte, s string, delimiter byte) []byte {
 	const digits = "0123456789ABCDEF"
 	for i := range len(s) {
-		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == also {
+		c := s[i]
+		printable := c >= ' ' && c <= '~'
+		endsField := c == '"' || c == delimiter
+		if !printable || endsField {
 			b = append(b, '%', digits[c>>4], digits[c&15])
 		} else {
 			b = append(b, c)
@@ -120,19 +126,21 @@ var resources = map[string]string{
 // Operation returns AWS's name of an operation, such as REST.GET.OBJECT. sub is the query parameter
 // that selects it.
 func Operation(method, sub string, ofObject, isCopy bool) string {
-	resource, ok := resources[sub]
+	resource, renamed := resources[sub]
+	aboutObject := ofObject || method == "POST" // forms are sent to the bucket
+	needsObjectPrefix := sub == "tagging" || sub == "attributes"
 	switch {
 	case method == "OPTIONS":
 		resource = "PREFLIGHT"
 	case sub == "uploadId" && method == "PUT":
 		resource = "PART"
-	case sub == "" && (ofObject || method == "POST"): // forms are sent to the bucket
+	case sub == "" && aboutObject:
 		resource = "OBJECT"
 	case sub == "":
 		resource = "BUCKET"
-	case ofObject && (sub == "tagging" || sub == "attributes"):
+	case ofObject && needsObjectPrefix:
 		resource = "OBJECT_" + strings.ToUpper(sub)
-	case !ok:
+	case !renamed:
 		resource = strings.ToUpper(strings.ReplaceAll(sub, "-", "_"))
 	}
 	if isCopy {

@@ -19,8 +19,7 @@ const maxLogHost = 255 // no host name is longer
 func (s *Service) AddRequest(o *request.Outcome) {
 	r := o.Request
 	w := o.Response
-	if r.Op == "" || (r.Target.Level != request.Bucket && r.Target.Level != request.Object &&
-		r.Target.Level != request.Site) || !s.Wants(r.Bucket) {
+	if !isLoggable(r) || !s.Wants(r.Bucket) {
 		return
 	}
 	line := &Record{
@@ -44,7 +43,7 @@ func (s *Service) AddRequest(o *request.Outcome) {
 	if r.Client.Addr.IsValid() {
 		line.RemoteIP = r.Client.Addr.String()
 	}
-	if !w.Started.IsZero() && r.ContentLength == 0 {
+	if !w.Started.IsZero() && r.ContentLength == 0 { // with a body, this time would include the client's upload
 		line.TurnAround = w.Started.Sub(r.Start)
 	}
 	line.Request = r.Method + " " + redact.URL(r.Received.RequestURI) + " " + r.Proto
@@ -72,18 +71,28 @@ func (s *Service) AddRequest(o *request.Outcome) {
 	}
 }
 
+// isLoggable reports whether r is a known operation on a bucket, on one of its objects, or on its website.
+func isLoggable(r *request.Request) bool {
+	switch r.Target.Level {
+	case request.Bucket, request.Object, request.Site:
+		return r.Op != ""
+	}
+	return false
+}
+
 // cipherName returns the name of a cipher suite. Those of TLS 1.2 use OpenSSL's names, as on AWS.
 func cipherName(id uint16) string {
 	name := tls.CipherSuiteName(id)
-	if !strings.Contains(name, "_WITH_") {
+	if !strings.Contains(name, "_WITH_") { // TLS 1.3
 		return name
 	}
+	// For example, TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 becomes ECDHE-RSA-AES128-GCM-SHA256.
 	return strings.NewReplacer("TLS_", "", "_WITH_", "-", "AES_128", "AES128", "AES_256", "AES256", "_", "-").
 		Replace(name)
 }
 
-// signatureFields returns the version and the place of a signature as access logs name them.
-func signatureFields(k sigv4.Kind) (version, place string) {
+// signatureFields returns the version and the location of a signature as access logs name them.
+func signatureFields(k sigv4.Kind) (version, location string) {
 	switch k {
 	case sigv4.HeaderV4:
 		return "SigV4", "AuthHeader"

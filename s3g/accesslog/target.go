@@ -56,8 +56,12 @@ func (s *Service) findTarget(ctx context.Context, name string) (*Target, error) 
 	}
 	if s.access.Secure {
 		delivery, err := s.delivery(ctx, source, target, l.TargetPrefix)
-		if err != nil || target.Owner != source.Owner || delivery.Denied() {
+		if err != nil {
 			return nil, err
+		}
+		// The target may have been replaced, or got another policy, since the log was configured.
+		if target.Owner != source.Owner || delivery.Denied() {
+			return nil, nil
 		}
 	}
 	t := &Target{
@@ -68,7 +72,8 @@ func (s *Service) findTarget(ctx context.Context, name string) (*Target, error) 
 		},
 	}
 	if l.KeyFormat != nil && l.KeyFormat.Partitioned != nil {
-		t.Partitioned, t.ByDelivery = true, l.KeyFormat.Partitioned.DateSource != "EventTime"
+		t.Partitioned = true
+		t.ByDelivery = l.KeyFormat.Partitioned.DateSource != "EventTime"
 	}
 	return t, nil
 }
