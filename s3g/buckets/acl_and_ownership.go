@@ -26,7 +26,7 @@ func (s *Service) PutBucketACL(w http.ResponseWriter, r *request.Request, on *re
 	if err != nil {
 		return err
 	}
-	if acl == nil {
+	if acl == nil { // the bucket ignores ACLs, and the request changes nothing
 		return request.WriteEmpty(w)
 	}
 	return s.changeBucket(w, r, on, client.BucketChange{ACL: acl})
@@ -48,7 +48,7 @@ func (s *Service) PutOwnershipControls(w http.ResponseWriter, r *request.Request
 	if err := request.ReadXML(r, doc); err != nil {
 		return err
 	}
-	if len(doc.Rules) != 1 || !ownership(doc.Rules[0].ObjectOwnership) {
+	if len(doc.Rules) != 1 || !validOwnership(doc.Rules[0].ObjectOwnership) {
 		return s3err.MalformedXML
 	}
 	setting := doc.Rules[0].ObjectOwnership
@@ -67,7 +67,10 @@ func (s *Service) DeleteOwnershipControls(w http.ResponseWriter, r *request.Requ
 	return s.changeBucket(w, r, on, client.BucketChange{ObjectOwnership: new("")})
 }
 
-func ownership(setting string) bool {
-	return setting == authz.BucketOwnerEnforced || setting == authz.BucketOwnerPreferred ||
-		setting == authz.ObjectWriter
+func validOwnership(setting string) bool {
+	switch setting {
+	case authz.BucketOwnerEnforced, authz.BucketOwnerPreferred, authz.ObjectWriter:
+		return true
+	}
+	return false
 }

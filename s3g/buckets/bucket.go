@@ -110,7 +110,8 @@ func (s *Service) CreateBucket(w http.ResponseWriter, r *request.Request, on *re
 // effect.
 func ReadNewBucket(r *request.Request) (*request.Gives, error) {
 	raw, err := request.ReadDocument(r, request.MaxXML)
-	if errors.Is(err, s3err.MissingContentLength) || (err == nil && len(raw) == 0) {
+	isEmpty := err == nil && len(raw) == 0
+	if isEmpty || errors.Is(err, s3err.MissingContentLength) {
 		return new(request.Gives), nil
 	}
 	doc := new(s3xml.CreateBucketConfiguration)
@@ -157,12 +158,16 @@ func (s *Service) createOrReset(r *request.Request, on *request.Resource, o clie
 // needs the same permission as for PutBucketAcl, unless the bucket is private and stays so.
 func (s *Service) resetACL(r *request.Request, on *request.Resource, acl *client.ACL) error {
 	b, err := s.access.BucketOf(r, on)
-	if err != nil || b.ObjectOwnership == authz.BucketOwnerEnforced {
+	if err != nil {
 		return err
+	}
+	if b.ObjectOwnership == authz.BucketOwnerEnforced { // ACLs are disabled
+		return nil
 	}
 	private := access.OwnersACL(b.Owner)
 	acl = cmp.Or(acl, private)
-	if slices.Equal(acl.Grants, private.Grants) && slices.Equal(cmp.Or(b.ACL, private).Grants, private.Grants) {
+	isPrivate := b.ACL == nil || slices.Equal(b.ACL.Grants, private.Grants)
+	if isPrivate && slices.Equal(acl.Grants, private.Grants) {
 		return nil
 	}
 	if err := s.access.Decide(r, on, access.Need{Action: "s3:PutBucketAcl", Bucket: b}); err != nil {
@@ -178,7 +183,8 @@ func (s *Service) resetACL(r *request.Request, on *request.Resource, acl *client
 // ValidName reports whether AWS allows name for a new bucket. It also excludes the version
 // of S3 Control, which would hide some keys of such a bucket in path style.
 func ValidName(name string) bool {
-	return bucketname.ValidS3(name) && !addressLike(name) && name != request.ControlVersion
+	reserved := addressLike(name) || name == request.ControlVersion
+	return bucketname.ValidS3(name) && !reserved
 }
 
 // addressLike reports whether name has the form of an IPv4 address.
@@ -193,7 +199,7 @@ func (s *Service) HeadBucket(w http.ResponseWriter, r *request.Request, b client
 	h := w.Header()
 	h["X-Amz-Bucket-Region"] = []string{s.access.RegionOf(b)}
 	h["X-Amz-Access-Point-Alias"] = []string{"false"}
-	if b.History != nil && b.History.ForkedFrom != "" { // not its source, of which the caller may know nothing
+	if b.History != nil && b.History.ForkedFrom != "" { // the source is not named: the caller may have no access
 		h["X-Amz-Forked"] = request.TrueValue
 	}
 	h["Content-Type"] = request.XMLType
@@ -211,7 +217,8 @@ func (s *Service) DeleteBucket(w http.ResponseWriter, r *request.Request, on *re
 		err = s.store.DeleteBucket(r.Context(), r.BucketRef(), r.ExpectedOwner(on))
 	}
 	if errors.Is(err, ozerr.BucketNotEmpty) {
-		if b, unknown := s.access.BucketOf(r, on); unknown == nil && b.Versioning != "" {
+		// A versioned bucket can look empty in an ordinary listing, so the message names the versions.
+		if b, lookupErr := s.access.BucketOf(r, on); lookupErr == nil && b.Versioning != "" {
 			return s3err.BucketNotEmpty.With(
 				"The bucket you tried to delete is not empty. You must delete all versions in the bucket.").
 				WithField("BucketName", r.Bucket).Wrap(err)
@@ -228,8 +235,11 @@ func (s *Service) DeleteBucket(w http.ResponseWriter, r *request.Request, on *re
 func (s *Service) abortUploads(r *request.Request, on *request.Resource) error {
 	l, err := s.store.ListVersions(r.Context(), r.BucketRef(),
 		client.VersionListOptions{Limit: 1, ExpectedOwner: r.ExpectedOwner(on)})
-	if err != nil || len(l.Versions) > 0 {
+	if err != nil {
 		return err
+	}
+	if len(l.Versions) > 0 { // the bucket cannot be deleted anyway, so its uploads stay
+		return nil
 	}
 	o := client.UploadListOptions{Limit: request.MaxListKeys, ExpectedOwner: r.ExpectedOwner(on)}
 	for {
@@ -265,14 +275,15 @@ func (s *Service) GetBucketLocation(w http.ResponseWriter, r *request.Request, b
 func (s *Service) newBucketAccess(r *request.Request,
 	on *request.Resource) (acl *client.ACL, setting string, err error) {
 	setting = r.Header.Get("X-Amz-Object-Ownership")
-	if setting != "" && !ownership(setting) {
+	if setting != "" && !validOwnership(setting) {
 		return nil, "", s3err.Argument("x-amz-object-ownership", request.Text(setting),
 			"Invalid x-amz-object-ownership header: "+request.Text(setting))
 	}
 	if acl, err = s.access.HeaderACL(r, on); err != nil {
 		return nil, "", err
 	}
-	if cmp.Or(setting, s.cfg.ObjectOwnership) == authz.BucketOwnerEnforced && access.GrantsOthers(acl, r.CallerName()) {
+	aclsDisabled := cmp.Or(setting, s.cfg.ObjectOwnership) == authz.BucketOwnerEnforced
+	if aclsDisabled && access.GrantsOthers(acl, r.CallerName()) {
 		return nil, "", s3err.InvalidBucketAclWithObjectOwnership
 	}
 	return acl, setting, nil

@@ -25,7 +25,7 @@ const corsTimeout = 2 * time.Second
 // listings and reads of missing objects. The timeout is short: if om does not respond, the
 // operation fails anyway, and this lookup must not double the time until then.
 func (s *Service) FindCORS(r *request.Request, on *request.Resource) {
-	if on.Bucket != nil || r.Writer.Vary != nil {
+	if on.Bucket != nil || r.Writer.Vary != nil { // the Vary header has been decided already
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), corsTimeout)
@@ -44,10 +44,13 @@ func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.
 			rules, ok, err = s.cors.Of(r.Context(), b)
 		}
 	}
-	if ok || (err != nil && !(errors.Is(err, ozerr.BucketNotFound) && s.openCORS != nil)) {
+	// The configured rules also apply to a bucket that does not exist, such as one that a page wants to create.
+	useConfigured := errors.Is(err, ozerr.BucketNotFound) && s.openCORS != nil
+	failed := err != nil && !useConfigured
+	if ok || failed {
 		return rules, ok, err
 	}
-	if s.cfg.LocalPagesOnly && browser.Page(r.Header, r.Host) != "" {
+	if s.cfg.LocalPagesOnly && browser.Page(r.Header, r.Host) != "" { // a page of the internet
 		return nil, false, nil
 	}
 	return s.openCORS, s.openCORS != nil, nil
@@ -61,7 +64,10 @@ func (s *Service) AllowOrigin(w *frontend.Writer, r *request.Request, on *reques
 	if s.openCORS != nil {
 		w.Vary = request.CORSVary
 	}
-	if q.Origin == "" || (r.Bucket == "" && s.openCORS == nil) || r.Method == http.MethodOptions {
+	if q.Origin == "" || r.Method == http.MethodOptions { // Preflight answers OPTIONS
+		return
+	}
+	if r.Bucket == "" && s.openCORS == nil { // no rules can apply
 		return
 	}
 	rules, ok, err := s.RulesOf(r, on)
@@ -111,5 +117,11 @@ func (s *Service) Preflight(w http.ResponseWriter, r *request.Request, on *reque
 }
 
 func resourceType(r *request.Request) string {
-	return [...]string{"SERVICE", "BUCKET", "OBJECT"}[min(r.Target.Level, request.Object)]
+	switch r.Target.Level {
+	case request.Service:
+		return "SERVICE"
+	case request.Bucket:
+		return "BUCKET"
+	}
+	return "OBJECT"
 }

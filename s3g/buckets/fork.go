@@ -13,7 +13,7 @@ import (
 
 // The headers that make CreateBucket create a fork. They begin with "x-amz-", so the signature has to include them.
 const (
-	forkSourceHeader  = "X-Amz-Fork-Source"  // BUCKET, or BUCKET@MOMENT with a snapshot or a time as in RFC 3339
+	forkSourceHeader  = "X-Amz-Fork-Source"  // BUCKET, BUCKET@SNAPSHOT, or BUCKET@TIME as in RFC 3339
 	forkExpiresHeader = "X-Amz-Fork-Expires" // seconds until the fork is deleted
 )
 
@@ -28,12 +28,14 @@ func (s *Service) fork(w http.ResponseWriter, r *request.Request, on *request.Re
 	named := r.Header.Get(forkSourceHeader)
 	name, pointInTime, hasPointInTime := strings.Cut(named, "@")
 	o := client.ForkOptions{CreateBucketOptions: bucket, At: client.ParsePointInTime(pointInTime)}
-	if !ValidName(name) || (hasPointInTime && o.At.IsZero()) || o.At.Time.After(r.Start) {
+	namesNoPoint := hasPointInTime && o.At.IsZero()
+	invalidPoint := namesNoPoint || o.At.Time.After(r.Start)
+	if !ValidName(name) || invalidPoint {
 		return s3err.Argument("x-amz-fork-source", request.Text(named),
 			"Name a bucket, BUCKET@SNAPSHOT, or BUCKET@TIME with a past time such as 2026-12-22T10:05:00Z.")
 	}
 	if values := r.Header[forkExpiresHeader]; values != nil {
-		seconds, err := strconv.ParseUint(values[0], 10, 31)
+		seconds, err := strconv.ParseUint(values[0], 10, 31) // 31 bits of seconds fit into a time.Duration
 		if err != nil || seconds == 0 {
 			return s3err.Argument("x-amz-fork-expires", request.Text(values[0]), "Give a positive number of seconds.")
 		}

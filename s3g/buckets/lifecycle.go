@@ -102,6 +102,7 @@ func lifecycleRules(doc *s3xml.LifecycleConfiguration) (*expiration.Config, erro
 	return c, nil
 }
 
+// lifecycleRule checks the XML of one rule and converts it. As on AWS, a rule without an id gets a random one.
 func lifecycleRule(x *s3xml.LifecycleRule) (*expiration.Rule, error) {
 	r := &expiration.Rule{Id: x.ID, Enabled: x.Status == "Enabled"}
 	switch {
@@ -112,6 +113,7 @@ func lifecycleRule(x *s3xml.LifecycleRule) (*expiration.Rule, error) {
 	case r.Id == "":
 		r.Id = rand.Text()
 	}
+	// The filter comes first, because some actions are refused with some filters.
 	for _, read := range []func(*expiration.Rule, *s3xml.LifecycleRule) error{
 		readFilter, readExpiration, readNoncurrent, readAbort, refuseTransitions,
 	} {
@@ -119,7 +121,8 @@ func lifecycleRule(x *s3xml.LifecycleRule) (*expiration.Rule, error) {
 			return r, err
 		}
 	}
-	if x.Expiration == nil && x.NoncurrentVersionExpiration == nil && x.AbortIncompleteMultipartUpload == nil {
+	expires := x.Expiration != nil || x.NoncurrentVersionExpiration != nil
+	if !expires && x.AbortIncompleteMultipartUpload == nil {
 		return r, s3err.InvalidRequest.With("At least one action needs to be specified in a rule")
 	}
 	return r, nil
@@ -132,15 +135,18 @@ func readFilter(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	switch {
 	case x.Prefix != nil && x.Filter != nil:
 		return s3err.MalformedXML
-	case x.Filter == nil:
+	case x.Filter == nil: // the form is stored, because a rule must come back as it was sent
 		r.V1Prefix = x.Prefix != nil
 		r.NoFilter = x.Prefix == nil
 	case x.Filter.And == nil:
-		if f = x.Filter.LifecycleConditions; elements(&f) > 1 {
+		f = x.Filter.LifecycleConditions
+		if countConditions(&f) > 1 {
 			return s3err.MalformedXML
 		}
 	default:
-		if f = *x.Filter.And; elements(&f) < 2 || elements(&x.Filter.LifecycleConditions) > 0 {
+		// And joins at least two conditions, and no other condition may stand beside it.
+		f = *x.Filter.And
+		if countConditions(&f) < 2 || countConditions(&x.Filter.LifecycleConditions) > 0 {
 			return s3err.MalformedXML
 		}
 		r.FilterAnd = true
@@ -164,7 +170,7 @@ func readFilter(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	return err
 }
 
-func elements(f *s3xml.LifecycleConditions) int {
+func countConditions(f *s3xml.LifecycleConditions) int {
 	return count(f.Prefix != nil, f.ObjectSizeGreaterThan != nil, f.ObjectSizeLessThan != nil) + len(f.Tags)
 }
 
@@ -179,30 +185,33 @@ func count(conditions ...bool) int {
 	return n
 }
 
-func filterSizes(larger, smaller *int64) (l, s *uint64, err error) {
+// filterSizes checks and converts the size limits of a filter. nil means that there is no such limit.
+func filterSizes(larger, smaller *int64) (above, below *uint64, err error) {
 	if larger != nil {
 		if *larger < 0 || *larger > request.MaxObject {
 			return nil, nil, s3err.InvalidRequest.With(
 				"'ObjectSizeGreaterThan' must be a number of bytes between 0 and 5 TB")
 		}
-		l = new(uint64(*larger))
+		above = new(uint64(*larger))
 	}
 	if smaller != nil {
 		if *smaller < 1 || *smaller > request.MaxObject {
 			return nil, nil, s3err.InvalidRequest.With(
 				"'ObjectSizeLessThan' must be a number of bytes between 1 and 5 TB")
 		}
-		s = new(uint64(*smaller))
+		below = new(uint64(*smaller))
 	}
-	if l != nil && s != nil && *l >= *s {
+	hasBoth := above != nil && below != nil
+	if hasBoth && *above >= *below {
 		return nil, nil, s3err.InvalidRequest.With(
 			"'ObjectSizeLessThan' has to be a value greater than 'ObjectSizeGreaterThan'")
 	}
-	return l, s, nil
+	return above, below, nil
 }
 
-func sizes(r *expiration.Rule) bool { return r.LargerThan != nil || r.SmallerThan != nil }
+func filtersBySize(r *expiration.Rule) bool { return r.LargerThan != nil || r.SmallerThan != nil }
 
+// readExpiration reads the action Expiration into r. It has exactly one of Days, Date and ExpiredObjectDeleteMarker.
 func readExpiration(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	e := x.Expiration
 	if e == nil {
@@ -216,9 +225,10 @@ func readExpiration(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 		r.ExpireDays, err = positiveDays(*e.Days, "'Days' for Expiration action must be a positive integer")
 	case e.Date != nil:
 		r.ExpireDateNs, err = midnight(*e.Date)
+		// What remains is ExpiredObjectDeleteMarker. Delete markers have no tags and no size to filter by.
 	case len(r.Tags) > 0:
 		return s3err.InvalidRequest.With("ExpiredObjectDeleteMarker cannot be specified with Tags.")
-	case sizes(r):
+	case filtersBySize(r):
 		return s3err.InvalidRequest.With("ExpiredObjectDeleteMarker cannot be specified with Object Size.")
 	default:
 		r.ExpireDeleteMarker = e.ExpiredObjectDeleteMarker
@@ -226,6 +236,7 @@ func readExpiration(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	return err
 }
 
+// readNoncurrent reads the action NoncurrentVersionExpiration into r.
 func readNoncurrent(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	e := x.NoncurrentVersionExpiration
 	if e == nil {
@@ -235,7 +246,7 @@ func readNoncurrent(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	case e.NoncurrentDays != nil:
 		r.NoncurrentDays, err = positiveDays(*e.NoncurrentDays,
 			"'NoncurrentDays' for NoncurrentVersionExpiration action must be a positive integer")
-	case e.NewerNoncurrentVersions == nil: // as on MinIO, that is enough
+	case e.NewerNoncurrentVersions == nil: // as on MinIO, one of the two elements is enough
 		err = s3err.MalformedXML
 	}
 	if err != nil {
@@ -258,6 +269,7 @@ func keptNewer(r *expiration.Rule, n *int) (uint32, error) {
 	return uint32(*n), nil
 }
 
+// readAbort reads the action AbortIncompleteMultipartUpload into r.
 func readAbort(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 	a := x.AbortIncompleteMultipartUpload
 	switch {
@@ -267,7 +279,7 @@ func readAbort(r *expiration.Rule, x *s3xml.LifecycleRule) (err error) {
 		return s3err.MalformedXML
 	case len(r.Tags) > 0:
 		return s3err.InvalidRequest.With("AbortIncompleteMultipartUpload cannot be specified with Tags.")
-	case sizes(r):
+	case filtersBySize(r):
 		return s3err.InvalidRequest.With("AbortIncompleteMultipartUpload cannot be specified with Object Size.")
 	}
 	r.AbortUploadDays, err = positiveDays(*a.DaysAfterInitiation,
@@ -291,7 +303,10 @@ func midnight(s string) (int64, error) {
 			continue
 		}
 		t = t.UTC()
-		if !t.Equal(t.Truncate(24*time.Hour)) || t.Year() < 1971 || t.Year() > 2261 {
+		isMidnight := t.Equal(t.Truncate(24 * time.Hour))
+		// The value 0, in 1970, means "no date", and int64 nanoseconds end in 2262.
+		inRange := t.Year() >= 1971 && t.Year() <= 2261
+		if !isMidnight || !inRange {
 			return 0, s3err.InvalidArgument.With("'Date' must be at midnight GMT")
 		}
 		return t.UnixNano(), nil
@@ -308,6 +323,7 @@ func lifecycleDocument(c *expiration.Config) *s3xml.LifecycleConfiguration {
 	return doc
 }
 
+// ruleElement converts a stored rule back to the XML in which it was sent.
 func ruleElement(r *expiration.Rule) s3xml.LifecycleRule {
 	x := s3xml.LifecycleRule{ID: r.Id, Status: "Disabled"}
 	if r.Enabled {
@@ -320,7 +336,7 @@ func ruleElement(r *expiration.Rule) s3xml.LifecycleRule {
 	}
 	switch {
 	case r.ExpireDays > 0:
-		x.Expiration = &s3xml.LifecycleExpiration{Days: set(r.ExpireDays)}
+		x.Expiration = &s3xml.LifecycleExpiration{Days: nonZero(r.ExpireDays)}
 	case r.ExpireDateNs != 0:
 		x.Expiration = &s3xml.LifecycleExpiration{Date: dateText(r.ExpireDateNs)}
 	case r.ExpireDeleteMarker != nil:
@@ -328,16 +344,18 @@ func ruleElement(r *expiration.Rule) s3xml.LifecycleRule {
 	}
 	if r.NoncurrentDays > 0 || r.NoncurrentKeep > 0 {
 		x.NoncurrentVersionExpiration = &s3xml.NoncurrentExpiration{
-			NoncurrentDays: set(r.NoncurrentDays), NewerNoncurrentVersions: set(r.NoncurrentKeep)}
+			NoncurrentDays: nonZero(r.NoncurrentDays), NewerNoncurrentVersions: nonZero(r.NoncurrentKeep)}
 	}
 	if r.AbortUploadDays > 0 {
-		x.AbortIncompleteMultipartUpload = &s3xml.AbortIncompleteUploads{DaysAfterInitiation: set(r.AbortUploadDays)}
+		x.AbortIncompleteMultipartUpload = &s3xml.AbortIncompleteUploads{
+			DaysAfterInitiation: nonZero(r.AbortUploadDays),
+		}
 	}
 	return x
 }
 
-// set returns nil for 0, which means that the element is absent.
-func set(n uint32) *int {
+// nonZero returns nil for 0, which means that the element is absent.
+func nonZero(n uint32) *int {
 	if n == 0 {
 		return nil
 	}
@@ -348,6 +366,7 @@ func dateText(ns int64) *string {
 	return new(expiration.Date(ns).Format("2006-01-02T15:04:05.000Z"))
 }
 
+// filterElement converts the filter of a stored rule back to the XML in which it was sent.
 func filterElement(r *expiration.Rule) *s3xml.LifecycleFilter {
 	f := s3xml.LifecycleConditions{
 		ObjectSizeGreaterThan: signed(r.LargerThan), ObjectSizeLessThan: signed(r.SmallerThan),
@@ -356,7 +375,7 @@ func filterElement(r *expiration.Rule) *s3xml.LifecycleFilter {
 		f.Prefix = &r.Prefix
 	}
 	keys := r.TagOrder
-	if len(keys) == 0 { // stored by 1.0.0
+	if len(keys) == 0 { // rules stored by 1.0.0 do not record the order
 		keys = slices.Sorted(maps.Keys(r.Tags))
 	}
 	for _, k := range keys {

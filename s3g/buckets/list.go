@@ -36,7 +36,7 @@ func (s *Service) ListBuckets(w http.ResponseWriter, r *request.Request, on *req
 			return err
 		}
 		for _, b := range page {
-			if len(doc.Buckets) == limit {
+			if len(doc.Buckets) == limit { // the response is full, and b shows that there is more
 				doc.ContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(after))
 				return request.WriteXML(w, doc)
 			}
@@ -56,15 +56,20 @@ func maxBucketsParam(r *request.Request) (int, error) {
 		return math.MaxInt, nil
 	}
 	n, err := strconv.Atoi(v)
-	if err != nil || n < 1 || n > maxBuckets {
+	inRange := n >= 1 && n <= maxBuckets
+	if err != nil || !inRange {
 		return 0, s3err.Argument("max-buckets", v, "Argument max-buckets must be an integer between 1 and 10000")
 	}
 	return n, nil
 }
 
+// decodeBucketToken returns the name of the bucket after which a listing continues, "" for the first page.
 func decodeBucketToken(token string) (string, error) {
+	if token == "" {
+		return "", nil
+	}
 	b, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || (token != "" && !request.PlausibleBucket(string(b))) {
+	if err != nil || !request.PlausibleBucket(string(b)) {
 		return "", s3err.Argument("continuation-token", token, "The continuation token provided is incorrect")
 	}
 	return string(b), nil

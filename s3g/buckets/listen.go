@@ -39,7 +39,9 @@ func (s *Service) ListenBucketNotification(w http.ResponseWriter, r *request.Req
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(s.listening, cancel)()
+	unregister := context.AfterFunc(s.listening, cancel) // a stopping gateway must not wait for this response
+	defer unregister()
+	// The first call only finds the present position, while an error can still be sent as a status.
 	_, position, err := s.store.ListenEvents(ctx, r.BucketRef(), filter, client.EventPosition{})
 	if err != nil {
 		return err

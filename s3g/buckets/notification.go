@@ -80,7 +80,7 @@ func notificationRules(doc *s3xml.NotificationConfiguration) (*notification.Conf
 	for _, f := range doc.CloudFunctions {
 		add(notification.CloudFunction, f.Function, f)
 	}
-	return c, cmp.Or(errs...)
+	return c, cmp.Or(errs...) // the first error
 }
 
 // checkNotification checks rule i, with the given filter, and compares it with those before it.
@@ -116,6 +116,7 @@ func checkNotification(c *notification.Config, i int, filter []s3xml.FilterRule)
 	return nil
 }
 
+// readKeyFilter checks the prefix and the suffix by which a notification selects keys, and stores them in r.
 func readKeyFilter(r *notification.Rule, filter []s3xml.FilterRule) error {
 	var seen []string
 	for _, rule := range filter {
@@ -135,7 +136,7 @@ func readKeyFilter(r *notification.Rule, filter []s3xml.FilterRule) error {
 			r.Suffix = rule.Value
 		}
 		seen = append(seen, name)
-		r.FilterNames = append(r.FilterNames, rule.Name)
+		r.FilterNames = append(r.FilterNames, rule.Name) // GET returns the client's spelling and order
 	}
 	return nil
 }

@@ -60,7 +60,8 @@ func readObjectLock(r *request.Request) (*client.ObjectLock, error) {
 		return nil, s3err.MalformedXML
 	}
 	d := doc.Rule.DefaultRetention
-	if !request.RetentionMode(d.Mode) || (d.Days == nil) == (d.Years == nil) {
+	hasOnePeriod := count(d.Days != nil, d.Years != nil) == 1
+	if !request.RetentionMode(d.Mode) || !hasOnePeriod {
 		return nil, s3err.MalformedXML
 	}
 	if d.Days != nil {

@@ -35,10 +35,10 @@ func expectsNoContent(r *request.Request) bool {
 	return r.Target.Sub == "policy"
 }
 
-// GetDocument returns the handler that sends the bucket's document of that kind, or the error none.
-func (s *Service) GetDocument(kind string, contentType []string, none *s3err.Error) request.Handler {
+// GetDocument returns the handler that sends the bucket's document of that kind, or the error ifMissing.
+func (s *Service) GetDocument(kind string, contentType []string, ifMissing *s3err.Error) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-		doc, err := s.document(r, on, kind, none)
+		doc, err := s.document(r, on, kind, ifMissing)
 		if err != nil {
 			return err
 		}
@@ -79,18 +79,19 @@ func (s *Service) setDocument(w http.ResponseWriter, r *request.Request, on *req
 }
 
 // document returns the content of the bucket's document of that kind. If there is no document, it returns
-// the error none, or nothing if that is nil.
-func (s *Service) document(r *request.Request, on *request.Resource, kind string, none *s3err.Error) ([]byte, error) {
+// ifMissing, which may be nil.
+func (s *Service) document(r *request.Request, on *request.Resource, kind string,
+	ifMissing *s3err.Error) ([]byte, error) {
 	doc, err := s.store.GetBucketDocument(r.Context(), r.BucketRef(), kind, r.ExpectedOwner(on))
 	switch {
-	case err == nil && len(doc.Principals) > 0:
+	case err == nil && len(doc.Principals) > 0: // a policy that names identities of IAM, which may have changed
 		return s.access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
 	case !errors.Is(err, ozerr.DocumentNotFound):
 		return doc.Content, err
-	case none == nil:
+	case ifMissing == nil:
 		return nil, nil
 	}
-	return nil, none.WithField("BucketName", r.Bucket)
+	return nil, ifMissing.WithField("BucketName", r.Bucket)
 }
 
 // FixedConfiguration returns the handler of GET for a configuration that is the same for all buckets.

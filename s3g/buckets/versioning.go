@@ -46,7 +46,7 @@ func readVersioning(r *request.Request) (string, error) {
 	}
 	if mfa := cmp.Or(doc.MFADelete, doc.MinIOMFA); mfa != nil {
 		switch *mfa {
-		case "Disabled":
+		case "Disabled": // as it always is
 		case "Enabled":
 			return "", s3err.AccessDenied.With("Mfa Authentication must be used for this request")
 		default:

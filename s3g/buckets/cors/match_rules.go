@@ -42,9 +42,13 @@ func allows(r *s3xml.CORSRule, q Request) (origin string, ok bool) {
 			break
 		}
 	}
-	return origin, ok && slices.Contains(r.AllowedMethods, q.Method) && allowHeaders(r.AllowedHeaders, q.Headers)
+	if !ok {
+		return "", false
+	}
+	return origin, slices.Contains(r.AllowedMethods, q.Method) && allowHeaders(r.AllowedHeaders, q.Headers)
 }
 
+// allowHeaders reports whether every header name matches one of the patterns, ignoring case.
 func allowHeaders(patterns, names []string) bool {
 	for _, name := range names {
 		matches := func(p string) bool { return match(strings.ToLower(p), strings.ToLower(name)) }
@@ -61,7 +65,8 @@ func match(pattern, s string) bool {
 	if !wild {
 		return pattern == s
 	}
-	return len(s) >= len(prefix)+len(suffix) && strings.HasPrefix(s, prefix) && strings.HasSuffix(s, suffix)
+	rest, hasPrefix := strings.CutPrefix(s, prefix)
+	return hasPrefix && strings.HasSuffix(rest, suffix)
 }
 
 // setHeaders sets the headers for a rule. Pages of an origin that the rule names may send

@@ -58,7 +58,8 @@ func Open(origins []string) Rules {
 func (rs Rules) Marshal() []byte { return s3xml.Marshal(&s3xml.CORSConfiguration{Rules: rs}) }
 
 func check(r *s3xml.CORSRule) error {
-	if len(r.AllowedMethods) == 0 || len(r.AllowedOrigins) == 0 || len([]rune(r.ID)) > maxID {
+	incomplete := len(r.AllowedMethods) == 0 || len(r.AllowedOrigins) == 0
+	if incomplete || len([]rune(r.ID)) > maxID {
 		return s3err.MalformedXML
 	}
 	if r.MaxAgeSeconds != nil && *r.MaxAgeSeconds < 0 {
@@ -70,20 +71,25 @@ func check(r *s3xml.CORSRule) error {
 				m)
 		}
 	}
-	for _, l := range []struct {
-		name   string
-		values []string
-	}{{"AllowedOrigin", r.AllowedOrigins}, {"AllowedHeader", r.AllowedHeaders}} {
-		for _, v := range l.values {
-			if strings.Count(v, "*") > 1 {
-				return s3err.InvalidRequest.Withf("%s %q can not have more than one wildcard.", l.name, v)
-			}
-		}
+	if err := checkWildcards("AllowedOrigin", r.AllowedOrigins); err != nil {
+		return err
+	}
+	if err := checkWildcards("AllowedHeader", r.AllowedHeaders); err != nil {
+		return err
 	}
 	for _, v := range r.ExposeHeaders {
 		if strings.Contains(v, "*") {
 			return s3err.InvalidRequest.Withf(
 				"ExposeHeader %q contains wildcard. We currently do not support wildcard for ExposeHeader.", v)
+		}
+	}
+	return nil
+}
+
+func checkWildcards(element string, patterns []string) error {
+	for _, pattern := range patterns {
+		if strings.Count(pattern, "*") > 1 {
+			return s3err.InvalidRequest.Withf("%s %q can not have more than one wildcard.", element, pattern)
 		}
 	}
 	return nil
