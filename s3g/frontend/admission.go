@@ -32,10 +32,13 @@ type Admission struct {
 // NewAdmission returns the limits that cfg sets.
 func NewAdmission(cfg Config) *Admission {
 	return &Admission{
-		memory:     fairqueue.New(cfg.Memory.Requests()),
-		least:      max(cfg.Memory.Requests()/maxRequests, 32<<10),
-		report:     max(min(cfg.Memory.Requests()/4, 16<<20), ListingMemory),
-		running:    map[string]int{},
+		memory: fairqueue.New(cfg.Memory.Requests()),
+		// Charging each request this much limits the number of requests too.
+		least: max(cfg.Memory.Requests()/maxRequests, 32<<10),
+		// A quarter lets one user have two reports at a time, and leaves enough for another user.
+		report:  max(min(cfg.Memory.Requests()/4, 16<<20), ListingMemory),
+		running: map[string]int{},
+		// One user must leave a quarter of the connections to the others.
 		maxRunning: cfg.connections() - cfg.connections()/4,
 		linger:     newLinger(cfg),
 		stall:      cfg.StallTimeout,
@@ -56,7 +59,7 @@ type Demand struct {
 	Streaming bool // the request will call Writer.KeepMemory
 }
 
-// Admit waits until the request of w may use the memory of d, in place of what the request has held so far. The
+// Admit waits until the request of w may use the memory of d, instead of what the request has held so far. The
 // request keeps the memory until its response begins, and from then on only as many bytes as the response has. The
 // error is SlowDown, see fairqueue.Queue.Admit, or that of ctx.
 func (a *Admission) Admit(ctx context.Context, w *Writer, d Demand) (err error) {
@@ -67,7 +70,8 @@ func (a *Admission) Admit(ctx context.Context, w *Writer, d Demand) (err error) 
 		Slow:      d.Receiving,
 		Streaming: d.Streaming,
 	}
-	if w.memory, err = a.memory.Admit(ctx, class, a.least+d.Bytes); errors.Is(err, fairqueue.ErrBusy) {
+	w.memory, err = a.memory.Admit(ctx, class, a.least+d.Bytes)
+	if errors.Is(err, fairqueue.ErrBusy) {
 		return s3err.SlowDown.Wrap(err)
 	}
 	return err
@@ -85,7 +89,8 @@ func (a *Admission) Enter(user string) (leave func(), err error) {
 	return func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if a.running[user]--; a.running[user] == 0 {
+		a.running[user]--
+		if a.running[user] == 0 {
 			delete(a.running, user)
 		}
 	}, nil

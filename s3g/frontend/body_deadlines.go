@@ -44,7 +44,8 @@ type Body struct {
 // an HTTP/1 body before it sends the response, so the request would hold its memory while it waits
 // for the client. NewBody disables this. Finish reads the rest after the response instead.
 func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
-	if r.Body == nil || r.Body == http.NoBody || r.ContentLength == 0 {
+	hasBody := r.Body != nil && r.Body != http.NoBody
+	if !hasBody || r.ContentLength == 0 {
 		r.Body = http.NoBody // in HTTP/2, a read would wait without a deadline until the client ends the stream
 		return nil
 	}
@@ -73,7 +74,10 @@ func (b *Body) SetCheck(check func() error) {
 // Refuse adds headers to the response to a request that failed. Clients that see
 // "Connection: close" stop sending a large body.
 func (b *Body) Refuse(h http.Header) {
-	if b != nil && b.request.ProtoMajor == 1 && b.request.ContentLength > maxKeepAliveRest {
+	if b == nil {
+		return
+	}
+	if b.request.ProtoMajor == 1 && b.request.ContentLength > maxKeepAliveRest {
 		h["Connection"] = []string{"close"}
 	}
 }
@@ -83,11 +87,13 @@ func (b *Body) Refuse(h http.Header) {
 // the limits, Finish aborts, because the next bytes on the connection are not a request. In HTTP/2
 // only the stream ends.
 func (b *Body) Finish() {
-	if b == nil || b.ended || b.linger == nil {
+	hasUnreadRest := b != nil && !b.ended
+	if !hasUnreadRest || b.linger == nil {
 		return
 	}
 	_ = b.control.Flush() // the read below fails if the client has gone
-	if !b.linger.drain(b.ReadCloser, b.control.SetReadDeadline) && b.request.ProtoMajor == 1 {
+	drained := b.linger.drain(b.ReadCloser, b.control.SetReadDeadline)
+	if !drained && b.request.ProtoMajor == 1 {
 		b.Abort()
 	}
 }
@@ -127,13 +133,16 @@ func (b *Body) Read(p []byte) (int, error) {
 		}
 		b.checked = time.Now()
 	}
+	// The request holds no memory until its first bytes have arrived, so that silent clients cannot use it up.
 	if b.release != nil {
 		b.release()
 		b.release = nil
 	}
 	n, err := b.read(p)
 	b.total += int64(n)
-	if reserve := b.reserve; reserve != nil && (b.total >= FreeBytes || b.ended) {
+	needsMemory := b.total >= FreeBytes || b.ended
+	if needsMemory && b.reserve != nil {
+		reserve := b.reserve
 		b.reserve = nil
 		if err := reserve(!b.ended); err != nil {
 			return 0, err
@@ -142,6 +151,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// read reads under the rolling deadline, and lifts the deadline when the body ends.
 func (b *Body) read(p []byte) (int, error) {
 	start := time.Now()
 	b.extend(start)
@@ -157,7 +167,8 @@ func (b *Body) read(p []byte) (int, error) {
 	return n, err
 }
 
-// checkRate returns RequestTimeout if the client has been too slow.
+// checkRate returns RequestTimeout if the client has been too slow. It adds up the reads, here one of n bytes, and
+// judges them whenever they have waited for the stall time in total.
 func (b *Body) checkRate(n int, waited time.Duration) error {
 	b.waited += waited
 	b.received += int64(n)

@@ -39,12 +39,13 @@ const checkInterval = time.Second
 // newCertificate loads the files.
 func newCertificate(certFile, keyFile string, log zerolog.Logger) (*certificate, error) {
 	c := &certificate{certFile: certFile, keyFile: keyFile, log: log, now: time.Now}
-	c.loaded = c.stamps()
+	c.loaded = c.stamps() // before the files are read, so that a change in between is noticed later
 	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("s3g: certificate: %w", err)
 	}
-	c.current, c.checked = &pair, c.now()
+	c.current = &pair
+	c.checked = c.now()
 	return c, nil
 }
 
@@ -77,6 +78,7 @@ func (all certificates) config() *tls.Config {
 	}
 }
 
+// choose returns the first certificate that suits the client, or else the first of all.
 func (all certificates) choose(hello *tls.ClientHelloInfo) *tls.Certificate {
 	for _, c := range all {
 		if current := c.get(); hello.SupportsCertificate(current) == nil {
@@ -86,6 +88,7 @@ func (all certificates) choose(hello *tls.ClientHelloInfo) *tls.Certificate {
 	return all[0].get()
 }
 
+// get returns the certificate. If a check is due and its files have changed, get loads them again first.
 func (c *certificate) get() *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -144,6 +147,7 @@ func (c *certificate) checkExpiry() {
 	}
 }
 
+// stamps returns the stamps of the certificate file and the key file. That of a missing file is zero.
 func (c *certificate) stamps() (out [2]stamp) {
 	for i, name := range [...]string{c.certFile, c.keyFile} {
 		if info, err := os.Stat(name); err == nil {

@@ -58,7 +58,9 @@ func (c *Config) MaxDelayed() int { return c.connections() / 8 }
 
 // Validate checks what package conf does not.
 func (c *Config) Validate() error {
-	if (c.CertFile == "") != (c.KeyFile == "") || strings.Count(c.CertFile, ",") != strings.Count(c.KeyFile, ",") {
+	onlyOneIsSet := (c.CertFile == "") != (c.KeyFile == "")
+	countsDiffer := strings.Count(c.CertFile, ",") != strings.Count(c.KeyFile, ",")
+	if onlyOneIsSet || countsDiffer {
 		return errors.New("s3g: TLS needs a key for each certificate: mini.s3g.tls.cert.file and mini.s3g.tls.key.file")
 	}
 	return nil

@@ -142,9 +142,10 @@ func (c *conn) Write(p []byte) (int, error) {
 			return len(p), err
 		}
 	}
-	if c.joining {
+	if c.joining { // a second write is certain to follow, and both get one system call
 		c.joining = false
-		if c.held, _ = c.buffers.Get().(*bytes.Buffer); c.held == nil {
+		c.held, _ = c.buffers.Get().(*bytes.Buffer)
+		if c.held == nil {
 			c.held = new(bytes.Buffer)
 		}
 		return c.held.Write(p)
@@ -152,13 +153,14 @@ func (c *conn) Write(p []byte) (int, error) {
 	if c.held == nil {
 		return c.write(p)
 	}
-	both, before := c.held, c.held.Len()
+	both := c.held
+	heldBytes := both.Len()
 	c.held = nil
 	both.Write(p)
 	n, err := c.write(both.Bytes())
 	both.Reset()
 	c.buffers.Put(both)
-	return max(n-before, 0), err
+	return max(n-heldBytes, 0), err // the first call has already reported the held bytes as written
 }
 
 // write works in rounds of half the stall time. The first round may end without progress: the
@@ -166,14 +168,18 @@ func (c *conn) Write(p []byte) (int, error) {
 // slow reader. What the reader has received by then counts for the second round.
 func (c *conn) write(p []byte) (int, error) {
 	round := c.stall / 2
-	for done, first := 0, true; ; first = false {
+	done := 0
+	for first := true; ; first = false {
 		if err := c.SetWriteDeadline(time.Now().Add(round)); err != nil {
 			return done, err
 		}
 		n, err := c.socket.Write(p[done:])
 		done += n
+		if !errors.Is(err, os.ErrDeadlineExceeded) { // all is written, or the connection has failed
+			return done, err
+		}
 		slow := n == 0 || n < int(round.Seconds()*minRate)
-		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || (slow && !first) {
+		if slow && !first {
 			return done, err
 		}
 	}

@@ -48,7 +48,7 @@ func limitTrailers(next http.Handler) http.Handler {
 // earlyResponse returns the replacement for p, which net/http wrote before a handler ran, or nil
 // if p is not an error.
 func earlyResponse(p []byte, head *framing) []byte {
-	line, _, _ := bytes.Cut(p, []byte("\r\n"))
+	line, _, _ := bytes.Cut(p, []byte("\r\n")) // such as "HTTP/1.1 400 Bad Request"
 	_, status, _ := bytes.Cut(line, []byte(" "))
 	code, _, _ := bytes.Cut(status, []byte(" "))
 	n, err := strconv.Atoi(string(code))

@@ -34,7 +34,8 @@ func (f *framing) read(from io.Reader, p []byte) (int, error) {
 	return n, err
 }
 
-// readFewLines reads, and withholds the lines beyond readAheadLines for the next call.
+// readFewLines reads, and withholds the lines beyond readAheadLines for the next call. That bounds how many headers of
+// a pipelined request net/http can read ahead before they are counted.
 func (f *framing) readFewLines(from io.Reader, p []byte) (int, error) {
 	if len(f.withheld) > 0 {
 		n := copy(p, firstLines(f.withheld))
@@ -43,7 +44,7 @@ func (f *framing) readFewLines(from io.Reader, p []byte) (int, error) {
 	}
 	f.withheld = nil // frees the bytes
 	n, err := from.Read(p)
-	if err != nil || len(p) > readAheadBytes {
+	if err != nil || len(p) > readAheadBytes { // a longer read is for a body, whose lines do not matter
 		return n, err
 	}
 	passed := len(firstLines(p[:n]))

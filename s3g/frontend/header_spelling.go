@@ -9,20 +9,21 @@ import (
 // others search for the bytes "ETag:". Afterwards the headers have Go's names again, under which the logs read them.
 func writeHeaderAsAWS(w http.ResponseWriter, status int) {
 	h := w.Header()
-	renamed := make([][2]string, 0, 16)
+	type spelling struct{ canonical, aws string }
+	renamed := make([]spelling, 0, 16)
 	for name := range h {
 		if spelt := awsSpelling(name); spelt != name {
-			renamed = append(renamed, [2]string{name, spelt})
+			renamed = append(renamed, spelling{canonical: name, aws: spelt})
 		}
 	}
 	for _, names := range renamed {
-		h[names[1]] = h[names[0]]
-		delete(h, names[0])
+		h[names.aws] = h[names.canonical]
+		delete(h, names.canonical)
 	}
 	w.WriteHeader(status) // takes a copy
 	for _, names := range renamed {
-		h[names[0]] = h[names[1]]
-		delete(h, names[1])
+		h[names.canonical] = h[names.aws]
+		delete(h, names.aws)
 	}
 }
 

@@ -43,7 +43,7 @@ func (l *linger) drain(r io.Reader, setDeadline func(time.Time) error) bool {
 	select {
 	case l.slots <- struct{}{}:
 		defer func() { <-l.slots }()
-	default:
+	default: // too many connections linger already
 		return false
 	}
 	end := time.Now().Add(lingerTime)

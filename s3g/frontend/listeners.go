@@ -36,7 +36,7 @@ type Server struct {
 	listeners           sync.WaitGroup
 }
 
-// Open starts the listeners, which pass requests to h. h uses a. The server calls shed for
+// Open starts the listeners, which pass requests to h. a is the Admission that h uses. The server calls shed for
 // each connection that it closes because there are too many.
 func Open(cfg Config, a *Admission, h http.Handler, shed func(isNew bool), log zerolog.Logger) (*Server, error) {
 	s := &Server{cfg: cfg, log: log, linger: a.linger}
@@ -48,7 +48,8 @@ func Open(cfg Config, a *Admission, h http.Handler, shed func(isNew bool), log z
 	})
 	s.http2 = daemon.NewConnections(cfg.http2Connections(), func(_ net.Conn, isNew bool) { shed(isNew) })
 	h = startRequest(limitTrailers(h))
-	s.plain, s.tls = s.httpServer(h), s.httpServer(h)
+	s.plain = s.httpServer(h)
+	s.tls = s.httpServer(h)
 	if err := s.listenAll(); err != nil {
 		_ = s.Close()
 		return nil, err
@@ -56,13 +57,14 @@ func Open(cfg Config, a *Admission, h http.Handler, shed func(isNew bool), log z
 	return s, nil
 }
 
-// crowded reports whether so many connections are open that the memory has no room for a batch of TLS records on each.
+// crowded reports whether so many connections are open that the memory cannot hold a batch of TLS records on each.
 func (s *Server) crowded() bool {
 	open, _ := s.connections.Counts()
 	return open > s.cfg.Memory.Connections()/16
 }
 
-// connChanged is http.Server.ConnState.
+// connChanged is http.Server.ConnState. It prepares an idle connection for the head of its next request, and keeps the
+// connection limits up to date.
 func (s *Server) connChanged(c net.Conn, state http.ConnState) {
 	if state == http.StateIdle {
 		switch c := c.(type) {
@@ -72,7 +74,7 @@ func (s *Server) connChanged(c net.Conn, state http.ConnState) {
 			c.framing.reset()
 		}
 	}
-	if _, isHTTP2 := c.(*tls.Conn); isHTTP2 { // see tlsConn.ConnectionState
+	if _, isHTTP2 := c.(*tls.Conn); isHTTP2 { // only HTTP/2 is served unwrapped: see tlsConn.ConnectionState
 		s.http2.Changed(c, state)
 	}
 	s.connections.Changed(c, state)
@@ -115,8 +117,10 @@ func (d debugWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// listenAll opens the configured listeners: S3, S3 over TLS, and the console, which uses TLS if S3 has nothing else.
 func (s *Server) listenAll() (err error) {
-	if s.httpAddr, err = s.listen(s.plain, s.cfg.HTTPAddress, false); err != nil {
+	const ofS3, ofConsole = false, true
+	if s.httpAddr, err = s.listen(s.plain, s.cfg.HTTPAddress, ofS3); err != nil {
 		return err
 	}
 	if s.cfg.CertFile != "" && s.cfg.HTTPSAddress != "" {
@@ -127,7 +131,7 @@ func (s *Server) listenAll() (err error) {
 		if !s.cfg.HTTP2 {
 			s.tls.TLSConfig.NextProtos = []string{"http/1.1"}
 		}
-		if s.httpsAddr, err = s.listen(s.tls, s.cfg.HTTPSAddress, false); err != nil {
+		if s.httpsAddr, err = s.listen(s.tls, s.cfg.HTTPSAddress, ofS3); err != nil {
 			return err
 		}
 	}
@@ -135,7 +139,7 @@ func (s *Server) listenAll() (err error) {
 	if s.httpAddr == "" && s.httpsAddr != "" {
 		console = s.tls
 	}
-	s.consoleAddr, err = s.listen(console, s.cfg.ConsoleAddress, true)
+	s.consoleAddr, err = s.listen(console, s.cfg.ConsoleAddress, ofConsole)
 	return err
 }
 
@@ -154,7 +158,7 @@ func (s *Server) listen(h *http.Server, addr string, ofConsole bool) (string, er
 		unsent: s.cfg.Memory.Unsent(),
 	}
 	if h == s.tls {
-		l = tlsListener{l, h, new(sync.Pool), s.crowded}
+		l = tlsListener{Listener: l, server: h, buffers: new(sync.Pool), crowded: s.crowded}
 	}
 	if ofConsole {
 		l = consoleListener{l}

@@ -44,8 +44,12 @@ func (f *framing) reset() {
 func (f *framing) scan(p []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for !f.complete && !f.handled && len(p) > 0 {
+	if f.handled {
+		return
+	}
+	for !f.complete && len(p) > 0 {
 		line, rest, ended := bytes.Cut(p, []byte("\n"))
+		// A line can arrive in several reads. Only its start is kept, which is enough to recognise the header's name.
 		f.n += copy(f.line[f.n:], line)
 		if !ended {
 			return
@@ -56,10 +60,11 @@ func (f *framing) scan(p []byte) {
 	}
 }
 
-// endLine processes the start of a line. net/http accepts empty lines before the request line.
+// endLine is called at the end of each line of a head, with the first bytes of that line.
 func (f *framing) endLine(line []byte) {
 	switch {
 	case len(line) == 0 || line[0] == '\r':
+		// An empty line ends the head, but net/http also accepts empty lines before the request line.
 		f.complete = f.started
 		return
 	case bytes.EqualFold(line, []byte(transferEncoding)):
@@ -79,7 +84,8 @@ func (f *framing) ambiguous(r *http.Request) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(r.TransferEncoding) > 0 {
-		return f.length || !f.encoding || !f.complete
+		sawWholeHead := f.encoding && f.complete
+		return f.length || !sawWholeHead
 	}
 	return f.encoding || !r.ProtoAtLeast(1, 1)
 }

@@ -66,7 +66,10 @@ var serverHeader = []string{"Ozone"}
 // net/http then ignores Expect, and botocore waits 60 s before the next request on the
 // connection. HTTP/1.0 has no interim responses.
 func needsManualContinue(r *http.Request) bool {
-	return r.ContentLength == 0 && r.ProtoAtLeast(1, 1) && strings.EqualFold(r.Header.Get("Expect"), "100-continue")
+	if r.ContentLength != 0 || !r.ProtoAtLeast(1, 1) {
+		return false
+	}
+	return strings.EqualFold(r.Header.Get("Expect"), "100-continue")
 }
 
 // NewRequestID returns 16 random hexadecimal digits in capitals, as AWS does. They are not
@@ -94,7 +97,7 @@ func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // WriteHeader sends the status and the headers.
 func (w *Writer) WriteHeader(status int) {
-	if status >= 200 {
+	if status >= 200 { // not an interim response, such as 100 Continue
 		w.Status = status
 		w.Started = time.Now()
 		if w.Vary != nil {
@@ -104,7 +107,7 @@ func (w *Writer) WriteHeader(status int) {
 			isolate(w.Header())
 		}
 		if status == http.StatusNotModified {
-			delete(w.Header(), "Content-Type")
+			delete(w.Header(), "Content-Type") // the handler has set it only for isolate
 		}
 		w.size = w.bodySize()
 		w.memory.Shrink(w.size + w.kept) // the client may be slow to receive the response
@@ -130,10 +133,12 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	if w.Status == 0 {
 		w.WriteHeader(http.StatusOK)
 	}
+	isWholeBody := w.Bytes == 0 && int64(len(p)) == w.size
+	goesWithHeaders := isWholeBody && len(p) <= maxJoined // which saves a system call
 	switch {
 	case w.stream != nil:
 		n, err = w.stream.write(w.ResponseWriter, p)
-	case w.conn != nil && w.Bytes == 0 && len(p) <= maxJoined && int64(len(p)) == w.size:
+	case w.conn != nil && goesWithHeaders:
 		w.conn.join(func() { n, err = w.ResponseWriter.Write(p) })
 	default:
 		n, err = w.ResponseWriter.Write(p)
@@ -145,16 +150,20 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 
 // write writes p in pieces that a client with minRate receives within the stall time.
 func (s *stream) write(to http.ResponseWriter, p []byte) (done int, err error) {
-	for first := true; err == nil && (first || done < len(p)); first = false {
+	for {
+		// Each piece gets at least half of the stall time, and is sized for that.
 		if now := time.Now(); s.deadline.Sub(now) < s.stall/2 {
 			s.deadline = now.Add(s.stall)
 			_ = s.control.SetWriteDeadline(s.deadline) // every stream has one
 		}
-		var n int
-		n, err = to.Write(p[done:min(len(p), done+s.piece())])
+		end := min(len(p), done+s.piece())
+		n, err := to.Write(p[done:end])
 		done += n
+		if err != nil || done >= len(p) {
+			return done, err
+		}
 	}
-	return done, err
 }
 
+// piece returns how many bytes a client with minRate receives in half of the stall time.
 func (s *stream) piece() int { return max(1, int(s.stall.Seconds()*minRate/2)) }

@@ -45,8 +45,8 @@ func (c *tlsConn) Read(p []byte) (int, error) { return c.framing.read(c.Conn, p)
 // Write writes to the client.
 func (c *tlsConn) Write(p []byte) (int, error) { return c.batch.WriteRecords(c.Conn, p) }
 
-// ConnectionState performs the handshake: net/http calls it first, in the goroutine of the connection. It speaks
-// HTTP/2, whose lengths are never ambiguous, only on a *tls.Conn, so such a connection is given to it again.
+// ConnectionState performs the handshake: net/http calls it first, in the goroutine of the connection. The method
+// cannot return an error, so it ends that goroutine with http.ErrAbortHandler if there is no HTTP/1 to serve.
 func (c *tlsConn) ConnectionState() tls.ConnectionState {
 	if limit := c.server.ReadHeaderTimeout; limit > 0 {
 		_ = c.SetDeadline(time.Now().Add(limit)) // the handshake fails after an error
@@ -62,6 +62,8 @@ func (c *tlsConn) ConnectionState() tls.ConnectionState {
 	_ = c.SetDeadline(time.Time{})
 	state := c.Conn.ConnectionState()
 	if state.NegotiatedProtocol == "h2" {
+		// net/http speaks HTTP/2 only on a bare *tls.Conn, so the server gets that as a new connection. HTTP/2 does
+		// not need this wrapper, because its lengths are never ambiguous.
 		c.server.ConnState(c, http.StateClosed) // so that it does not count twice
 		_ = c.server.Serve(handOver{c})         // it returns after Accept, or at once if the server is closing
 		panic(http.ErrAbortHandler)

@@ -34,7 +34,7 @@ func Parse(list []string, family string) (Proxies, error) {
 	}
 	for _, s := range list {
 		prefix, err := netip.ParsePrefix(s)
-		if address, single := netip.ParseAddr(s); single == nil {
+		if address, addrErr := netip.ParseAddr(s); addrErr == nil { // a single address is a range of one
 			address = address.Unmap()
 			prefix = netip.PrefixFrom(address, address.BitLen())
 			err = nil
@@ -85,7 +85,8 @@ func (p Proxies) Client(r *http.Request) Client {
 	if proto != "" {
 		c.TLS = strings.EqualFold(proto, "https")
 	}
-	if host != "" && !strings.EqualFold(hostname(host), hostname(r.Host)) { // otherwise r.Host includes the port, too
+	// If both name the same host, r.Host is kept, because it includes the port too.
+	if host != "" && !strings.EqualFold(hostname(host), hostname(r.Host)) {
 		c.Host = host
 	}
 	return c
@@ -99,9 +100,12 @@ type hop struct{ from, proto, host string }
 // host if they have their own headers.
 func (p Proxies) read(h http.Header) (hops []hop, proto, host string) {
 	if p.family == XForwarded {
-		proto, host = last(h["X-Forwarded-Proto"]), last(h["X-Forwarded-Host"])
-		if port := last(h["X-Forwarded-Port"]); host != "" && hostname(host) == host && port != "" && port != "80" &&
-			port != "443" {
+		proto = last(h["X-Forwarded-Proto"])
+		host = last(h["X-Forwarded-Host"])
+		port := last(h["X-Forwarded-Port"])
+		lacksPort := host != "" && hostname(host) == host
+		isDefaultPort := slices.Contains([]string{"", "80", "443"}, port) // clients leave these out of Host
+		if lacksPort && !isDefaultPort {
 			host += ":" + port
 		}
 		for _, from := range elements(h["X-Forwarded-For"], ',') {
@@ -137,20 +141,25 @@ func parseHop(element string) (h hop) {
 // client sent cannot hide that element.
 func elements(values []string, separator byte) []string {
 	var out []string
+	add := func(element string) {
+		if trimmed := strings.TrimSpace(element); trimmed != "" {
+			out = append(out, trimmed)
+		}
+	}
 	for _, v := range slices.Backward(values) {
 		end := len(v)
 		quoted := false
-		for i := len(v) - 1; i >= -1; i-- {
+		for i := len(v) - 1; i >= 0; i-- {
+			escaped := i > 0 && v[i-1] == '\\'
 			switch {
-			case i < 0 || (v[i] == separator && !quoted):
-				if e := strings.TrimSpace(v[i+1 : end]); e != "" {
-					out = append(out, e)
-				}
+			case v[i] == separator && !quoted:
+				add(v[i+1 : end])
 				end = i
-			case v[i] == '"' && (i == 0 || v[i-1] != '\\'):
+			case v[i] == '"' && !escaped:
 				quoted = !quoted
 			}
 		}
+		add(v[:end])
 	}
 	slices.Reverse(out)
 	return out
