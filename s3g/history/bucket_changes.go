@@ -8,8 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// bucketChanges is what has happened to the bucket itself since the moment of an undo. Only the command line can take
-// it back.
+// bucketChanges is what has happened to the bucket itself since the point in time of an undo. Only the command line
+// can revert these changes.
 type bucketChanges struct {
 	Settings []string // see client.ChangedSettings
 	Replaced bool     // an earlier bucket with this name was deleted, and the undo does not bring back its objects
@@ -18,19 +18,23 @@ type bucketChanges struct {
 // findBucketChanges returns the changes of the bucket for the first page of an undo. An attacker may have created the
 // bucket that is to get the objects of a deleted one, so other settings there need the parameter keep-settings.
 func (s *Service) findBucketChanges(r *request.Request, o client.UndoOptions) (found bucketChanges, err error) {
-	if len(o.After) > 0 {
+	if len(o.After) > 0 { // not the first page
 		return found, nil
 	}
 	if found.Settings, err = s.Store.ChangedSettings(r.Context(), r.BucketRef(), o); err != nil {
 		return found, err
 	}
-	if o.DeletedID != 0 && len(found.Settings) > 0 && !r.Query.Has("dry-run") && !r.Query.Has("keep-settings") {
+	fromDeletedBucket := o.DeletedID != 0
+	needsConfirmation := fromDeletedBucket && len(found.Settings) > 0
+	previewOrConfirmed := r.Query.Has("dry-run") || r.Query.Has("keep-settings")
+	if needsConfirmation && !previewOrConfirmed {
 		return found, s3err.InvalidRequest.With("The deleted bucket has had other settings (" +
 			strings.Join(found.Settings, ", ") + "). Confirm that you trust the present ones.")
 	}
-	if o.DeletedID != 0 || o.At.Time.IsZero() {
+	if fromDeletedBucket || o.At.Time.IsZero() {
 		return found, nil
 	}
+	// If a bucket with this name was deleted since that time, the objects that the caller wants may be in that one.
 	deleted, err := s.Store.ListDeletedBuckets(r.Context(), r.BucketRef(), s.Access.OwnBuckets(r))
 	found.Replaced = len(deleted) > 0 && !deleted[0].History.Deleted.Before(o.At.Time)
 	return found, err

@@ -22,7 +22,7 @@ type deletedBucket struct {
 	Deleted    time.Time
 	DeletedBy  string
 	Bytes      uint64
-	Full       string // the moment before it was emptied
+	Full       string // the point in time before it was emptied
 	MayRestore bool   // the caller has the permissions to bring the bucket back
 }
 
@@ -35,11 +35,15 @@ func (s *Service) ListDeletedBuckets(w http.ResponseWriter, r *request.Request, 
 	}
 	list := []deletedBucket{}
 	for _, b := range all {
-		if h := b.History; s.allowDeleted(r.Unrecorded(), on, b) == nil {
-			list = append(list, deletedBucket{
-				b.ID, b.Name, h.Deleted, h.DeletedBy, h.Bytes, h.Full.String(), s.mayRestore(r.Unrecorded(), on, b),
-			})
+		// A hidden bucket is no denial of the request, so the audit log does not record these decisions.
+		if s.allowDeleted(r.Unrecorded(), on, b) != nil {
+			continue
 		}
+		h := b.History
+		list = append(list, deletedBucket{
+			ID: b.ID, Name: b.Name, Deleted: h.Deleted, DeletedBy: h.DeletedBy, Bytes: h.Bytes, Full: h.Full.String(),
+			MayRestore: s.mayRestore(r.Unrecorded(), on, b),
+		})
 	}
 	return request.WriteJSON(w, list)
 }
@@ -57,14 +61,17 @@ func (s *Service) mayRestore(r *request.Request, on *request.Resource, b client.
 func (s *Service) findDeleted(r *request.Request, id string) (client.Bucket, error) {
 	all, err := s.Store.ListDeletedBuckets(r.Context(), r.BucketRef(), s.Access.OwnBuckets(r))
 	i := slices.IndexFunc(all, func(b client.Bucket) bool { return strconv.FormatUint(b.ID, 10) == id })
-	if i < 0 {
-		return client.Bucket{}, cmp.Or(err, error(s3err.NoSuchBucket.WithField("BucketName", r.Bucket)))
+	switch {
+	case i >= 0:
+		return all[i], nil
+	case err != nil:
+		return client.Bucket{}, err
 	}
-	return all[i], nil
+	return client.Bucket{}, s3err.NoSuchBucket.WithField("BucketName", r.Bucket)
 }
 
 // UndeleteBucket handles POST ?ozone-undelete=ID. The bucket comes back empty and under its name, because policies
-// depend on that. The response contains the moment to which UndoChanges then brings back its objects.
+// depend on that. The response contains the point in time to which UndoChanges then brings back its objects.
 func (s *Service) UndeleteBucket(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	deleted, err := s.findDeleted(r, r.Query.Get("ozone-undelete"))
 	if err != nil {
@@ -92,7 +99,8 @@ func (s *Service) allowDeleted(r *request.Request, on *request.Resource, b clien
 
 // allowUndelete decides whether the caller could create b with all its settings.
 func (s *Service) allowUndelete(r *request.Request, on *request.Resource, b client.Bucket) error {
-	if s.Access.Secure && b.Owner != r.CallerName() && !r.IsRoot() {
+	isOwnerOrRoot := b.Owner == r.CallerName() || r.IsRoot()
+	if s.Access.Secure && !isOwnerOrRoot {
 		return r.Deny("the deleted bucket belongs to another user")
 	}
 	bare := client.Bucket{Name: b.Name, Owner: b.Owner} // its policy is not in force yet

@@ -22,29 +22,31 @@ type Service struct {
 }
 
 // Locate finds out whether r reads below .snapshot/. It runs before r is authorized, so that policies, handlers
-// and logs see the real key and the moment. A path that it does not translate is an ordinary key, so websites
+// and logs see the real key and the point in time. A path that it does not translate is an ordinary key, so websites
 // and archives never show the past.
 func (s *Service) Locate(r *request.Request) (err error) {
 	switch {
 	case r.Target.Copy:
-		src, invalid := request.CopySource(r.Header)
-		if invalid == nil { // otherwise the handler reports it
+		src, parseErr := request.CopySource(r.Header)
+		if parseErr == nil { // otherwise the handler reports it
 			r.SourceFolder, err = snapshotpath.Of(r.Context(), s.Store, src.BucketRef, src.Key)
 		}
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
+		return nil // Store refuses writes to the past
 	case r.Target.Level == request.Object && r.Op != "ListParts":
 		r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), r.Key)
 		if r.Key == r.Folder.Prefix { // no object has the empty key
 			r.Folder = snapshotpath.Folder{}
 		}
-		r.Key = r.Key[len(r.Folder.Prefix):]
+		r.Key = r.Key[len(r.Folder.Prefix):] // .snapshot/monday/a.txt becomes a.txt
 	case r.Op == "ListObjects", r.Op == "ListObjectsV2":
 		err = s.locateListing(r)
 	}
 	return err
 }
 
-// locateListing decides how Store answers the listing of r.
+// locateListing decides how Store answers the listing of r: with the index of snapshots, with the keys at one point in
+// time, or as an ordinary listing. It sets r.Folder for the authorization, and passes the lister on in the context.
 func (s *Service) locateListing(r *request.Request) error {
 	prefix := r.Query.Get("prefix")
 	index, err := snapshotpath.IsIndex(r.Context(), s.Store, r.BucketRef(), client.ListOptions{
@@ -57,10 +59,11 @@ func (s *Service) locateListing(r *request.Request) error {
 	if index { // it needs the permissions for the past of the whole bucket
 		r.Folder = snapshotpath.Folder{Prefix: prefix, At: client.PointInTime{Time: r.Start}}
 		if r.Query.Get("delimiter") == "" { // it shows the keys of snapshots of any age
-			r.Folder.At = client.PointInTime{Index: 1}
+			r.Folder.At = client.PointInTime{Index: 1} // the earliest that there can be
 		}
 	} else {
-		if r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), prefix); r.Folder.At.IsZero() {
+		r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), prefix)
+		if r.Folder.At.IsZero() { // an ordinary prefix, or an error
 			return err
 		}
 		list = r.Folder.List

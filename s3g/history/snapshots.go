@@ -62,6 +62,7 @@ func (s *Service) GetBucketHistory(w http.ResponseWriter, r *request.Request, on
 		settings: settings{int32(h.Window / time.Second), h.Schedule}, DefaultWindow: h.DefaultWindow,
 		Oldest: r.Start.Add(-h.Window), Now: r.Start, Objects: h.Objects, Bytes: h.Bytes, Snapshots: []listedSnapshot{},
 	}
+	// The window may reach back further than the history or the bucket itself.
 	for _, t := range [...]time.Time{h.Oldest, b.Created} {
 		if t.After(doc.Oldest) {
 			doc.Oldest = t
@@ -76,7 +77,7 @@ func (s *Service) GetBucketHistory(w http.ResponseWriter, r *request.Request, on
 // SetBucketHistory handles PUT ?ozone-history, which sets the undo window and the schedule of snapshots. In secure
 // mode it cannot shorten either, because the key may be stolen.
 func (s *Service) SetBucketHistory(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	to := settings{WindowSeconds: -1}
+	to := settings{WindowSeconds: -1} // a document without a window selects the default of the cluster
 	if err := request.ReadJSON(r, &to); err != nil {
 		return err
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// Store is a store in front of the store. It lists the folders that Locate has found, and refuses writes to them.
+// Store wraps the gateway's store. It lists the folders that Locate has found, and refuses writes to them.
 type Store struct {
 	storage.Store
-	// Base is the store without the objects that others in front of it add, which have no past.
+	// Base is the store without the objects that other wrappers add, such as Veeam's documents, which have no past.
 	Base storage.Store
 }
 

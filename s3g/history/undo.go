@@ -19,7 +19,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// change set is an entry of the response to ListChangeSets. The last three fields are the parameters of its undo.
+// changeSet is an entry of the response to ListChangeSets. The last three fields are the parameters of its undo.
 type changeSet struct {
 	Description   string
 	Began         time.Time
@@ -29,6 +29,7 @@ type changeSet struct {
 
 // ListChangeSets handles GET ?ozone-accidents: who has deleted or overwritten what below the prefix, the latest first.
 func (s *Service) ListChangeSets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+	// Change sets can be of any age, so the caller must be allowed to list the earliest point in time.
 	oldest := client.KeyRef{BucketRef: r.BucketRef(), At: client.PointInTime{Index: 1}}
 	if err := s.Access.Allow(r, on, "s3:ListBucket", oldest); err != nil {
 		return err
@@ -39,8 +40,11 @@ func (s *Service) ListChangeSets(w http.ResponseWriter, r *request.Request, on *
 		return err
 	}
 	list := []changeSet{}
-	for _, a := range found {
-		list = append(list, changeSet{a.Description, a.Began, a.IsPart, a.At.String(), a.Until.String(), a.By})
+	for _, set := range found {
+		list = append(list, changeSet{
+			Description: set.Description, Began: set.Began, IsPart: set.IsPart,
+			At: set.At.String(), Until: set.Until.String(), By: set.By,
+		})
 	}
 	return request.WriteJSON(w, list)
 }
@@ -52,14 +56,15 @@ type selection struct {
 }
 
 func (s *selection) has(key string) bool {
-	return (s.Only == nil || slices.Contains(s.Only, key)) && !slices.Contains(s.Skip, key)
+	included := s.Only == nil || slices.Contains(s.Only, key)
+	return included && !slices.Contains(s.Skip, key)
 }
 
 // undoPage is the response to UndoChanges.
 type undoPage struct {
 	Changes           []change
 	Next              string // the parameter "after" of the next page; "" on the last one
-	Before, After, By string // an exact undo of this user's changes between these moments takes this page back
+	Before, After, By string // an exact undo of this user's changes between these points in time reverts this page
 	Began             string // of a preview: the parameter "until" that limits the undo to the changes shown
 	Warnings          []warning
 	Folders           []folder // on the last page
@@ -76,7 +81,7 @@ type change struct {
 	Error  string `json:",omitempty"` // the code of the reason why it is not undone
 }
 
-// UndoChanges handles POST ?ozone-undo=MOMENT: one page of an undo, or with dry-run, of its preview. The caller
+// UndoChanges handles POST ?ozone-undo=POINT_IN_TIME: one page of an undo, or with dry-run, of its preview. The caller
 // needs authz.Undo, and may list the past of the prefix. Each object needs the permissions of a copy from there.
 func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	o, selected, err := s.readUndo(r, on)
@@ -99,10 +104,13 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 		return err
 	}
 	var allowed []client.UndoStep
-	var results []*change // of these
+	var results []*change // for each allowed step, its entry in the page
 	for i, step := range plan.Steps {
 		c := &page.Changes[i]
-		*c = change{step.Version.Key, step.Version.Size, step.Change(), step.Changed, step.ChangedBy, ""}
+		*c = change{
+			Key: step.Version.Key, Size: step.Version.Size,
+			Change: step.Change(), Time: step.Changed, User: step.ChangedBy,
+		}
 		switch err := s.allowStep(r, on, o.At, &step); {
 		case errors.Is(err, s3err.AccessDenied):
 			c.Error = s3err.AccessDenied.Code
@@ -124,7 +132,9 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 			results[i].Error = request.Translate(r, err).Code
 		}
 	}
-	page.Before, page.After, page.By = done.Before.String(), done.After.String(), done.By
+	page.Before = done.Before.String()
+	page.After = done.After.String()
+	page.By = done.By
 	return request.WriteJSON(w, page)
 }
 
@@ -132,9 +142,9 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.UndoOptions, sel selection, err error) {
 	q := r.Query
 	o = client.UndoOptions{
-		At: client.ParsePointInTime(q.Get("ozone-undo")), Until: client.ParsePointInTime(q.Get("until")), Prefix: q.Get("prefix"),
-		By: q.Get("by"), Exact: q.Has("exact"), LockFiles: q.Has("all"), AcceptIncomplete: true,
-		DeletedBy: q.Get("deleted-by"),
+		At: client.ParsePointInTime(q.Get("ozone-undo")), Until: client.ParsePointInTime(q.Get("until")),
+		Prefix: q.Get("prefix"), By: q.Get("by"), DeletedBy: q.Get("deleted-by"),
+		Exact: q.Has("exact"), LockFiles: q.Has("all"), AcceptIncomplete: true,
 	}
 	if o.After, err = base64.RawURLEncoding.DecodeString(q.Get("after")); err != nil || o.At.IsZero() {
 		return o, sel, s3err.InvalidRequest.With(
@@ -144,7 +154,7 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 		s.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: o.At})); err != nil {
 		return o, sel, err
 	}
-	if q.Has("deleted") {
+	if q.Has("deleted") { // the objects come from a deleted bucket with the same name
 		deleted, err := s.findDeleted(r, q.Get("deleted"))
 		if err == nil {
 			err = s.allowDeleted(r, on, deleted)
@@ -163,7 +173,8 @@ func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.U
 
 // allowStep decides whether the caller may read the version that a step brings back, and could write it with its
 // tags, ACL, lock and encryption. The audit log records the first denial.
-func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.PointInTime, step *client.UndoStep) error {
+func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.PointInTime,
+	step *client.UndoStep) error {
 	if !s.Access.Secure {
 		return nil
 	}
@@ -177,7 +188,7 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.
 	o := step.Version
 	o.Bucket = b
 	put := putOf(r, &o, step.Replaces)
-	if o.DeleteMarker || step.Deletes {
+	if o.DeleteMarker || step.Deletes { // such a step is authorized as a DELETE
 		ref := put.KeyRef()
 		if step.Deletes && step.Noncurrent {
 			ref.VersionID = cmp.Or(o.VersionID, "null")
@@ -187,7 +198,7 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.
 	if b.ObjectOwnership == authz.BucketOwnerEnforced { // the ACL has no effect
 		o.ACL = nil
 	}
-	if o.Retention != nil && o.Retention.Until.Before(r.Start) {
+	if o.Retention != nil && o.Retention.Until.Before(r.Start) { // an expired retention needs no permission
 		o.Retention = nil
 	}
 	read := access.Need{Action: "s3:GetObject", Bucket: b, Ref: put.KeyRef(), Object: &o}
@@ -204,7 +215,7 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.
 // that an undo brings back, and not headers that the caller has chosen.
 func putOf(r *request.Request, o *client.Object, replaces bool) *request.Request {
 	h := http.Header{"User-Agent": r.Header["User-Agent"], "Referer": r.Header["Referer"]}
-	if !replaces {
+	if !replaces { // this satisfies policies that forbid overwriting
 		h.Set("If-None-Match", "*")
 	}
 	tags := url.Values{}
@@ -223,7 +234,7 @@ func putOf(r *request.Request, o *client.Object, replaces bool) *request.Request
 		setACLHeaders(h, o)
 	}
 	put := *r
-	put.Request = r.WithContext(r.Context())
+	put.Request = r.WithContext(r.Context()) // a copy, so that r keeps its headers
 	put.Header = h
 	put.Op = "PutObject"
 	put.Key = o.Key
@@ -245,6 +256,7 @@ func setACLHeaders(h http.Header, o *client.Object) {
 		header := "X-Amz-Grant-" + strings.ReplaceAll(g.Permission, "_", "-")
 		switch {
 		case g.ID == identity.CanonicalID(access.ObjectOwner(o)):
+			continue
 		case canned[g] != "":
 			h.Set("X-Amz-Acl", canned[g])
 		case g.URI != "":

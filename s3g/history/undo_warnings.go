@@ -15,10 +15,11 @@ type warning struct {
 func (s *Service) wordWarnings(r *request.Request, on *request.Resource, list undowarning.List, by string) []warning {
 	worded := []warning{}
 	for _, w := range list {
-		if w.Kind != undowarning.Uploads ||
-			s.Access.Allow(r.Unrecorded(), on, "s3:ListBucketMultipartUploads", r.KeyRef()) == nil {
-			worded = append(worded, warning{w, w.Kind.Text(by)})
+		revealsUploads := w.Kind == undowarning.Uploads
+		if revealsUploads && s.Access.Allow(r.Unrecorded(), on, "s3:ListBucketMultipartUploads", r.KeyRef()) != nil {
+			continue
 		}
+		worded = append(worded, warning{Warning: w, Text: w.Kind.Text(by)})
 	}
 	return worded
 }
