@@ -25,7 +25,7 @@ func (s *Service) PutObjectACL(w http.ResponseWriter, r *request.Request, on *re
 		return err
 	}
 	request.SetVersionHeader(w.Header(), &o)
-	if acl != nil {
+	if acl != nil { // nil: the bucket ignores ACLs, and the request changes nothing
 		if err := s.Access.AllowSharing(r, on, &o, acl); err != nil {
 			return err
 		}

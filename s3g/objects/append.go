@@ -37,7 +37,7 @@ func writeOffset(h http.Header) (*uint64, error) {
 	if v == "" {
 		return nil, nil
 	}
-	n, err := strconv.ParseUint(v, 10, 63)
+	n, err := strconv.ParseUint(v, 10, 63) // sizes are int64
 	if err != nil {
 		return nil, s3err.Argument(strings.ToLower(request.WriteOffsetHeader), request.Text(v),
 			"The write offset must be a number of bytes.")
@@ -53,10 +53,10 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	if err != nil {
 		return *o, err
 	}
-	if err := s.allowMore(r, on, o); err != nil {
+	if err := s.allowAppend(r, on, o); err != nil {
 		return *o, err
 	}
-	// om decides, but the body may be large
+	// om checks the offset at the commit. Checking it here too saves receiving a large body in vain.
 	if uint64(o.Size) != *options.WriteOffset && options.Condition.IfMatch == nil {
 		return *o, s3err.InvalidWriteOffset
 	}
@@ -74,14 +74,16 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	}
 	defer func() { _ = body.Close() }()
 	var digests client.Digests
-	options.Storage, options.Encryption = s.Classes.config(o.Meta.StorageClass), encrypter.Encryption()
-	options.Size, options.ExpectedOwner = body.Size(), r.ExpectedOwner(on)
+	options.Storage = s.Classes.config(o.Meta.StorageClass)
+	options.Encryption = encrypter.Encryption()
+	options.Size = body.Size()
+	options.ExpectedOwner = r.ExpectedOwner(on)
 	if o.Replication != client.One { // the new bytes are as safe as the old ones, and as the bucket requires
 		options.Storage.Replication = o.Replication
 	}
 	options.Finish = func(int64) (_ client.Digests, err error) {
 		if digests, err = encrypter.Digests(body); err == nil {
-			err = s.allowMoreNow(r, on)
+			err = s.allowAppendNow(r, on)
 		}
 		return digests, err
 	}
@@ -91,21 +93,21 @@ func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Re
 	}
 	r.Record.Transferred(extended.Size)
 	h["Etag"] = []string{request.Quote(extended.ETag)}
-	putChecksums(h, digests.Checksums[:1])
+	putChecksums(h, digests.Checksums[:1]) // a second one is the CRC that was computed only for om
 	delete(h, "X-Amz-Checksum-Type")
 	request.SetEncryptionHeaders(h, options.Encryption)
 	s.Buckets.SetExpiration(h, r, &extended)
 	return extended, nil
 }
 
-// allowMore decides whether the caller may add bytes to o, which get its tags and its ACL.
-func (s *Service) allowMore(r *request.Request, on *request.Resource, o *client.Object) error {
+// allowAppend decides whether the caller may add bytes to o, which get its tags and its ACL.
+func (s *Service) allowAppend(r *request.Request, on *request.Resource, o *client.Object) error {
 	return s.Access.AllowProperties(r, on, o.Meta.Tags, &client.Protection{ACL: o.ACL})
 }
 
-// allowMoreNow is allowMore for the object as it is after the bytes have been received, which may take long: its owner
-// may have created or published it.
-func (s *Service) allowMoreNow(r *request.Request, on *request.Resource) error {
+// allowAppendNow repeats allowAppend with the present state of the object, after the body has been received. That may
+// take long, and the owner may have created or published the object meanwhile.
+func (s *Service) allowAppendNow(r *request.Request, on *request.Resource) error {
 	if !s.Access.Secure {
 		return nil
 	}
@@ -116,7 +118,7 @@ func (s *Service) allowMoreNow(r *request.Request, on *request.Resource) error {
 	if err != nil {
 		return err
 	}
-	return s.allowMore(r, on, &o)
+	return s.allowAppend(r, on, &o)
 }
 
 // appendEncrypter returns the encryption of bytes that are added to o. It uses the data key of o.
@@ -129,15 +131,18 @@ func (s *Service) appendEncrypter(r *request.Request, o *client.Object) (*encryp
 	}
 	e := o.Encryption
 	if e == nil {
+		// An object cannot be partly encrypted, whether the request or the bucket's default asks for encryption.
 		if !spec.Empty() || o.Bucket.Encryption != nil {
 			return nil, s3err.EncryptionTypeMismatch
 		}
 		return nil, nil
 	}
 	customer := e.Kind == sse.KindCustomer
+	sendsCustomerKey := spec.Customer != nil
+	otherAlgorithm := spec.Algorithm != "" && spec.Algorithm != e.Algorithm
+	otherKeyID := spec.KeyID != "" && spec.KeyID != e.KeyID
 	switch {
-	case customer != (spec.Customer != nil), spec.Algorithm != "" && spec.Algorithm != e.Algorithm,
-		spec.KeyID != "" && spec.KeyID != e.KeyID:
+	case customer != sendsCustomerKey, otherAlgorithm, otherKeyID:
 		return nil, s3err.EncryptionTypeMismatch
 	case customer && !spec.Customer.Is(e.CustomerKeyMD5):
 		return nil, s3err.AccessDenied

@@ -23,6 +23,7 @@ func (s *Service) GetObjectAttributes(w http.ResponseWriter, r *request.Request,
 	if err != nil {
 		return err
 	}
+	// With SSE-C, even the attributes require the customer's key.
 	if _, err := s.Encryption.ReaderKey(r, request.CustomerPrefix, &o); err != nil {
 		return err
 	}
@@ -60,6 +61,7 @@ func wantedAttributes(h http.Header) (map[string]bool, error) {
 			case "ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize":
 				wanted[a] = true
 			case "":
+				continue
 			default:
 				return nil, s3err.Argument(strings.ToLower(name), request.Text(a), "Invalid attribute name specified.")
 			}
@@ -84,11 +86,11 @@ func partsPage(h http.Header) partPage {
 	}
 }
 
-// countHeader reads a number from 0. If there is none, it returns otherwise.
-func countHeader(h http.Header, name string, otherwise int) int {
+// countHeader returns the non-negative number in a header, or fallback if the header is missing or invalid.
+func countHeader(h http.Header, name string, fallback int) int {
 	n, err := strconv.ParseInt(h.Get(name), 10, 32)
 	if err != nil || n < 0 {
-		return otherwise
+		return fallback
 	}
 	return int(n)
 }
@@ -101,22 +103,25 @@ func (p partPage) of(ctx context.Context, o *client.Object) (*s3xml.ObjectParts,
 	if err != nil {
 		return nil, err
 	}
-	if len(first.Parts[0].Checksums) == 0 || (len(o.Checksums) > 0 && o.Checksums[0].Type == request.FullObject) {
+	partsHaveChecksums := len(first.Parts[0].Checksums) > 0
+	hasFullChecksum := len(o.Checksums) > 0 && o.Checksums[0].Type == request.FullObject
+	if !partsHaveChecksums || hasFullChecksum {
 		return doc, nil
 	}
-	found, err := o.Parts.After(ctx, p.after, p.limit+1)
+	found, err := o.Parts.After(ctx, p.after, p.limit+1) // one more shows whether the list is truncated
 	if err != nil {
 		return nil, err
 	}
 	last := p.after
 	more := false
 	for _, part := range found.Parts {
-		if more = len(doc.Parts) == p.limit; more {
+		if len(doc.Parts) == p.limit {
+			more = true
 			break
 		}
 		entry := s3xml.ObjectPart{PartNumber: part.Number, Size: part.Size}
 		setXMLChecksums(&entry.Checksums, part.Checksums)
-		entry.ChecksumType = ""
+		entry.ChecksumType = "" // AWS offers it for objects only
 		doc.Parts = append(doc.Parts, entry)
 		last = part.Number
 	}

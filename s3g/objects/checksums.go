@@ -20,8 +20,9 @@ func uploadChecksum(h http.Header) (algorithm, kind string, err error) {
 	if algorithm = payload.Algorithm(name); algorithm == "" && name != "" {
 		return "", "", payload.UnknownAlgorithm()
 	}
+	isKnownKind := kind == request.Composite || kind == request.FullObject
 	switch {
-	case kind != "" && kind != request.Composite && kind != request.FullObject:
+	case kind != "" && !isKnownKind:
 		return "", "", s3err.InvalidRequest.With("Value for x-amz-checksum-type header is invalid.")
 	case kind != "" && algorithm == "":
 		return "", "", s3err.InvalidRequest.With(
@@ -85,7 +86,7 @@ func objectChecksums(h http.Header, kind string) ([]client.Checksum, error) {
 func addComposite(o *client.CompleteOptions, up *client.Upload, parts []client.Part) error {
 	expected := o.Checksums
 	if len(expected) > 0 && !client.CombinesChecksum(expected[0].Algorithm) {
-		o.Checksums = nil
+		o.Checksums = nil // om cannot verify this one, so it is compared below
 		if up.ID != "" && up.ChecksumAlgorithm != expected[0].Algorithm {
 			return s3err.InvalidRequest.Withf("The parts have no %s checksums to compare with.", expected[0].Algorithm)
 		}
@@ -106,7 +107,8 @@ func addComposite(o *client.CompleteOptions, up *client.Upload, parts []client.P
 	}
 	o.Computed = &client.Checksum{Algorithm: up.ChecksumAlgorithm, Type: request.Composite,
 		Value: payload.Composite(up.ChecksumAlgorithm, sums)}
-	if o.Checksums == nil && len(expected) > 0 && withoutCount(expected[0].Value) != withoutCount(o.Computed.Value) {
+	comparesHere := o.Checksums == nil && len(expected) > 0
+	if comparesHere && withoutCount(expected[0].Value) != withoutCount(o.Computed.Value) {
 		return wrongChecksum(up.ChecksumAlgorithm)
 	}
 	return nil
@@ -137,7 +139,8 @@ func setXMLChecksums(to *s3xml.Checksums, from []client.Checksum) {
 // that were created without an algorithm have CRC64NVME. Their parts may have any checksum, and
 // also get a CRC64NVME.
 func sameAlgorithm(upload, part string) error {
-	if upload == "" || upload == request.DefaultChecksum || part == upload {
+	acceptsAny := upload == "" || upload == request.DefaultChecksum
+	if acceptsAny || part == upload {
 		return nil
 	}
 	return s3err.InvalidRequest.Withf(
@@ -156,7 +159,7 @@ func setChecksums(h http.Header, r *request.Request, o *client.Object, v view) {
 	switch {
 	case v.part != nil:
 		sums = partChecksum(v.part)
-	case v.n != o.Size:
+	case v.n != o.Size: // a range
 		return
 	}
 	putChecksums(h, sums)

@@ -28,8 +28,7 @@ func (s *Service) CopyObject(w http.ResponseWriter, r *request.Request, on *requ
 	if err != nil {
 		return err
 	}
-	if src == r.KeyRef() && !o.ReplaceMetadata && r.Header.Get("X-Amz-Storage-Class") == "" &&
-		!encryption.HasEncryptionHeaders(r.Header) && r.Header.Get(request.RedirectHeader) == "" {
+	if src == r.KeyRef() && !changesProperties(r.Header, &o) {
 		return s3err.InvalidRequest.With(
 			"This copy request is illegal because it is trying to copy an object to itself without changing the " +
 				"object's metadata, storage class, website redirect location or encryption attributes.")
@@ -50,15 +49,25 @@ func (s *Service) CopyObject(w http.ResponseWriter, r *request.Request, on *requ
 	return request.WriteXML(w, doc)
 }
 
+// changesProperties reports whether a copy sets the metadata, the encryption, the storage class or the redirect.
+func changesProperties(h http.Header, o *client.CopyOptions) bool {
+	if o.ReplaceMetadata || encryption.HasEncryptionHeaders(h) {
+		return true
+	}
+	return h.Get("X-Amz-Storage-Class") != "" || h.Get(request.RedirectHeader) != ""
+}
+
 // CopyError converts an error of CopyObject. om does not report which of the two buckets does not
 // exist, so CopyError looks up the source bucket.
 func (s *Service) CopyError(src client.KeyRef, r *request.Request, err error) error {
 	if request.Translate(r, err).Code == s3err.NoSuchBucket.Code {
-		if _, missing := s.Store.GetBucket(r.Context(), src.BucketRef, ""); !errors.Is(missing, ozerr.BucketNotFound) {
-			return err
+		_, sourceErr := s.Store.GetBucket(r.Context(), src.BucketRef, "")
+		if !errors.Is(sourceErr, ozerr.BucketNotFound) {
+			return err // it is about the destination
 		}
 	}
 	if errors.Is(err, ozerr.KeyNotFound) {
+		// GetObject returns a delete marker together with an error.
 		if o, _ := s.Store.GetObject(r.Context(), src, ""); o.DeleteMarker {
 			return markerSource(src, &o)
 		}
@@ -106,6 +115,7 @@ func (s *Service) CopyOptions(r *request.Request, on *request.Resource) (o clien
 		return o, err
 	}
 	if r.Header.Get("X-Amz-Storage-Class") != "" {
+		// ParseMeta returns "" for STANDARD, which would look as if the request named no class.
 		o.Meta.StorageClass = request.ClassOrDefault(o.Meta.StorageClass)
 	}
 	o.SourceCondition = request.ReadConditions(r.Header, request.SourceConditions, r.Start)
@@ -143,6 +153,7 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 	}
 	for range copyAttempts {
 		from, err := s.Store.GetObject(r.Context(), src, o.SourceExpectedOwner)
+		// This comes before the check of err, because not every caller may learn that the source is missing.
 		if denied := s.Access.AllowSource(r, on, src, &from, err, !o.ReplaceTags); denied != nil {
 			return from, denied
 		}
@@ -150,15 +161,17 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 			return from, err
 		}
 		obj, err := s.copyVersion(r, on, src, &from, spec, o)
-		if (!errors.Is(err, ozerr.PreconditionFailed) && !errors.Is(err, ozerr.VersionNotFound)) ||
-			!s.overwritten(r, src, &from) {
+		mayHaveChanged := errors.Is(err, ozerr.PreconditionFailed) || errors.Is(err, ozerr.VersionNotFound)
+		retry := mayHaveChanged && s.overwritten(r, src, &from)
+		if !retry {
 			return obj, err
 		}
 	}
 	return client.Object{}, s3err.SlowDown // nothing has been changed, and the client may try again
 }
 
-// copyVersion copies exactly the version from.
+// copyVersion copies exactly the version of src that has been looked up and authorized, which is from. It shares the
+// blocks if it can, and otherwise writes the bytes again.
 func (s *Service) copyVersion(r *request.Request, on *request.Resource, src client.KeyRef, from *client.Object,
 	spec encryption.Spec, o client.CopyOptions) (client.Object, error) {
 	if err := checkSource(o.SourceCondition, from); err != nil {
@@ -180,11 +193,14 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, src clie
 	if !sharable(from, spec) || !s.Classes.suits(from, to, o.Meta.StorageClass) {
 		return s.copyBytes(r, from, customer, spec, o)
 	}
-	if wrong, err := s.hasWrongETag(r, from); err != nil {
+	wrongETag, err := s.hasWrongETag(r, from)
+	if err != nil {
 		return client.Object{}, err
-	} else if wrong {
+	}
+	if wrongETag {
 		return s.copyBytes(r, from, customer, spec, o)
 	}
+	// om looks up the source again, and must not share the blocks of a newer version.
 	o.SourceCondition.IfGeneration = from.Generation
 	if o.Encryption, err = s.rewrapped(r, from.Encryption, customer, spec); err != nil {
 		return client.Object{}, err
@@ -198,7 +214,7 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, src clie
 	return s.Store.CopyObject(r.Context(), src, r.KeyRef(), o)
 }
 
-// targetBucket returns the bucket into which r copies from. It asks om only if that bucket is not known yet.
+// targetBucket returns the destination bucket of a copy. It asks om only if that bucket is not known yet.
 func (s *Service) targetBucket(r *request.Request, on *request.Resource, src client.KeyRef,
 	from *client.Object) (*client.Bucket, error) {
 	if src.BucketRef == r.KeyRef().BucketRef {
@@ -215,9 +231,11 @@ func (s *Service) targetBucket(r *request.Request, on *request.Resource, src cli
 // its source.
 func replaceRedirect(o *client.CopyOptions, from client.Meta) {
 	to := o.Meta.Headers[request.RedirectHeader]
-	if o.ReplaceMetadata || (to == "" && from.Headers[request.RedirectHeader] == "") {
+	neitherRedirects := to == "" && from.Headers[request.RedirectHeader] == ""
+	if o.ReplaceMetadata || neitherRedirects {
 		return
 	}
+	// om keeps or replaces the metadata as a whole, so it gets an edited copy of the source's.
 	headers := map[string]string{}
 	maps.Copy(headers, from.Headers)
 	headers[request.RedirectHeader] = to
@@ -229,19 +247,21 @@ func replaceRedirect(o *client.CopyOptions, from client.Meta) {
 	o.Meta.Headers = headers
 }
 
-// sharable reports whether a copy with the encryption spec can share the blocks of from. Either
-// both must be encrypted, or neither. With SSE-S3, the ETag of the copy must be the MD5 of the
-// bytes, which clients verify, so that MD5 must be known. An object with the last part
-// number is not sharable: its copy is a single part, so that more bytes can be appended. This does
-// not apply to objects that are larger than a part can be.
+// sharable reports whether a copy with the encryption spec can share the blocks of its source.
 func sharable(from *client.Object, spec encryption.Spec) bool {
+	// An object that has used up its part numbers is rewritten as a single part, if it fits into one, so that more
+	// bytes can be appended to the copy.
 	if from.Parts.LastNumber() >= maxParts && from.Size <= request.MaxPart {
 		return false
 	}
+	// Either both must be encrypted, or neither.
 	if from.Encryption == nil || spec.Empty() {
 		return from.Encryption == nil && spec.Empty()
 	}
-	return spec.Algorithm != request.AlgorithmAES || from.Encryption.Kind == sse.KindS3 || from.Parts.Len() > 0
+	// With SSE-S3, clients verify that the ETag of an object without parts is the MD5 of its bytes. Sources with SSE-C
+	// or SSE-KMS have random ETags.
+	needsMD5 := spec.Algorithm == request.AlgorithmAES && from.Parts.Len() == 0
+	return !needsMD5 || from.Encryption.Kind == sse.KindS3
 }
 
 // copiedChecksums computes the checksum that x-amz-checksum-algorithm specifies, if the source
@@ -270,7 +290,7 @@ func (s *Service) digestSource(r *request.Request, from *client.Object, customer
 	if _, err := io.Copy(io.Discard, body); err != nil {
 		return client.Digests{}, err
 	}
-	var plain *encryption.Encrypter
+	var plain *encryption.Encrypter // nil means no encryption
 	return plain.Digests(body)
 }
 
@@ -284,7 +304,11 @@ func (s *Service) readSource(r *request.Request, from *client.Object, customer *
 		return nil, nil, err
 	}
 	body = payload.Digest(source, part.n, algorithm)
-	return body, func() { _, _ = body.Close(), source.Close() }, nil
+	done = func() {
+		_ = body.Close()
+		_ = source.Close()
+	}
+	return body, done, nil
 }
 
 // rewrapped returns e with its data key wrapped again for spec; nil for nil.
@@ -298,6 +322,7 @@ func (s *Service) rewrapped(r *request.Request, e *client.Encryption, customer *
 		return nil, err
 	}
 	out, err := s.Encryption.Wrap(r.Context(), key, spec)
+	// The encrypted bytes stay as they are, and so must their format.
 	out.Chunk = e.Chunk
 	out.Overhead = e.Overhead
 	out.Salt = e.Salt

@@ -6,11 +6,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// hasWrongETag reports whether from has come from another store with an ETag that does not follow from its bytes. The
+// hasWrongETag reports whether the source of a copy was imported with an ETag that does not match its bytes. The
 // sender has chosen that ETag, so a copy must not inherit it. An object without parts is read for the comparison. With
 // SSE-C and SSE-KMS, ETags never follow from the bytes.
 func (s *Service) hasWrongETag(r *request.Request, from *client.Object) (bool, error) {
-	if !from.ForeignETag || (from.Encryption != nil && from.Encryption.Kind != sse.KindS3) {
+	hasRandomETag := from.Encryption != nil && from.Encryption.Kind != sse.KindS3
+	if !from.ForeignETag || hasRandomETag {
 		return false, nil
 	}
 	if from.Parts.Len() > 0 {

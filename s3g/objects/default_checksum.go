@@ -31,15 +31,18 @@ func (s *Service) addDefaultChecksum(ctx context.Context, ref client.UploadRef, 
 		return nil
 	}
 	var parts []client.Part
-	for after, more := 0, true; more; {
-		page, err := s.Store.ListParts(ctx, ref, after, 1000)
+	after := 0
+	for more := true; more; {
+		page, err := s.Store.ListParts(ctx, ref, after, request.MaxListKeys)
 		if errors.Is(err, ozerr.NoSuchUpload) {
 			return nil
 		} else if err != nil {
 			return err
 		}
+		// Both lists are sorted by number, but the client may leave stored parts out.
 		for _, p := range page.Parts {
-			if len(listed) > 0 && listed[0].Number == p.Number && listed[0].ETag == p.ETag {
+			isNextListed := len(listed) > 0 && listed[0].Number == p.Number
+			if isNextListed && listed[0].ETag == p.ETag {
 				parts = append(parts, p)
 				listed = listed[1:]
 			}
@@ -47,7 +50,7 @@ func (s *Service) addDefaultChecksum(ctx context.Context, ref client.UploadRef, 
 		}
 		more = page.Truncated
 	}
-	if len(listed) == 0 {
+	if len(listed) == 0 { // every listed part was found
 		o.Computed = client.JoinChecksums(request.DefaultChecksum, parts)
 	}
 	return nil

@@ -48,8 +48,8 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 		}
 	}
 	deletions := make([]request.Deletion, len(req.Objects))
-	var keys []client.DeleteKey
-	var at []int // position of each of keys
+	var keys []client.DeleteKey // those that are valid and allowed
+	var positions []int         // for each of keys, its index in deletions
 	for i, o := range req.Objects {
 		if err := r.Context().Err(); err != nil { // the client has gone, and decisions may take long
 			return err
@@ -61,7 +61,7 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 		deletions[i] = request.Deletion{Deleted: s3xml.Deleted{Key: *o.Key, VersionID: key.VersionID}, Err: err}
 		if err == nil {
 			keys = append(keys, key)
-			at = append(at, i)
+			positions = append(positions, i)
 		}
 	}
 	results, err := s.deleteKeys(r, on, keys)
@@ -69,7 +69,8 @@ func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *r
 		return err
 	}
 	for i, res := range results {
-		switch o := &deletions[at[i]]; {
+		o := &deletions[positions[i]]
+		switch {
 		case res.Err != nil:
 			o.Err = request.Translate(r, res.Err)
 		case res.DeleteMarker:
@@ -95,7 +96,8 @@ func (s *Service) allowDeletion(r *request.Request, on *request.Resource, key *c
 	return nil
 }
 
-// deleteKeys deletes the keys. Without any, which anyone can request, it only checks that the bucket exists.
+// deleteKeys deletes the keys. Without keys, it only checks that the bucket exists, because a caller who was denied
+// every key must not cause a write in om.
 func (s *Service) deleteKeys(r *request.Request, on *request.Resource,
 	keys []client.DeleteKey) ([]client.DeleteResult, error) {
 	if len(keys) == 0 {

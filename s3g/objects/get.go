@@ -26,7 +26,7 @@ func (s *Service) SendObject(w http.ResponseWriter, r *request.Request, on *requ
 		return err
 	}
 	if status == http.StatusOK {
-		status = v.status
+		status = v.status // 206 for a range
 	}
 	if v.n == 0 || r.Method == http.MethodHead {
 		w.WriteHeader(status)
@@ -57,7 +57,8 @@ type view struct {
 // openObject looks up the object, checks the conditions and sets the headers.
 func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	on *request.Resource) (client.Object, view, error) {
-	if s.Access.Secure && r.Auth.Kind == sigv4.Anonymous && overridden(r.Query) {
+	isAnonymous := s.Access.Secure && r.Auth.Kind == sigv4.Anonymous
+	if isAnonymous && overridden(r.Query) {
 		return client.Object{}, view{}, s3err.InvalidRequest.With(
 			"Request specific response headers cannot be used for anonymous GET requests.")
 	}
@@ -73,10 +74,11 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	}
 	h := w.Header()
 	setValidators(h, &o)
-	switch failed := request.FailedCondition(request.ReadConditions(r.Header, "", r.Start), &o); failed {
-	case "":
+	conditions := request.ReadConditions(r.Header, "", r.Start)
+	switch failed := request.FailedCondition(conditions, &o); failed {
+	case "": // all conditions hold
 	case "If-None-Match", "If-Modified-Since":
-		// for frontend.Writer
+		// frontend.Writer decides by the type whether browsers need a sandbox, and then removes the header.
 		h["Content-Type"] = []string{cmp.Or(r.Query.Get("response-content-type"), o.Meta.Headers["Content-Type"])}
 		return o, view{}, s3err.NotModified
 	default:
@@ -91,7 +93,8 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	if err := cmp.Or(s.setLockHeaders(h, r, on, &o), s.setTagsHeader(h, r, on, &o)); err != nil {
 		return o, v, err
 	}
-	if r.Query.Get("versionId") == "" && r.Folder.At.IsZero() {
+	readsCurrentVersion := r.Query.Get("versionId") == "" && r.Folder.At.IsZero()
+	if readsCurrentVersion {
 		s.Buckets.SetExpiration(h, r, &o)
 	}
 	setChecksums(h, r, &o, v)

@@ -43,9 +43,11 @@ func (s *Service) parseListing(r *request.Request, on *request.Resource) (listin
 	if l.typ, l.encode, err = encodingType(r); err != nil {
 		return l, err
 	}
-	l.Prefix, l.Delimiter = r.Query.Get("prefix"), r.Query.Get("delimiter")
+	l.Prefix = r.Query.Get("prefix")
+	l.Delimiter = r.Query.Get("delimiter")
 	l.ExpectedOwner = r.ExpectedOwner(on)
-	if l.Metadata = r.Query.Get("metadata") == "true"; l.Metadata {
+	l.Metadata = r.Query.Get("metadata") == "true" // MinIO's extension
+	if l.Metadata {
 		l.metadata = func(o *client.Object) (s3xml.ListedMetadata, error) {
 			return s.listedMetadata(r, on, l.bucket, o)
 		}
@@ -56,8 +58,8 @@ func (s *Service) parseListing(r *request.Request, on *request.Resource) (listin
 	return l, nil
 }
 
-// countParam reads max-keys and similar parameters, which are integers from 0. It returns most for
-// all larger values.
+// countParam reads max-keys and similar parameters, which are non-negative integers. most is both the default and
+// the upper limit of the result.
 func countParam(r *request.Request, name string, most int) (int, error) {
 	v := r.Query.Get(name)
 	if v == "" {
@@ -118,7 +120,8 @@ func (s *Service) ListObjects(w http.ResponseWriter, r *request.Request, on *req
 	if err != nil {
 		return err
 	}
-	contents, err := l.contents(page, true)
+	const withOwner = true // only version 2 makes the owner optional
+	contents, err := l.contents(page, withOwner)
 	if err != nil {
 		return err
 	}
@@ -178,7 +181,8 @@ func (s *Service) ListObjectsV2(w http.ResponseWriter, r *request.Request, on *r
 	return request.WriteXML(w, doc)
 }
 
-func (l listing) contents(page client.Listing, owner bool) ([]s3xml.Contents, error) {
+// contents converts the objects of a page to XML elements.
+func (l listing) contents(page client.Listing, withOwner bool) ([]s3xml.Contents, error) {
 	out := make([]s3xml.Contents, len(page.Objects))
 	for i := range page.Objects {
 		o := &page.Objects[i]
@@ -193,7 +197,7 @@ func (l listing) contents(page client.Listing, owner bool) ([]s3xml.Contents, er
 			out[i].ChecksumAlgorithm = append(out[i].ChecksumAlgorithm, c.Algorithm)
 			out[i].ChecksumType = c.Type
 		}
-		if owner {
+		if withOwner {
 			who := l.owner(o)
 			out[i].Owner = &who
 		}
@@ -223,10 +227,20 @@ func encodeToken(after string) string {
 	return base64.RawURLEncoding.EncodeToString(append(b, after...))
 }
 
+// decodeToken is the inverse of encodeToken.
 func decodeToken(token string) (string, error) {
 	b, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(b) < 5 || binary.BigEndian.Uint32(b) != crc32.ChecksumIEEE(b[4:]) || !utf8.Valid(b[4:]) {
+	if err != nil || !isIntactToken(b) {
 		return "", s3err.Argument("continuation-token", token, "The continuation token provided is incorrect")
 	}
-	return string(b[4:]), nil
+	return string(b[crc32.Size:]), nil
+}
+
+// isIntactToken reports whether b consists of a CRC-32 and a valid name with that checksum.
+func isIntactToken(b []byte) bool {
+	if len(b) <= crc32.Size {
+		return false
+	}
+	name := b[crc32.Size:]
+	return binary.BigEndian.Uint32(b) == crc32.ChecksumIEEE(name) && utf8.Valid(name)
 }

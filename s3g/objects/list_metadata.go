@@ -18,7 +18,8 @@ import (
 // could also read from the object.
 func (s *Service) listedMetadata(r *request.Request, on *request.Resource, b client.Bucket,
 	o *client.Object) (m s3xml.ListedMetadata, err error) {
-	if folder := r.Folder.Narrow(o.Key); folder.Prefix != r.Folder.Prefix { // policies must see the real key
+	// A listing of .snapshot/ can span several snapshots. Policies must see the real key, without .snapshot/NAME/.
+	if folder := r.Folder.Narrow(o.Key); folder.Prefix != r.Folder.Prefix {
 		inFolder := *r
 		inFolder.Folder = folder
 		r = &inFolder
@@ -46,10 +47,9 @@ func (s *Service) listedMetadata(r *request.Request, on *request.Resource, b cli
 // metadataHeaders returns the headers that HeadObject would return for m, as XML elements. Names
 // that XML does not allow are left out.
 func metadataHeaders(m client.Meta) (out []s3xml.MetadataHeader) {
+	invalidInXML := func(c rune) bool { return !request.LetterOrDigit(c) && !strings.ContainsRune("-_.", c) }
 	add := func(name, value string) {
-		if !strings.ContainsFunc(name, func(c rune) bool {
-			return !request.LetterOrDigit(c) && !strings.ContainsRune("-_.", c)
-		}) {
+		if !strings.ContainsFunc(name, invalidInXML) {
 			out = append(out, s3xml.MetadataHeader{XMLName: xml.Name{Local: name}, Value: value})
 		}
 	}

@@ -64,6 +64,7 @@ func versionMarker(r *request.Request) (string, error) {
 	return v, nil
 }
 
+// fetchVersions returns a page of versions. With max-keys=0 it only checks that the bucket exists.
 func (s *Service) fetchVersions(r *request.Request, on *request.Resource, l listing,
 	marker string) (client.VersionListing, error) {
 	s.Buckets.FindCORS(r, on)
@@ -94,6 +95,7 @@ func (l listing) entry(o *client.Object) s3xml.VersionEntry {
 		e.ChecksumAlgorithm = append(e.ChecksumAlgorithm, c.Algorithm)
 		e.ChecksumType = c.Type
 	}
-	e.Size, e.StorageClass = &o.Size, request.ClassOrDefault(o.Meta.StorageClass)
+	e.Size = &o.Size
+	e.StorageClass = request.ClassOrDefault(o.Meta.StorageClass)
 	return e
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// lookupLocked is Lookup for operations that need object lock. Its absence is the first error, as
-// in om.
+// lookupLocked is Lookup for operations that need object lock. As in om, a bucket without object lock is reported
+// even if the object is missing too.
 func (s *Service) lookupLocked(r *request.Request, on *request.Resource) (client.Object, error) {
-	o, missing := s.Access.Lookup(r, on)
-	if missing != nil && !storage.Absent(missing) {
-		return o, missing
+	o, lookupErr := s.Access.Lookup(r, on)
+	if lookupErr != nil && !storage.Absent(lookupErr) {
+		return o, lookupErr
 	}
 	b := o.Bucket
-	if missing != nil {
+	if lookupErr != nil { // a missing object does not bring its bucket along
 		var err error
 		if b, err = s.Access.BucketOf(r, on); err != nil {
 			return o, err
@@ -29,7 +29,7 @@ func (s *Service) lookupLocked(r *request.Request, on *request.Resource) (client
 	if b.ObjectLock == nil {
 		return o, s3err.NoObjectLock
 	}
-	return o, missing
+	return o, lookupErr
 }
 
 // GetObjectRetention handles GET ?retention.
@@ -64,7 +64,7 @@ func ReadRetention(r *request.Request) (*request.Gives, error) {
 	}
 	until, err := time.Parse(time.RFC3339, doc.RetainUntilDate)
 	switch {
-	case doc.Mode == "" && doc.RetainUntilDate == "":
+	case doc.Mode == "" && doc.RetainUntilDate == "": // an empty document removes the retention
 		change.Retention = new(client.Retention)
 		err = nil
 	case err != nil || !request.RetentionMode(doc.Mode):
@@ -94,7 +94,8 @@ func (s *Service) GetObjectLegalHold(w http.ResponseWriter, r *request.Request, 
 func ReadLegalHold(r *request.Request) (*request.Gives, error) {
 	doc := new(s3xml.LegalHold)
 	err := request.ReadDigested(r, doc)
-	if err == nil && doc.Status != request.HoldOn && doc.Status != request.HoldOff {
+	validStatus := doc.Status == request.HoldOn || doc.Status == request.HoldOff
+	if err == nil && !validStatus {
 		err = s3err.MalformedXML
 	}
 	return &request.Gives{Lock: &client.LockChange{LegalHold: doc.Status == request.HoldOn}}, err
@@ -112,7 +113,9 @@ func (s *Service) SetLock(w http.ResponseWriter, r *request.Request, on *request
 // could not be replaced. POST forms cannot have one. Unlike on AWS, a signature of the body is
 // sufficient, as minio-go sends nothing else.
 func requireLockDigest(r *request.Request, p *client.Protection) error {
-	if (p.Retention == nil && !p.LegalHold) || r.Method != http.MethodPut || payload.HasDigest(r.Header) {
+	locks := p.Retention != nil || p.LegalHold
+	needsDigest := locks && r.Method == http.MethodPut
+	if !needsDigest || payload.HasDigest(r.Header) {
 		return nil
 	}
 	switch r.Header.Get("X-Amz-Content-Sha256") {
@@ -127,9 +130,11 @@ func requireLockDigest(r *request.Request, p *client.Protection) error {
 // are each omitted if the caller may not read them.
 func (s *Service) setLockHeaders(h http.Header, r *request.Request, on *request.Resource, o *client.Object) error {
 	if o.Retention != nil {
-		if may, err := s.Access.MayRead(r, on, "s3:GetObjectRetention", o.Bucket, o); err != nil {
+		may, err := s.Access.MayRead(r, on, "s3:GetObjectRetention", o.Bucket, o)
+		if err != nil {
 			return err
-		} else if may {
+		}
+		if may {
 			h[request.LockModeHeader] = []string{o.Retention.Mode}
 			h[request.LockUntilHeader] = []string{o.Retention.Until.UTC().Format(request.LockTime)}
 		}

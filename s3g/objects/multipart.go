@@ -65,7 +65,8 @@ func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Requ
 	if err != nil && !errors.Is(err, ozerr.NoSuchUpload) { // the same request may have completed it before
 		return err
 	}
-	isDefault := up.ID != "" && up.ChecksumAlgorithm == ""
+	uploadExists := up.ID != ""
+	usesDefaultChecksum := uploadExists && up.ChecksumAlgorithm == ""
 	up = withDefaultChecksum(up)
 	o, err := completeOptions(r, &up)
 	if err != nil {
@@ -81,7 +82,7 @@ func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Requ
 	if err := addComposite(&o, &up, parts); err != nil {
 		return err
 	}
-	if isDefault {
+	if usesDefaultChecksum {
 		if err := s.addDefaultChecksum(r.Context(), r.UploadRef(on), &o, parts); err != nil {
 			return err
 		}
@@ -116,7 +117,7 @@ func (s *Service) location(r *request.Request) string {
 
 // completeOptions reads the headers of CompleteMultipartUpload.
 func completeOptions(r *request.Request, up *client.Upload) (client.CompleteOptions, error) {
-	o := client.CompleteOptions{ExpectedSize: -1}
+	o := client.CompleteOptions{ExpectedSize: -1} // any size
 	var err error
 	if o.Condition, err = request.WriteCondition(r.Header); err != nil {
 		return o, err
@@ -157,6 +158,7 @@ func readParts(r *request.Request) ([]client.Part, error) {
 	return parts, nil
 }
 
+// completedPart checks and converts one entry in the list of CompleteMultipartUpload.
 func completedPart(p *s3xml.CompletedPart) (client.Part, error) {
 	if p.PartNumber == nil || p.ETag == nil {
 		return client.Part{}, s3err.MalformedXML

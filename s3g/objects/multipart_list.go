@@ -26,6 +26,7 @@ func (s *Service) ListParts(w http.ResponseWriter, r *request.Request, on *reque
 	if err != nil {
 		return err
 	}
+	// With max-parts=0, the upload must still be looked up. One part is requested then, and dropped.
 	page, err := s.Store.ListParts(r.Context(), r.UploadRef(on), after, max(limit, 1))
 	if err != nil {
 		return err
@@ -46,7 +47,7 @@ func (s *Service) ListParts(w http.ResponseWriter, r *request.Request, on *reque
 	for _, p := range page.Parts {
 		part := s3xml.Part{PartNumber: p.Number, LastModified: p.Modified, ETag: request.Quote(p.ETag), Size: p.Size}
 		setXMLChecksums(&part.Checksums, partChecksum(&p))
-		part.ChecksumType = ""
+		part.ChecksumType = "" // AWS offers it for objects only
 		doc.Parts = append(doc.Parts, part)
 		doc.NextPartNumberMarker = p.Number
 	}
@@ -75,7 +76,7 @@ func (s *Service) ListMultipartUploads(w http.ResponseWriter, r *request.Request
 		return err
 	}
 	if limit == 0 {
-		page = client.UploadListing{}
+		page = client.UploadListing{} // the call has only checked that the bucket exists
 	}
 	doc := &s3xml.ListMultipartUploadsResult{
 		Bucket: r.Bucket, KeyMarker: encode(o.AfterKey), UploadIDMarker: o.AfterUploadID,

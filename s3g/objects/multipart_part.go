@@ -20,7 +20,8 @@ import (
 func partNumber(r *request.Request) (int, error) {
 	v := r.Query.Get("partNumber")
 	n, err := strconv.Atoi(v)
-	if err != nil || n < 1 || n > maxParts {
+	inRange := n >= 1 && n <= maxParts
+	if err != nil || !inRange {
 		return 0, badPartNumber(v)
 	}
 	return n, nil
@@ -70,13 +71,13 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 }
 
 func (s *Service) putPart(r *request.Request, on *request.Resource, up client.Upload, number int, body *payload.Body,
-	by *encryption.Encrypter) (client.Part, error) {
-	return s.Store.PutPart(r.Context(), r.UploadRef(on), number, by.Reader(body), client.PutOptions{
+	encrypter *encryption.Encrypter) (client.Part, error) {
+	return s.Store.PutPart(r.Context(), r.UploadRef(on), number, encrypter.Reader(body), client.PutOptions{
 		Size:          body.Size(),
 		ExpectedOwner: r.ExpectedOwner(on),
 		Storage:       s.Classes.config(up.Meta.StorageClass),
-		Encryption:    by.Encryption(),
-		Finish:        func(int64) (client.Digests, error) { return by.Digests(body) },
+		Encryption:    encrypter.Encryption(),
+		Finish:        func(int64) (client.Digests, error) { return encrypter.Digests(body) },
 	})
 }
 
@@ -114,7 +115,8 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 	if shared {
 		copied, err = s.Store.SharePart(r.Context(), r.UploadRef(on), &src, part.off, copied)
 	}
-	if !shared || errors.Is(err, ozerr.InvalidRequest) {
+	sharingRefused := errors.Is(err, ozerr.InvalidRequest)
+	if !shared || sharingRefused {
 		var body *payload.Body
 		var done func()
 		if body, done, err = s.readSource(r, &src, key, part, up.ChecksumAlgorithm); err == nil {
@@ -141,21 +143,25 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 // first has the part of src in which the range begins.
 func (s *Service) sharablePart(src *client.Object, first client.PartRange, want span,
 	up *client.Upload) (client.Part, bool) {
-	if src.Encryption != nil || up.Encryption != nil || !s.Classes.suits(src, &up.Bucket, up.Meta.StorageClass) {
+	encrypted := src.Encryption != nil || up.Encryption != nil
+	if encrypted || !s.Classes.suits(src, &up.Bucket, up.Meta.StorageClass) {
 		return client.Part{}, false
 	}
 	parts := first.Parts
-	at := first.Offset
-	if src.Parts.Len() == 0 && !src.ForeignETag && !strings.Contains(src.ETag, "-") { // else the ETag may not be an MD5
+	offset := first.Offset
+	etagIsMD5 := !src.ForeignETag && !strings.Contains(src.ETag, "-")
+	if src.Parts.Len() == 0 && etagIsMD5 { // the whole object can serve as one part
 		parts = []client.Part{{Size: src.Size, ETag: src.ETag, Checksums: src.Checksums}}
 	}
 	for _, p := range parts {
-		if (span{at, p.Size}) == want && !p.ForeignETag {
+		isWantedRange := offset == want.off && p.Size == want.n
+		if isWantedRange && !p.ForeignETag {
 			sums := slices.DeleteFunc(slices.Clone(p.Checksums),
 				func(c client.Checksum) bool { return c.Algorithm != up.ChecksumAlgorithm })
-			return client.Part{Size: p.Size, ETag: p.ETag, Checksums: sums}, len(sums) > 0 || up.ChecksumAlgorithm == ""
+			hasNeededChecksum := len(sums) > 0 || up.ChecksumAlgorithm == ""
+			return client.Part{Size: p.Size, ETag: p.ETag, Checksums: sums}, hasNeededChecksum
 		}
-		at += p.Size
+		offset += p.Size
 	}
 	return client.Part{}, false
 }
@@ -167,7 +173,9 @@ func (s *Service) partSource(r *request.Request, on *request.Resource) (client.O
 		return client.Object{}, span{}, err
 	}
 	src, err := s.Store.GetObject(r.Context(), ref, r.OwnerHeader("X-Amz-Source-Expected-Bucket-Owner"))
-	if denied := s.Access.AllowSource(r, on, ref, &src, err, false); denied != nil {
+	const keepsTags = false // a part has none
+	// This comes before the check of err, because not every caller may learn that the source is missing.
+	if denied := s.Access.AllowSource(r, on, ref, &src, err, keepsTags); denied != nil {
 		return src, span{}, denied
 	}
 	if err != nil {

@@ -91,14 +91,16 @@ func formRequest(r *request.Request, f *form.Form) (*request.Request, error) {
 	if tags != "" {
 		h["X-Amz-Tagging"] = []string{tags}
 	}
-	// the last two are condition keys
+	// These come from the POST itself. Policies can have conditions on Referer and User-Agent.
 	for _, name := range [...]string{"X-Amz-Expected-Bucket-Owner", "Referer", "User-Agent"} {
 		if v := r.Header[name]; v != nil {
 			h[name] = v
 		}
 	}
-	hr := r.WithContext(r.Context())
-	hr.Header, hr.Body, hr.ContentLength = h, io.NopCloser(f.File), -1
+	hr := r.WithContext(r.Context()) // a copy, so that r stays as it is
+	hr.Header = h
+	hr.Body = io.NopCloser(f.File)
+	hr.ContentLength = -1 // a form does not state the size of its file
 	put := *r
 	put.Request = hr
 	return &put, request.CheckHeaders(&put)
@@ -169,7 +171,10 @@ func (s *Service) respondToForm(w http.ResponseWriter, r *request.Request, f *fo
 func formRedirect(r *request.Request, f *form.Form, o client.Object) string {
 	// "redirect" is the old name of the field.
 	u, err := url.Parse(cmp.Or(f.Value("success_action_redirect"), f.Value("redirect")))
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	if err != nil || u.Host == "" {
+		return ""
+	}
+	if u.Scheme != "http" && u.Scheme != "https" {
 		return ""
 	}
 	if u.RawQuery != "" {

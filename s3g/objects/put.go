@@ -46,18 +46,20 @@ func (s *Service) storeObject(h http.Header, r *request.Request, on *request.Res
 		return client.Object{}, err
 	}
 	defer func() { _ = body.Close() }()
+	// om reports a missing bucket only at the commit, which is too late for a body that is large or of unknown size.
 	if n := body.Size(); n < 0 || n >= checkBucketSize {
 		if _, err := s.Access.BucketOf(r, on); err != nil {
 			return client.Object{}, err
 		}
 	}
-	options.Encryption, options.ExpectedOwner = encrypter.Encryption(), r.ExpectedOwner(on)
+	options.Encryption = encrypter.Encryption()
+	options.ExpectedOwner = r.ExpectedOwner(on)
 	options.Size = body.Size()
 	appends := options.WriteOffset != nil
 	options.Finish = func(int64) (client.Digests, error) {
 		digests, err := encrypter.Digests(body)
 		if err == nil && appends {
-			err = s.allowMoreNow(r, on)
+			err = s.allowAppendNow(r, on)
 		}
 		return digests, err
 	}
@@ -100,7 +102,8 @@ func (s *Service) putOptions(r *request.Request, on *request.Resource) (o client
 // requireLength refuses an HTTP/1 request that does not specify the length of its body. Otherwise
 // the gateway would store an empty object without an error.
 func requireLength(r *http.Request) error {
-	if r.ContentLength == 0 && r.ProtoMajor == 1 && r.Header["Content-Length"] == nil {
+	lacksLength := r.ContentLength == 0 && r.Header["Content-Length"] == nil
+	if lacksLength && r.ProtoMajor == 1 {
 		return s3err.MissingContentLength
 	}
 	return nil

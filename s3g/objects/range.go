@@ -24,11 +24,16 @@ func parseRange(header string, size int64) (s span, ok bool, err error) {
 		return span{}, false, nil
 	}
 	first, last, found := strings.Cut(spec, "-")
-	first, last = strings.TrimSpace(first), strings.TrimSpace(last)
-	if !found || !request.Digits(first) || !request.Digits(last) || (first == "" && last == "") {
+	first = strings.TrimSpace(first)
+	last = strings.TrimSpace(last)
+	onlyDigits := request.Digits(first) && request.Digits(last)
+	if !found || !onlyDigits {
 		return span{}, false, nil
 	}
-	if first == "" {
+	if first == "" && last == "" {
+		return span{}, false, nil
+	}
+	if first == "" { // "bytes=-500" means the last 500 bytes
 		n := min(request.Number(last), size)
 		switch {
 		case request.Number(last) == 0:
@@ -39,7 +44,7 @@ func parseRange(header string, size int64) (s span, ok bool, err error) {
 		return span{size - n, n}, true, nil
 	}
 	from := request.Number(first)
-	to := size - 1
+	to := size - 1 // "bytes=500-" reaches to the end
 	if last != "" {
 		if to = request.Number(last); to < from {
 			return span{}, false, nil
@@ -74,10 +79,12 @@ func copyRange(v string, size int64) (span, error) {
 	if v == "" {
 		return span{0, size}, nil
 	}
-	spec, ok := strings.CutPrefix(v, "bytes=")
-	first, last, dash := strings.Cut(spec, "-")
-	if !ok || !dash || first == "" || last == "" || !request.Digits(first) || !request.Digits(last) ||
-		request.Number(last) < request.Number(first) {
+	isNumber := func(s string) bool { return s != "" && request.Digits(s) }
+	spec, inBytes := strings.CutPrefix(v, "bytes=")
+	first, last, _ := strings.Cut(spec, "-")
+	hasBothEnds := isNumber(first) && isNumber(last)
+	wellFormed := inBytes && hasBothEnds
+	if !wellFormed || request.Number(last) < request.Number(first) {
 		return span{}, s3err.Argument("x-amz-copy-source-range", request.Text(v),
 			"The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the "+
 				"zero-based offsets of the first and last bytes to copy")
@@ -119,7 +126,7 @@ func partView(r *request.Request, o *client.Object, all view) (view, error) {
 		return all, err
 	}
 	if o.Parts.Len() == 0 && n == 1 {
-		if all.n > 0 {
+		if all.n > 0 { // 206 needs a Content-Range, which cannot describe zero bytes
 			all.status = http.StatusPartialContent
 		}
 		return all, nil
@@ -133,7 +140,7 @@ func partView(r *request.Request, o *client.Object, all view) (view, error) {
 	}
 	p := &found.Parts[0]
 	v := view{span: span{found.Offset, p.Size}, status: http.StatusPartialContent, part: p}
-	if p.Size == 0 {
+	if p.Size == 0 { // as above
 		v.status = http.StatusOK
 	}
 	return v, nil
@@ -148,5 +155,6 @@ func ifRange(h http.Header, o *client.Object) bool {
 	if t, err := http.ParseTime(v); err == nil {
 		return o.Modified.Truncate(time.Second).Equal(t)
 	}
-	return !strings.HasPrefix(v, "W/") && request.Unquote(v) == o.ETag
+	isWeak := strings.HasPrefix(v, "W/") // RFC 9110 allows only strong entity tags here
+	return !isWeak && request.Unquote(v) == o.ETag
 }

@@ -18,6 +18,8 @@ const (
 	renameSourceHeader     = "X-Amz-Rename-Source"
 	renameSourceConditions = renameSourceHeader + "-" // prefix
 	maxClientToken         = 64
+
+	renameKeepsTags = true // for AllowSource
 )
 
 // RenameObject handles PUT ?renameObject. om renames the object in one step and keeps everything else.
@@ -37,20 +39,24 @@ func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *re
 		if err != nil {
 			return err
 		}
-		o.SourceCondition.IfGeneration = from.Generation
+		o.SourceCondition.IfGeneration = from.Generation // om renames only the version that was authorized
 		if err = s.Store.RenameObject(r.Context(), src, r.Key, o); err == nil {
 			return request.WriteEmpty(w)
 		}
-		if from.Generation == storage.NoGeneration && o.Token != "" { // it was not a repeated request
-			if err := s.Access.AllowSource(r, on, src, &from, ozerr.KeyNotFound, true); err != nil {
+		if from.Generation == storage.NoGeneration && o.Token != "" {
+			// The source is missing, and this was no repetition of an earlier rename. So it must now be decided
+			// whether the caller may learn that.
+			if err := s.Access.AllowSource(r, on, src, &from, ozerr.KeyNotFound, renameKeepsTags); err != nil {
 				return err
 			}
 		}
-		switch {
-		case !errors.Is(err, ozerr.PreconditionFailed):
+		if !errors.Is(err, ozerr.PreconditionFailed) {
 			return request.SourceError(src, r, err)
-		case from.Generation == 0 || !s.overwritten(r, src, &from):
-			return err
+		}
+		wasPinned := from.Generation != 0 // not in open mode
+		retry := wasPinned && s.overwritten(r, src, &from)
+		if !retry {
+			return err // a condition of the client has failed
 		}
 	}
 	return s3err.SlowDown // nothing has been changed, and the client may try again
@@ -87,11 +93,12 @@ func (s *Service) allowRename(r *request.Request, on *request.Resource, src clie
 	case storage.Absent(err) && token != "":
 		return client.Object{Generation: storage.NoGeneration}, nil
 	case storage.Absent(err):
-		return client.Object{Generation: storage.NoGeneration}, s.Access.AllowSource(r, on, src, &from, err, true)
+		denied := s.Access.AllowSource(r, on, src, &from, err, renameKeepsTags)
+		return client.Object{Generation: storage.NoGeneration}, denied
 	case err != nil:
 		return from, err
 	}
-	if err := s.Access.AllowSource(r, on, src, &from, nil, true); err != nil {
+	if err := s.Access.AllowSource(r, on, src, &from, nil, renameKeepsTags); err != nil {
 		return from, err
 	}
 	if err := s.Access.AllowKeptACL(r, on, &from); err != nil {
@@ -107,13 +114,15 @@ func (s *Service) renameSource(r *request.Request, on *request.Resource) (client
 	raw := r.Header.Get(renameSourceHeader)
 	src := r.CurrentRef()
 	key, err := url.PathUnescape(raw)
-	if err != nil || key == "" || !request.ValidText(key) {
+	validKey := key != "" && request.ValidText(key)
+	if err != nil || !validKey {
 		return src, s3err.Argument("x-amz-rename-source", request.Text(raw),
 			"The rename source must be the escaped key of an object in the bucket.")
 	}
-	rest, named := strings.CutPrefix(strings.TrimPrefix(key, "/"), r.Bucket+"/")
+	rest, startsWithBucket := strings.CutPrefix(strings.TrimPrefix(key, "/"), r.Bucket+"/")
 	src.Key = key
-	if named && rest != "" {
+	if startsWithBucket && rest != "" {
+		// The bucket's name is taken off only if no object has the whole text as its key.
 		if _, err := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on)); storage.Absent(err) {
 			src.Key = rest
 		} else if err != nil {
@@ -130,7 +139,8 @@ func (s *Service) renameSource(r *request.Request, on *request.Resource) (client
 // renameCondition reads the conditions for the new key or, with a prefix, for the source.
 func renameCondition(r *request.Request, prefix string) (client.Condition, error) {
 	c := request.ReadConditions(r.Header, prefix, r.Start)
-	if (c.IfMatch != nil && len(c.IfMatch) == 0) || (c.IfNoneMatch != nil && len(c.IfNoneMatch) == 0) {
+	sentButEmpty := func(etags []string) bool { return etags != nil && len(etags) == 0 }
+	if sentButEmpty(c.IfMatch) || sentButEmpty(c.IfNoneMatch) {
 		return c, s3err.InvalidRequest.With("A condition must have an entity tag.")
 	}
 	return c, nil

@@ -17,7 +17,8 @@ func ParseClasses(entries []string) (Classes, error) {
 	classes := Classes{}
 	for _, entry := range entries {
 		class, name, _ := strings.Cut(entry, "=")
-		if !request.StorageClasses[class] || class == request.DefaultStorageClass || name == "" {
+		configurable := request.StorageClasses[class] && class != request.DefaultStorageClass
+		if !configurable || name == "" {
 			return nil, fmt.Errorf("invalid entry %q: use CLASS=SCHEME, with another storage class than STANDARD",
 				entry)
 		}

@@ -45,9 +45,12 @@ func (s *Service) DeleteObjectTagging(w http.ResponseWriter, r *request.Request,
 	return s.setTags(w, r, on, nil, request.WriteNoContent)
 }
 
+// setTags replaces the tags of the version that was authorized, and calls respond if that succeeds.
 func (s *Service) setTags(w http.ResponseWriter, r *request.Request, on *request.Resource, tags map[string]string,
 	respond func(http.ResponseWriter) error) error {
-	if on.Found != nil && on.Found.Err != nil { // an object that another user has written since is not authorized
+	if on.Found != nil && on.Found.Err != nil {
+		// The authorization has found no object, and does not cover one that another user has written since.
+		// Lookup repeats its error.
 		_, err := s.Access.Lookup(r, on)
 		return err
 	}
