@@ -36,7 +36,7 @@ var buffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, buffer
 // counts as trailer lines, and empty lines are ignored.
 type chunkReader struct {
 	r        *bufio.Reader
-	c        *claims
+	claims   *claims
 	verifier Verifier
 	sum      hash.Hash // of the chunk, if there is a verifier
 
@@ -53,7 +53,7 @@ type chunkReader struct {
 func newChunkReader(r io.Reader, c *claims, v Verifier) *chunkReader {
 	b := buffers.Get().(*bufio.Reader)
 	b.Reset(r)
-	cr := &chunkReader{r: b, c: c, verifier: v}
+	cr := &chunkReader{r: b, claims: c, verifier: v}
 	if v != nil {
 		cr.sum = contentSHA256.get()
 	}
@@ -106,8 +106,8 @@ func (cr *chunkReader) next() error {
 	if err != nil {
 		return err
 	}
-	if size > cr.c.size-cr.total {
-		return lengthMismatch(cr.c.size, cr.total+size)
+	if size > cr.claims.size-cr.total {
+		return lengthMismatch(cr.claims.size, cr.total+size)
 	}
 	cr.left = size
 	cr.signature = signature
@@ -131,6 +131,7 @@ func (cr *chunkReader) endOfData() error {
 	return cr.verifyChunk()
 }
 
+// verifyChunk checks the signature of the chunk that has just ended, and resets the hash for the next chunk.
 func (cr *chunkReader) verifyChunk() error {
 	if cr.verifier == nil {
 		return nil
@@ -164,6 +165,7 @@ func (cr *chunkReader) header() (size int64, signature string, err error) {
 	return size, signature, nil
 }
 
+// parseSize parses the size of a chunk: at most 15 hexadecimal digits, or 60 bits, so that adding it cannot overflow.
 func parseSize(digits []byte) (int64, error) {
 	n, err := strconv.ParseUint(string(digits), 16, 60)
 	if err != nil || len(digits) > 15 {
@@ -178,8 +180,8 @@ func (cr *chunkReader) finish() error {
 	if err := cr.verifyChunk(); err != nil {
 		return err
 	}
-	if cr.total != cr.c.size {
-		return lengthMismatch(cr.c.size, cr.total)
+	if cr.total != cr.claims.size {
+		return lengthMismatch(cr.claims.size, cr.total)
 	}
 	rest, err := io.ReadAll(io.LimitReader(cr.r, maxTrailers+1))
 	switch {
@@ -187,9 +189,9 @@ func (cr *chunkReader) finish() error {
 		return unexpected(err)
 	case len(rest) > maxTrailers:
 		return malformed("trailer too long")
-	case !cr.c.trailing && len(bytes.TrimSpace(rest)) > 0:
+	case !cr.claims.trailing && len(bytes.TrimSpace(rest)) > 0:
 		return malformed("bytes after the last chunk")
-	case !cr.c.trailing:
+	case !cr.claims.trailing:
 		return nil
 	}
 	return cr.readTrailers(rest)
@@ -198,6 +200,7 @@ func (cr *chunkReader) finish() error {
 // trailerSignature is the name of the last line of a signed trailer.
 const trailerSignature = "x-amz-trailer-signature"
 
+// readTrailers parses and verifies the lines of the form name:value that follow the last chunk.
 func (cr *chunkReader) readTrailers(rest []byte) error {
 	signature := ""
 	for line := range bytes.SplitSeq(rest, []byte("\n")) {
@@ -206,10 +209,12 @@ func (cr *chunkReader) readTrailers(rest []byte) error {
 			continue
 		}
 		name, value, ok := strings.Cut(string(line), ":")
-		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
+		name = strings.ToLower(strings.TrimSpace(name))
+		value = strings.TrimSpace(value)
 		_, twice := cr.trailers[name]
+		afterSignature := signature != "" // which must be the last line
 		switch {
-		case !ok || twice || signature != "":
+		case !ok, twice, afterSignature:
 			return s3err.MalformedTrailerError
 		case name == trailerSignature:
 			signature = value
@@ -220,6 +225,7 @@ func (cr *chunkReader) readTrailers(rest []byte) error {
 	return cr.verifyTrailer(signature)
 }
 
+// addTrailer records a line of the trailer, also in the canonical form that its signature covers.
 func (cr *chunkReader) addTrailer(name, value string) {
 	if cr.trailers == nil {
 		cr.trailers = make(map[string]string, 1)
@@ -235,7 +241,7 @@ func (cr *chunkReader) addTrailer(name, value string) {
 // headers announced.
 func (cr *chunkReader) verifyTrailer(signature string) error {
 	announced := 0
-	if t := cr.c.trailer; t != nil {
+	if t := cr.claims.trailer; t != nil {
 		announced = 1
 		if _, ok := cr.trailers[strings.ToLower(t.header)]; !ok {
 			return s3err.MalformedTrailerError
@@ -244,7 +250,7 @@ func (cr *chunkReader) verifyTrailer(signature string) error {
 	if len(cr.trailers) != announced {
 		return s3err.MalformedTrailerError
 	}
-	if cr.verifier == nil || !cr.c.signed {
+	if cr.verifier == nil || !cr.claims.signed {
 		return nil
 	}
 	if signature == "" {
@@ -256,7 +262,7 @@ func (cr *chunkReader) verifyTrailer(signature string) error {
 
 // trailer returns the value of the announced checksum.
 func (cr *chunkReader) trailer() string {
-	return cr.trailers[strings.ToLower(cr.c.trailer.header)]
+	return cr.trailers[strings.ToLower(cr.claims.trailer.header)]
 }
 
 // malformed returns the error for invalid aws-chunked encoding.

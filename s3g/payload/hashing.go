@@ -23,9 +23,9 @@ type piece struct {
 
 // sum is one hash of the body.
 type sum struct {
-	alg  *algorithm
-	hash hash.Hash
-	own  bool // hashed in a lane
+	alg    *algorithm
+	hash   hash.Hash
+	inLane bool // hashed by a goroutine of its own
 }
 
 // digester computes all hashes of one body. write computes those of small bodies. For larger
@@ -43,7 +43,7 @@ type digester struct {
 // add adds a hash and returns its index in sums. It must be called before the first write.
 func (d *digester) add(a *algorithm) int {
 	if d.sums == nil {
-		d.sums = d.array[:0]
+		d.sums = d.array[:0] // saves an allocation
 	}
 	for i := range d.sums {
 		if d.sums[i].alg == a {
@@ -61,7 +61,7 @@ func (d *digester) start() {
 		if !s.alg.slow {
 			continue
 		}
-		s.own = true
+		s.inLane = true
 		lane := make(chan piece, queued)
 		d.lanes = append(d.lanes, lane)
 		d.wg.Go(func() {
@@ -77,7 +77,7 @@ func (d *digester) start() {
 // called. Without hold, write copies p if necessary. write blocks if the lanes are too slow.
 func (d *digester) write(p []byte, hold func() (release func())) {
 	for i := range d.sums {
-		if s := &d.sums[i]; !s.own {
+		if s := &d.sums[i]; !s.inLane {
 			s.hash.Write(p)
 		}
 	}
@@ -88,7 +88,7 @@ func (d *digester) write(p []byte, hold func() (release func())) {
 		d.copy(p)
 		return
 	}
-	d.sendCopy()
+	d.sendCopy() // bytes that were collected earlier must be hashed first
 	d.send(p, hold)
 }
 
@@ -104,7 +104,7 @@ func (d *digester) copy(p []byte) {
 	for len(p) > 0 {
 		if d.copied == nil {
 			d.copied = copies.Get().(*copied)
-			d.copied.hold()
+			d.copied.hold() // until sendCopy
 		}
 		c := d.copied
 		n := min(len(p), copySize-len(c.bytes))
@@ -116,6 +116,7 @@ func (d *digester) copy(p []byte) {
 	}
 }
 
+// sendCopy passes the bytes that copy has collected to the lanes.
 func (d *digester) sendCopy() {
 	if c := d.copied; c != nil {
 		d.copied = nil

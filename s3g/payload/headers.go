@@ -36,16 +36,16 @@ const (
 	trailerSuffix     = "-TRAILER"
 )
 
-// readClaims reads the headers of r. The errors for invalid ones are AWS's. With foreign, the
+// readClaims reads the headers of r. The errors for invalid ones are AWS's. With objectChecksums, the
 // x-amz-checksum-* headers are not about the body.
-func readClaims(r *http.Request, foreign bool) (claims, error) {
+func readClaims(r *http.Request, objectChecksums bool) (claims, error) {
 	c := claims{size: r.ContentLength}
 	steps := []func(*claims, *http.Request) error{
 		(*claims).readSHA256, (*claims).readSize, (*claims).readMD5, (*claims).readTrailer,
 		(*claims).readChecksum, (*claims).readWanted,
 	}
-	if foreign {
-		steps = steps[:4]
+	if objectChecksums {
+		steps = steps[:4] // without readChecksum and readWanted
 	}
 	for _, read := range steps {
 		if err := read(&c, r); err != nil {
@@ -58,10 +58,11 @@ func readClaims(r *http.Request, foreign bool) (claims, error) {
 // readSHA256 reads x-amz-content-sha256: a mode, or a hash.
 func (c *claims) readSHA256(r *http.Request) error {
 	v := r.Header.Get("X-Amz-Content-Sha256")
-	if v == "" && strings.Contains(r.URL.RawQuery, "X-Amz-Content-Sha256=") {
+	if v == "" && strings.Contains(r.URL.RawQuery, "X-Amz-Content-Sha256=") { // a presigned URL
 		v = r.URL.Query().Get("X-Amz-Content-Sha256")
 	}
-	switch mode := strings.TrimSuffix(v, trailerSuffix); {
+	mode, hasTrailer := strings.CutSuffix(v, trailerSuffix)
+	switch {
 	case v == "", v == unsignedPayload:
 		return nil
 	case v == streamingUnsigned:
@@ -72,7 +73,7 @@ func (c *claims) readSHA256(r *http.Request) error {
 		c.chunked = true
 		c.signed = true
 		c.asymmetric = mode == streamingECDSA
-		c.trailing = mode != v
+		c.trailing = hasTrailer
 		return nil
 	}
 	var err error
@@ -137,7 +138,7 @@ func (c *claims) readChecksum(r *http.Request) error {
 			continue
 		}
 		switch name[len(checksumPrefix):] {
-		case "Algorithm", "Type", "Mode":
+		case "Algorithm", "Type", "Mode": // these contain no checksum
 			continue
 		}
 		a := byHeader(name)
@@ -167,8 +168,7 @@ func (c *claims) readTrailer(r *http.Request) error {
 		return nil
 	}
 	a := byHeader(strings.TrimSpace(v))
-	switch {
-	case a == nil, !c.trailing:
+	if a == nil || !c.trailing {
 		return s3err.InvalidRequest.With("The value specified in the x-amz-trailer header is not supported")
 	}
 	c.algorithm = a
@@ -211,8 +211,11 @@ func DescribesBody(header string) bool {
 // HasDigest reports whether h contains a Content-MD5 or x-amz-checksum-* header, or announces a
 // checksum in the trailer. Some operations require one.
 func HasDigest(h http.Header) bool {
-	return h.Get("Content-Md5") != "" || byHeader(strings.TrimSpace(h.Get("X-Amz-Trailer"))) != nil ||
-		slices.ContainsFunc(checksums, func(a *algorithm) bool { return h.Get(a.header) != "" })
+	if h.Get("Content-Md5") != "" {
+		return true
+	}
+	inTrailer := byHeader(strings.TrimSpace(h.Get("X-Amz-Trailer"))) != nil
+	return inTrailer || slices.ContainsFunc(checksums, func(a *algorithm) bool { return h.Get(a.header) != "" })
 }
 
 // ContentEncoding returns the Content-Encoding to store: without aws-chunked, which is only about
@@ -231,7 +234,7 @@ func ContentEncoding(h http.Header) string {
 		}
 	}
 	if !chunked {
-		return all
+		return all // exactly as it was sent
 	}
 	return strings.Join(keep, ", ")
 }

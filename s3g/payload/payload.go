@@ -100,7 +100,8 @@ func Open(r *http.Request, o Options) (*Body, error) {
 	b := newBody(r.Body, c, o.MaxSize)
 	b.minSize = o.MinSize
 	b.confirm = o.Confirm
-	if o.Always && wanted != nil && wanted != c.algorithm {
+	clientSendsOther := wanted != nil && wanted != c.algorithm
+	if o.Always && clientSendsOther {
 		b.added = wanted
 		b.digests.add(wanted)
 	}
@@ -124,6 +125,7 @@ func Digest(r io.Reader, size int64, algorithm string) *Body {
 	return b
 }
 
+// newBody returns a body that computes the MD5, for the ETag, and the digests that c names.
 func newBody(src io.Reader, c claims, maxSize int64) *Body {
 	b := &Body{src: src, claims: c, maxSize: maxSize, iSHA256: -1, iChecked: -1}
 	b.iMD5 = b.digests.add(md5sum)
@@ -165,7 +167,7 @@ func (b *Body) Read(p []byte) (int, error) {
 
 // ReadShared is Read for callers that call Digests before the bytes become visible. io.EOF means
 // that the body is complete; for large bodies only Digests reports whether it is valid. If hold is
-// not nil, p is hashed in place: it must not change from each call of hold until the function
+// not nil, p is hashed without a copy: it must not change from each call of hold until the function
 // that hold returned is called.
 func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 	if b.err != nil {
@@ -175,18 +177,18 @@ func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 		return 0, nil
 	}
 	n, err := b.src.Read(p)
-	// TLS returns one record of 16 KiB at a time, and waking a lane costs about as much as hashing so few bytes.
-	for more := n; hold != nil && err == nil && more > 0 && n < min(len(p), pieceSize); n += more {
-		more, err = b.src.Read(p[n:])
+	if hold != nil && err == nil {
+		n, err = b.fillPiece(p, n)
 	}
 	if n > 0 {
-		b.took(p[:n], hold)
+		b.hashBytes(p[:n], hold)
 	}
 	switch {
 	case b.size > b.maxSize:
 		b.err = tooLarge(b.size, b.maxSize)
 	case err == io.EOF:
-		if b.err = b.complete(); b.err == io.EOF && b.digests.lanes == nil {
+		b.err = b.complete()
+		if b.err == io.EOF && b.digests.lanes == nil {
 			b.verify() // small bodies are hashed already
 		}
 	case err != nil && b.internal:
@@ -197,9 +199,26 @@ func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 	return n, b.err
 }
 
-// took hashes bytes of the object, in lanes for large bodies.
-func (b *Body) took(p []byte, hold func() func()) {
-	if b.size <= promoteAt && b.size+int64(len(p)) > promoteAt && b.digests.lanes == nil {
+// fillPiece continues a read that has put n bytes into p, until p is full or has pieceSize bytes, or a read returns
+// nothing. It returns the total. TLS returns one record of 16 KiB at a time, and waking a hashing goroutine costs about
+// as much as hashing so few bytes.
+func (b *Body) fillPiece(p []byte, n int) (int, error) {
+	lastRead := n
+	for lastRead > 0 && n < min(len(p), pieceSize) {
+		var err error
+		lastRead, err = b.src.Read(p[n:])
+		n += lastRead
+		if err != nil {
+			return n, err
+		}
+	}
+	return n, nil
+}
+
+// hashBytes counts and hashes bytes of the object. A body of unknown size gets its lanes here, once it proves large.
+func (b *Body) hashBytes(p []byte, hold func() func()) {
+	becomesLarge := b.size <= promoteAt && b.size+int64(len(p)) > promoteAt
+	if becomesLarge && b.digests.lanes == nil {
 		b.digests.start()
 	}
 	b.size += int64(len(p))
@@ -247,7 +266,9 @@ func (b *Body) Close() error {
 		b.chunks.release()
 	}
 	b.src = nil
-	if b.err == nil || (!b.verified && b.err == io.EOF) {
+	// The hashes are gone, so a body that has not been verified yet must not count as valid later.
+	endedUnverified := b.err == io.EOF && !b.verified
+	if b.err == nil || endedUnverified {
 		b.err = os.ErrClosed
 	}
 	return nil

@@ -28,7 +28,8 @@ func (b *Body) verify() {
 	b.result.MD5 = hex.EncodeToString(b.sum(b.iMD5))
 	for _, a := range [...]*algorithm{b.claims.algorithm, b.added} {
 		if a != nil {
-			sum := base64.StdEncoding.EncodeToString(b.sum(b.digests.add(a)))
+			index := b.digests.add(a) // finds the hash that was added before
+			sum := base64.StdEncoding.EncodeToString(b.sum(index))
 			b.result.Checksums = append(b.result.Checksums, Checksum{Algorithm: a.name, Value: sum})
 		}
 	}
@@ -44,7 +45,7 @@ func (b *Body) checkCaller() error {
 }
 
 func (b *Body) checkSHA256() error {
-	if b.iSHA256 < 0 {
+	if b.iSHA256 < 0 { // the client has sent none
 		return nil
 	}
 	if got := b.sum(b.iSHA256); !bytes.Equal(got, b.claims.sha256) {

@@ -51,7 +51,8 @@ func Read(r *http.Request) (*Form, error) {
 	f := &Form{values: map[string]string{}}
 	body := &preface{r: r.Body, left: maxPreface}
 	parts := multipart.NewReader(body, params["boundary"])
-	for size := 0; ; {
+	size := 0 // of the names and values so far
+	for {
 		part, err := body.nextPart(parts)
 		if err == io.EOF { // unwrapped at the end of the form, wrapped if it is truncated
 			return nil, noFile()
@@ -72,11 +73,13 @@ func Read(r *http.Request) (*Form, error) {
 			return f, nil
 		}
 		size += len(name)
+		// One byte beyond the limit shows that the fields are too large.
 		value, err := io.ReadAll(io.LimitReader(part, int64(maxFields-size+1)))
 		if err != nil {
 			return nil, malformed(err)
 		}
-		if size += len(value); size > maxFields || len(f.names) == maxFieldCount {
+		size += len(value)
+		if size > maxFields || len(f.names) == maxFieldCount {
 			return nil, s3err.MaxPostPreDataLengthExceededError
 		}
 		if err := f.add(name, string(value)); err != nil {
@@ -103,6 +106,7 @@ func (p *preface) nextPart(parts *multipart.Reader) (*multipart.Part, error) {
 	return parts.NextRawPart()
 }
 
+// Read enforces the limits on bytes and header lines until the file begins.
 func (p *preface) Read(b []byte) (int, error) {
 	if p.over {
 		return p.r.Read(b)
@@ -110,6 +114,7 @@ func (p *preface) Read(b []byte) (int, error) {
 	if p.left == 0 || p.headLines > maxHeadLines {
 		return 0, s3err.MaxPostPreDataLengthExceededError
 	}
+	// Short reads keep the multipart reader from buffering many headers before they are counted.
 	n, err := p.r.Read(b[:min(len(b), p.left, prefaceStep)])
 	p.left -= n
 	if p.inHead {
@@ -134,7 +139,8 @@ func malformed(err error) error {
 // disposition returns the name of a field and the file name of a file.
 func disposition(part *multipart.Part) (name, filename string, err error) {
 	kind, params, err := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
-	if err != nil || kind != "form-data" || params["name"] == "" {
+	isNamedField := kind == "form-data" && params["name"] != ""
+	if err != nil || !isNamedField {
 		return "", "", s3err.MalformedPOSTRequest
 	}
 	return params["name"], params["filename"], nil

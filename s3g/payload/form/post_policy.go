@@ -55,7 +55,7 @@ func ParsePolicy(field string) (*Policy, error) {
 }
 
 func dropSpace(c rune) rune {
-	if c == '\r' || c == '\n' || c == ' ' || c == '\t' {
+	if strings.ContainsRune("\r\n \t", c) {
 		return -1
 	}
 	return c
@@ -156,23 +156,24 @@ func (p *Policy) listed(raw json.RawMessage) error {
 	if len(list) != 3 {
 		return bad("Invalid Condition: wrong number of arguments.")
 	}
-	switch operator {
-	case "content-length-range":
+	if operator == "content-length-range" {
 		return p.sizes(list[1], list[2])
-	case "eq", "starts-with":
-	default:
+	}
+	if operator != "eq" && operator != "starts-with" {
 		return bad("Invalid Condition: unknown operation.")
 	}
-	field, ok1 := list[1].(string)
-	value, ok2 := list[2].(string)
-	field, dollar := strings.CutPrefix(field, "$")
-	if !ok1 || !ok2 || !dollar || field == "" {
+	variable, _ := list[1].(string)
+	field, hasDollar := strings.CutPrefix(variable, "$")
+	namesField := hasDollar && field != ""
+	value, isString := list[2].(string)
+	if !namesField || !isString {
 		return bad("Invalid Condition: the arguments must be a field, with $ before its name, and a string.")
 	}
 	p.add(operator == "starts-with", field, value)
 	return nil
 }
 
+// add adds the condition that a field equals value or, with prefix, starts with value.
 func (p *Policy) add(prefix bool, field, value string) {
 	operator := "eq"
 	if prefix {
@@ -184,9 +185,10 @@ func (p *Policy) add(prefix bool, field, value string) {
 
 // sizes limits the size of the file. All ranges apply if there are several.
 func (p *Policy) sizes(low, high any) error {
-	from, ok1 := size(low)
-	to, ok2 := size(high)
-	if !ok1 || !ok2 || from > to {
+	from, validLow := size(low)
+	to, validHigh := size(high)
+	bothValid := validLow && validHigh
+	if !bothValid || from > to {
 		return bad("Invalid content-length-range: the bounds must be numbers, the first not above the second.")
 	}
 	p.MinSize = max(p.MinSize, from)
@@ -194,6 +196,7 @@ func (p *Policy) sizes(low, high any) error {
 	return nil
 }
 
+// size returns a bound of content-length-range, and whether it is a non-negative integer.
 func size(v any) (int64, bool) {
 	var text string
 	switch v := v.(type) {
@@ -217,7 +220,7 @@ func (p *Policy) Check(f *Form, bucket string, now time.Time) error {
 		covered[c.field] = true
 		value := f.Value(c.field)
 		ok := f.Has(c.field)
-		if c.field == "bucket" {
+		if c.field == "bucket" { // the bucket in the URL counts, whatever the form says
 			value = bucket
 			ok = true
 		}
@@ -231,7 +234,7 @@ func (p *Policy) Check(f *Form, bucket string, now time.Time) error {
 			extra = append(extra, name)
 		}
 	}
-	if !covered["bucket"] && !f.Has("bucket") {
+	if !covered["bucket"] && !f.Has("bucket") { // with such a field, the loop has listed it already
 		extra = append(extra, "bucket")
 	}
 	if extra != nil {
@@ -244,13 +247,13 @@ func denied(why string) error { return s3err.AccessDenied.With("Invalid accordin
 
 // holds reports whether a field meets the condition. A missing field only meets starts-with an
 // empty value.
-func (c condition) holds(value string, there bool) bool {
+func (c condition) holds(value string, present bool) bool {
 	switch {
 	case !c.prefix:
-		return there && value == c.value
+		return present && value == c.value
 	case c.value == "":
 		return true
-	case !there:
+	case !present:
 		return false
 	case c.field != "content-type":
 		return strings.HasPrefix(value, c.value)
