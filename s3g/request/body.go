@@ -71,6 +71,7 @@ func ReadDigested(r *Request, v any) error {
 // and the trailer.
 func (r *Request) OpenBody(o payload.Options) (*payload.Body, error) {
 	if r.Confirm != nil {
+		// A key can be revoked while a slow body arrives, so the caller's rights are checked on the way and at the end.
 		r.Incoming.SetCheck(func() error { return r.Revoked(r) })
 		o.Confirm = func() error {
 			r.BodyEnded = true
@@ -80,7 +81,7 @@ func (r *Request) OpenBody(o payload.Options) (*payload.Body, error) {
 			return r.Confirm(r)
 		}
 	}
-	if r.Secret == "" {
+	if r.Secret == "" { // open mode or an anonymous caller: there are no signatures to verify
 		return payload.Open(r.Request, o)
 	}
 	switch r.Auth.Kind {

@@ -29,6 +29,7 @@ func (r *Request) WithCaller() {
 	if r.Caller != nil {
 		origin.AccessKey = r.Caller.PermanentKey(Text(r.Auth.AccessKey))
 	}
+	// All users of IAM write for the account, so the owner does not say who has acted.
 	if name == identity.Account && r.Caller != nil {
 		origin.Actor = r.Caller.Actor()
 	}

@@ -40,7 +40,8 @@ func CopySource(h http.Header) (client.KeyRef, error) {
 		return client.KeyRef{}, badSource(raw)
 	}
 	name, key, _ := strings.Cut(strings.TrimPrefix(plain, "/"), "/")
-	if !PlausibleBucket(name) || key == "" || !ValidText(key) {
+	validKey := key != "" && ValidText(key)
+	if !PlausibleBucket(name) || !validKey {
 		return client.KeyRef{}, badSource(raw)
 	}
 	if err := CheckKey(key); err != nil {
@@ -49,7 +50,7 @@ func CopySource(h http.Header) (client.KeyRef, error) {
 	return client.KeyRef{BucketRef: client.S3Bucket(name), Key: key, VersionID: version}, nil
 }
 
-// Source returns the source of the copy that r requests: the real key, and the moment if it is below .snapshot/.
+// Source returns the source of the copy that r requests: the real key, and the point in time if below .snapshot/.
 func (r *Request) Source() (client.KeyRef, error) {
 	src, err := CopySource(r.Header)
 	return r.SourceFolder.Key(src), err

@@ -16,7 +16,7 @@ func Text(v string) string {
 		return v
 	}
 	runes := make([]rune, 0, len(v)+1)
-	runes = append(runes, 0)
+	runes = append(runes, 0) // the mark latin1: each following character stands for one byte
 	for i := range len(v) {
 		runes = append(runes, rune(v[i]))
 	}
@@ -25,7 +25,10 @@ func Text(v string) string {
 
 // HeaderText reports whether v is valid as the value of a header.
 func HeaderText(v string) bool {
-	return strings.IndexFunc(v, func(c rune) bool { return (c < ' ' && c != '\t') || c == 0x7f }) < 0
+	return !strings.ContainsFunc(v, func(c rune) bool {
+		isControl := c < ' ' || c == 0x7f
+		return isControl && c != '\t'
+	})
 }
 
 // HeaderName reports whether name is valid as the name of a header.

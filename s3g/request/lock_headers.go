@@ -49,7 +49,7 @@ func HeaderLock(r *Request, p *client.Protection) error {
 		}
 	}
 	switch v := r.Header.Get(LegalHoldHeader); v {
-	case "", HoldOff:
+	case "", HoldOff: // the default
 	case HoldOn:
 		p.LegalHold = true
 	default:
@@ -78,8 +78,9 @@ func headerRetention(mode, until string, now time.Time) (*client.Retention, erro
 	return &client.Retention{Mode: mode, Until: t}, nil
 }
 
-// FitRetention refuses a retention that ends later than the metadata can hold, and names the argument. That of a
-// version from another store is shortened instead, because a refusal would leave the version without a copy or a lock.
+// FitRetention refuses a retention that ends later than the metadata can hold, with an error that names the argument.
+// The retention of an imported version is shortened instead, because a refusal would leave the version without a copy
+// or a lock.
 func FitRetention(r *Request, argument string, retention *client.Retention) error {
 	latest := client.LatestTime()
 	if !retention.Until.After(latest) {

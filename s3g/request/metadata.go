@@ -32,7 +32,7 @@ var contentHeaders = []string{
 // ParseMeta reads the metadata of a new object from the headers: content headers, user metadata,
 // tags and storage class.
 func ParseMeta(r *Request) (client.Meta, error) {
-	if r.Op != "PutObject" && r.Header.Get(WriteOffsetHeader) != "" {
+	if r.Op != "PutObject" && r.Header.Get(WriteOffsetHeader) != "" { // others would overwrite instead of append
 		return client.Meta{}, s3err.NotImplemented.WithField("Header", strings.ToLower(WriteOffsetHeader))
 	}
 	m := client.Meta{}
@@ -50,6 +50,7 @@ func ParseMeta(r *Request) (client.Meta, error) {
 	return m, err
 }
 
+// storedHeaders returns the content headers and the website redirect that are stored with an object, or nil.
 func storedHeaders(h http.Header) (map[string]string, error) {
 	var out map[string]string
 	size := 0
@@ -116,7 +117,8 @@ const RedirectHeader = "X-Amz-Website-Redirect-Location"
 
 // checkRedirect checks the value of RedirectHeader.
 func checkRedirect(to string) error {
-	if strings.HasPrefix(to, "/") || strings.HasPrefix(to, "http://") || strings.HasPrefix(to, "https://") {
+	isURL := strings.HasPrefix(to, "http://") || strings.HasPrefix(to, "https://")
+	if isURL || strings.HasPrefix(to, "/") {
 		return nil
 	}
 	return s3err.InvalidRedirectLocation
@@ -129,6 +131,7 @@ var StorageClasses = map[string]bool{
 	"INTELLIGENT_TIERING": true, "GLACIER_IR": true,
 }
 
+// storageClass reads x-amz-storage-class. It returns "" for the default class.
 func storageClass(h http.Header) (string, error) {
 	c := h.Get("X-Amz-Storage-Class")
 	switch {

@@ -59,17 +59,23 @@ type Outcome struct {
 // maxNames is how many names are kept for a request: more than the keys of DeleteObjects.
 const maxNames = 2000
 
-// Decided implements Recorder.
+// Decided implements Recorder. The verdict is the first denial or, without one, the first decision. Other resources
+// that the request was allowed to use are kept as names.
 func (o *Outcome) Decided(v Verdict) {
 	o.names = append(o.names, v.Names...)
-	if o.Verdict != nil && len(o.names) < maxNames {
-		if v.Allowed && v.Resource != o.Verdict.Resource {
+	if o.Verdict == nil {
+		o.Verdict = new(v)
+		return
+	}
+	isFirstDenial := o.Verdict.Allowed && !v.Allowed
+	if v.Resource != o.Verdict.Resource && len(o.names) < maxNames {
+		if v.Allowed {
 			o.names = append(o.names, v.Resource)
-		} else if !v.Allowed && o.Verdict.Allowed && v.Resource != o.Verdict.Resource {
+		} else if isFirstDenial { // it displaces an allowed resource from the verdict
 			o.names = append(o.names, o.Verdict.Resource)
 		}
 	}
-	if o.Verdict == nil || (o.Verdict.Allowed && !v.Allowed) {
+	if isFirstDenial {
 		o.Verdict = new(v)
 	}
 }

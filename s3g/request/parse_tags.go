@@ -34,9 +34,10 @@ func TagsFromHeader(h http.Header) (map[string]string, error) {
 			continue
 		}
 		name, value, _ := strings.Cut(pair, "=")
-		k, err1 := url.QueryUnescape(name)
-		v, err2 := url.QueryUnescape(value)
-		if err1 != nil || err2 != nil || name == "" {
+		k, nameErr := url.QueryUnescape(name)
+		v, valueErr := url.QueryUnescape(value)
+		badlyEscaped := nameErr != nil || valueErr != nil
+		if badlyEscaped || name == "" {
 			return nil, s3err.Argument("x-amz-tagging", Text(raw), "The header 'x-amz-tagging' shall be encoded as "+
 				"UTF-8 then URLEncoded URL query parameters without tag name duplicates.")
 		}
@@ -56,9 +57,9 @@ func addTag(tags map[string]string, key, value string) error {
 		return s3err.InvalidTag.With(msg).WithField("TagKey", strings.ToValidUTF8(key, "?"))
 	}
 	switch {
-	case key == "" || !tagText(key) || utf8.RuneCountInString(key) > maxTagKey:
+	case key == "", !tagText(key), utf8.RuneCountInString(key) > maxTagKey:
 		return bad("The TagKey you have provided is invalid")
-	case !tagText(value) || utf8.RuneCountInString(value) > maxTagValue:
+	case !tagText(value), utf8.RuneCountInString(value) > maxTagValue:
 		return bad("The TagValue you have provided is invalid").WithField("TagValue", strings.ToValidUTF8(value, "?"))
 	case strings.HasPrefix(strings.ToLower(key), "aws:"):
 		return bad("System tags cannot be added/updated by requester")
@@ -88,8 +89,10 @@ func TagMap(set []s3xml.Tag) (map[string]string, error) {
 // : / = + - @.
 func tagText(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool {
-		return !unicode.IsLetter(c) && !unicode.IsNumber(c) && !unicode.IsSpace(c) &&
-			!strings.ContainsRune("_.:/=+-@", c)
+		if unicode.IsLetter(c) || unicode.IsNumber(c) {
+			return false
+		}
+		return !unicode.IsSpace(c) && !strings.ContainsRune("_.:/=+-@", c)
 	})
 }
 

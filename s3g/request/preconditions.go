@@ -15,7 +15,7 @@ import (
 // source of a copy.
 func ReadConditions(h http.Header, prefix string, now time.Time) client.Condition {
 	c := client.Condition{IfMatch: Etags(h[prefix+"If-Match"]), IfNoneMatch: Etags(h[prefix+"If-None-Match"])}
-	if t, ok := headerTime(h, prefix+"If-Modified-Since"); ok && !t.After(now) {
+	if t, ok := headerTime(h, prefix+"If-Modified-Since"); ok && !t.After(now) { // a date in the future is ignored
 		c.IfModifiedSince = t
 	}
 	if t, ok := headerTime(h, prefix+"If-Unmodified-Since"); ok {
@@ -28,15 +28,17 @@ func ReadConditions(h http.Header, prefix string, now time.Time) client.Conditio
 // RFC 9110 says, If-Match takes precedence over If-Unmodified-Since, and If-None-Match over
 // If-Modified-Since.
 func FailedCondition(c client.Condition, o *client.Object) string {
-	modified := o.Modified.Truncate(time.Second)
+	modified := o.Modified.Truncate(time.Second) // the precision of HTTP dates
+	tooNew := !c.IfUnmodifiedSince.IsZero() && modified.After(c.IfUnmodifiedSince)
+	tooOld := !c.IfModifiedSince.IsZero() && !modified.After(c.IfModifiedSince)
 	switch {
 	case c.IfMatch != nil && !matchesAny(c.IfMatch, o.ETag):
 		return "If-Match"
-	case c.IfMatch == nil && !c.IfUnmodifiedSince.IsZero() && modified.After(c.IfUnmodifiedSince):
+	case c.IfMatch == nil && tooNew:
 		return "If-Unmodified-Since"
 	case c.IfNoneMatch != nil && matchesAny(c.IfNoneMatch, o.ETag):
 		return "If-None-Match"
-	case c.IfNoneMatch == nil && !c.IfModifiedSince.IsZero() && !modified.After(c.IfModifiedSince):
+	case c.IfNoneMatch == nil && tooOld:
 		return "If-Modified-Since"
 	}
 	return ""
@@ -150,8 +152,10 @@ func Etags(headers []string) []string {
 
 // Unquote removes the quotes around an entity tag, if it has any.
 func Unquote(tag string) string {
-	if len(tag) >= 2 && tag[0] == '"' && tag[len(tag)-1] == '"' {
-		return tag[1 : len(tag)-1]
+	inner, opens := strings.CutPrefix(tag, `"`)
+	inner, closes := strings.CutSuffix(inner, `"`)
+	if opens && closes {
+		return inner
 	}
 	return tag
 }

@@ -74,6 +74,7 @@ func WriteJSON(w http.ResponseWriter, v any) error {
 func SetEncryptionHeaders(h http.Header, e *client.Encryption) {
 	switch {
 	case e == nil:
+		return
 	case e.Kind == sse.KindCustomer:
 		h[CustomerPrefix+"Algorithm"] = []string{e.Algorithm}
 		h[CustomerPrefix+"Key-Md5"] = []string{e.CustomerKeyMD5}
@@ -82,7 +83,7 @@ func SetEncryptionHeaders(h http.Header, e *client.Encryption) {
 		if e.BucketKey {
 			h[SSEBucketKey] = []string{"true"}
 		}
-		fallthrough
+		h[SSEHeader] = []string{e.Algorithm}
 	default:
 		h[SSEHeader] = []string{e.Algorithm}
 	}

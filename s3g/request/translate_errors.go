@@ -79,18 +79,28 @@ func Translate(r *Request, err error) *s3err.Error {
 		return s3err.InternalError.Wrap(err)
 	}
 	inner, ok := errors.AsType[*ozerr.Error](err)
-	if ok && inner.Code == ozerr.Unavailable && inner.Detail == ozerr.Busy {
+	if !ok { // a bare code, without a message or details
+		return locateError(r, e).Wrap(err)
+	}
+	if inner.Code == ozerr.Unavailable && inner.Detail == ozerr.Busy {
 		return s3err.SlowDown.Wrap(err)
 	}
-	if ok && inner.Code == ozerr.DiskFull && inner.Detail != "" {
-		e = e.With("The store has no room left. " + inner.Detail + " See ozone admin status.")
+	if inner.Code == ozerr.DiskFull && inner.Detail != "" {
+		e = e.With("The store has no space left. " + inner.Detail + " See ozone admin status.")
 	}
-	if ok && inner.Message != "" &&
-		(e == s3err.InvalidArgument || e == s3err.InvalidRequest || e == s3err.QuotaExceeded ||
-			e == s3err.NotImplemented) {
+	if inner.Message != "" && needsExplanation(e) {
 		e = e.With(inner.Message)
 	}
 	return locateError(r, e).Wrap(err)
+}
+
+// needsExplanation reports whether e is about a mistake of the client that only the store's own message describes.
+func needsExplanation(e *s3err.Error) bool {
+	switch e {
+	case s3err.InvalidArgument, s3err.InvalidRequest, s3err.QuotaExceeded, s3err.NotImplemented:
+		return true
+	}
+	return false
 }
 
 // locateError adds the XML elements that name the resource, as AWS does.
@@ -143,9 +153,11 @@ func WriteError(w http.ResponseWriter, r *Request, err error) {
 		h.Set(f.Name, f.Value)
 	}
 	h["Content-Type"] = XMLType
-	if r.Method == http.MethodHead { // clients of MinIO read the error in these headers; there it ends with a full stop
+	if r.Method == http.MethodHead {
+		// Without a body, clients of MinIO read the error in these headers. MinIO's messages end with a full stop.
 		message := strings.TrimSuffix(shorten(e.Message), ".") + "."
-		h["X-Minio-Error-Code"], h["X-Minio-Error-Desc"] = []string{e.Code}, []string{`"` + message + `"`}
+		h["X-Minio-Error-Code"] = []string{e.Code}
+		h["X-Minio-Error-Desc"] = []string{`"` + message + `"`}
 		w.WriteHeader(e.Status)
 		return
 	}

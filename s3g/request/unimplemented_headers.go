@@ -27,10 +27,15 @@ const forceDeleteHeader = "X-Minio-Force-Delete"
 func CheckHeaders(r *Request) error {
 	for name, values := range r.Header {
 		instead, found := UnimplementedHeaders[name]
-		if !found || (name == forceDeleteHeader && r.Op == "DeleteBucket") {
+		if !found {
 			continue
 		}
-		if value := strings.Join(values, ","); value != HoldOff && !strings.EqualFold(value, "false") {
+		if name == forceDeleteHeader && r.Op == "DeleteBucket" {
+			continue
+		}
+		value := strings.Join(values, ",")
+		turnsOff := value == HoldOff || strings.EqualFold(value, "false")
+		if !turnsOff {
 			name = strings.ToLower(name)
 			return s3err.NotImplemented.Withf("The header %s is not implemented. %s", name, instead).
 				WithField("Header", name)

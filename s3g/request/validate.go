@@ -28,18 +28,20 @@ func CheckKey(key string) error {
 // tab, LF and CR, and neither U+FFFE nor U+FFFF.
 func ValidText(s string) bool {
 	for i := range len(s) {
-		if c := s[i]; c < ' ' && c != '\t' && c != '\n' && c != '\r' {
+		if c := s[i]; c < ' ' && !strings.ContainsRune("\t\n\r", rune(c)) {
 			return false
 		}
 	}
-	return utf8.ValidString(s) && !strings.Contains(s, "\uFFFE") && !strings.Contains(s, "\uFFFF")
+	hasNoncharacter := strings.Contains(s, "\uFFFE") || strings.Contains(s, "\uFFFF")
+	return utf8.ValidString(s) && !hasNoncharacter
 }
 
 // PlausibleBucket reports whether a bucket with that name could exist. Names given with
 // `ozone sh` may contain capitals and underscores. CreateBucket allows fewer names
 // (buckets.ValidName).
 func PlausibleBucket(name string) bool {
-	return len(name) >= 3 && len(name) <= 255 && !strings.ContainsFunc(name, otherThanName)
+	validLength := len(name) >= 3 && len(name) <= 255
+	return validLength && !strings.ContainsFunc(name, otherThanName)
 }
 
 const (
@@ -65,21 +67,30 @@ func CheckVersion(id string) error {
 
 // PlausibleVersion reports whether a version could have that id.
 func PlausibleVersion(id string) bool {
-	return id == nullVersion || ((len(id) == versionLength || len(id) == uuidLength) &&
-		!strings.ContainsFunc(id, otherThanName))
+	if id == nullVersion {
+		return true
+	}
+	validLength := len(id) == versionLength || len(id) == uuidLength
+	return validLength && !strings.ContainsFunc(id, otherThanName)
 }
 
 // PlausibleRegion reports whether a region could have that name.
 func PlausibleRegion(s string) bool {
-	return len(s) <= 63 && !strings.ContainsFunc(s, func(c rune) bool { return !LetterOrDigit(c) && c != '-' })
+	const maxLabel = 63 // of a host name, in which regions appear
+	invalid := func(c rune) bool { return !LetterOrDigit(c) && c != '-' }
+	return len(s) <= maxLabel && !strings.ContainsFunc(s, invalid)
 }
 
 // otherThanName reports whether the character is allowed in neither bucket names nor version ids.
-func otherThanName(c rune) bool { return !LetterOrDigit(c) && c != '.' && c != '_' && c != '-' }
+func otherThanName(c rune) bool { return !LetterOrDigit(c) && !strings.ContainsRune("._-", c) }
 
 // LetterOrDigit reports whether c is an ASCII letter or digit.
 func LetterOrDigit(c rune) bool {
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
+	isLower := c >= 'a' && c <= 'z'
+	isUpper := c >= 'A' && c <= 'Z'
+	isLetter := isLower || isUpper
+	isDigit := c >= '0' && c <= '9'
+	return isLetter || isDigit
 }
 
 // Digits reports whether s contains only digits. It is true for the empty string.

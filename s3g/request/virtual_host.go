@@ -18,11 +18,15 @@ func VirtualBucket(ctx context.Context, host string, domains []string) string {
 		return localBucket(host)
 	}
 	host = strings.ToLower(Hostname(host))
-	best := -1
+	longest := -1
 	bucket := ""
 	for _, d := range domains {
-		if rest, ok := strings.CutSuffix(host, d); ok && len(d) > best && (rest == "" || strings.HasSuffix(rest, ".")) {
-			best, bucket = len(d), strings.TrimSuffix(rest, ".")
+		rest, hasSuffix := strings.CutSuffix(host, d)
+		atLabelBoundary := rest == "" || strings.HasSuffix(rest, ".") // myexample.com is not in example.com
+		inDomain := hasSuffix && atLabelBoundary
+		if inDomain && len(d) > longest {
+			longest = len(d)
+			bucket = strings.TrimSuffix(rest, ".")
 		}
 	}
 	return bucket
@@ -46,7 +50,8 @@ func localBucket(host string) string {
 // BUCKET.s3-website-REGION.DOMAIN.
 func WebsiteBucket(host string) string {
 	name, rest, ok := strings.Cut(strings.ToLower(Hostname(host)), ".s3-website")
-	if !ok || (rest != "" && rest[0] != '.' && rest[0] != '-') {
+	wordEnds := rest == "" || strings.ContainsAny(rest[:1], ".-") // unlike in a.s3-websites.com
+	if !ok || !wordEnds {
 		return ""
 	}
 	return name
