@@ -156,7 +156,7 @@ var (
 	// Not an AWS code. Other stores use 507 too. SDKs do not repeat such requests at once, as
 	// they do with 503, which would not help until there is free space.
 	InsufficientStorage = def("InsufficientStorage", 507,
-		"The store has no room left; ozone admin status says where, and what to do. Deleted and overwritten "+
+		"The store has no space left; ozone admin status says where, and what to do. Deleted and overwritten "+
 			"objects keep their space for an undo, until an administrator runs: "+
 			"ozone sh bucket purge-history /s3v/BUCKET")
 )
