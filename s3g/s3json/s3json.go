@@ -20,10 +20,12 @@ func Check(text []byte) error {
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\':
-			i++
+			i++ // an escaped quote does not end its string
 		case c == '"':
 			quoted = !quoted
-		case !quoted && (c == ',' || c == '[' || c == '{'):
+		case quoted:
+			continue
+		case c == ',', c == '[', c == '{': // one of these precedes each value in an array or object
 			values++
 		}
 	}
