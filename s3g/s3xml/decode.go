@@ -31,7 +31,7 @@ func Unmarshal(body []byte, v any) error {
 	body = bytes.TrimPrefix(body, []byte("\uFEFF")) // .NET sends a byte order mark
 	d := xml.NewTokenDecoder(&guard{
 		d: xml.NewDecoder(bytes.NewReader(body)), body: body, doc: documentSchema(reflect.TypeOf(v)),
-		room: structsPerByte*len(body) + spareStructs,
+		budget: structsPerByte*len(body) + spareStructs,
 	})
 	if err := d.Decode(v); err != nil {
 		if refused, ok := errors.AsType[*s3err.Error](err); ok {
@@ -70,12 +70,12 @@ func (l *List[T]) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 // guard passes on the tokens of an S3 request: the text and the elements that its schema has, in the S3
 // namespace. It drops comments, and fails on everything else.
 type guard struct {
-	d    *xml.Decoder
-	body []byte // what d reads
-	room int    // bytes that further structs may take
-	doc  *schema
-	path []element // the elements that have started and not ended
-	root bool      // the root element has started
+	d      *xml.Decoder
+	body   []byte // what d reads
+	budget int    // bytes that further structs may take
+	doc    *schema
+	path   []element // the elements that have started and not ended
+	root   bool      // the root element has started
 }
 
 type element struct {
@@ -84,11 +84,15 @@ type element struct {
 	textBytes int
 }
 
-// add returns the schema of the next child of e.
+// add returns the schema of the next child of e. It refuses a repeated child that would replace the first one.
 func (e *element) add(name string) (*schema, error) {
 	s, err := e.child(name)
-	if err != nil || e.open || !s.once {
-		return s, err
+	if err != nil {
+		return nil, err
+	}
+	mayRepeat := e.open || !s.once
+	if mayRepeat {
+		return s, nil
 	}
 	if slices.Contains(e.had, s) {
 		return nil, s3err.MalformedXML.Withf("%s: the element %s is repeated.", s3err.MalformedXML.Message, name)
@@ -97,7 +101,7 @@ func (e *element) add(name string) (*schema, error) {
 	return s, nil
 }
 
-// Token implements xml.TokenReader.
+// Token implements xml.TokenReader. It skips comments, the XML declaration, and white space between elements.
 func (g *guard) Token() (xml.Token, error) {
 	for {
 		t, err := g.next()
@@ -107,16 +111,19 @@ func (g *guard) Token() (xml.Token, error) {
 		switch t := t.(type) {
 		case xml.StartElement:
 			next, err := g.start(t)
-			if !errors.Is(err, s3err.NotImplemented) || !g.isFalse() {
-				return next, err
+			if errors.Is(err, s3err.NotImplemented) && g.isFalse() {
+				continue // such as <ExcludeFolders>false</ExcludeFolders>, which asks for nothing
 			}
+			return next, err
 		case xml.EndElement:
 			g.path = g.path[:len(g.path)-1]
 			t.Name.Space = Namespace
 			return t, nil
 		case xml.CharData:
-			if n := len(g.path); n > 0 && (g.path[n-1].text || g.path[n-1].open) {
-				if g.path[n-1].textBytes += len(t); g.path[n-1].textBytes > maxText {
+			if g.acceptsText() {
+				current := &g.path[len(g.path)-1]
+				current.textBytes += len(t)
+				if current.textBytes > maxText {
 					return nil, errors.New("a text is too long")
 				}
 				return t, nil
@@ -134,7 +141,16 @@ func (g *guard) Token() (xml.Token, error) {
 	}
 }
 
-// next returns the next token of the body. The decoder would collect any number of attributes.
+// acceptsText reports whether the current element may contain text.
+func (g *guard) acceptsText() bool {
+	if len(g.path) == 0 {
+		return false
+	}
+	current := &g.path[len(g.path)-1]
+	return current.text || current.open
+}
+
+// next returns the next token of the body. It counts the attributes first, because the decoder has no limit for them.
 func (g *guard) next() (xml.Token, error) {
 	if countAttributes(g.body[g.d.InputOffset():]) > maxAttributes {
 		return nil, errors.New("too many attributes")
@@ -144,7 +160,8 @@ func (g *guard) next() (xml.Token, error) {
 
 // countAttributes returns the number of quoted values in the tag with which text begins, or 0 if there is no tag.
 func countAttributes(text []byte) (n int) {
-	if len(text) < 2 || text[0] != '<' || text[1] == '!' {
+	isMarkup := len(text) >= 2 && text[0] == '<'
+	if !isMarkup || text[1] == '!' { // "<!" begins a comment, CDATA or a directive
 		return 0
 	}
 	for ; ; n++ {
@@ -152,7 +169,8 @@ func countAttributes(text []byte) (n int) {
 		if i < 0 || text[i] == '>' {
 			return n
 		}
-		_, text, _ = bytes.Cut(text[i+1:], text[i:i+1])
+		quote := text[i : i+1]
+		_, text, _ = bytes.Cut(text[i+1:], quote) // skips the value, which may contain ">"
 	}
 }
 
@@ -167,6 +185,7 @@ func (g *guard) isFalse() bool {
 	return ok
 }
 
+// start checks a start tag against the schema and the limits, and enters its element.
 func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
 	s := g.doc
 	switch n := len(g.path); {
@@ -180,11 +199,13 @@ func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if g.room -= s.size; g.room < 0 {
+	// An empty element takes a few bytes in the document, but a whole struct in memory.
+	g.budget -= s.size
+	if g.budget < 0 {
 		return nil, errors.New("too many empty elements")
 	}
 	g.root = true
 	g.path = append(g.path, element{schema: s})
-	t.Name.Space = Namespace
+	t.Name.Space = Namespace // clients may leave it out
 	return t, nil
 }

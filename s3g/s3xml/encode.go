@@ -96,6 +96,7 @@ type field struct {
 // plans caches a *plan per reflect.Type.
 var plans sync.Map
 
+// planOf returns how to write the struct type t. It reads the tags of each type only once.
 func planOf(t reflect.Type) *plan {
 	if p, ok := plans.Load(t); ok {
 		return p.(*plan)
@@ -108,11 +109,12 @@ func planOf(t reflect.Type) *plan {
 	return p
 }
 
+// add adds the i-th field of the struct to the plan, as its xml tag describes it.
 func (p *plan) add(i int, f reflect.StructField) {
 	name, opts, _ := strings.Cut(f.Tag.Get("xml"), ",")
 	switch {
 	case f.Name == "XMLName":
-		space, local, ok := strings.Cut(name, " ")
+		space, local, ok := strings.Cut(name, " ") // "NAMESPACE Name", or only "Name"
 		if !ok {
 			space = ""
 			local = name
@@ -122,7 +124,7 @@ func (p *plan) add(i int, f reflect.StructField) {
 	case f.Anonymous:
 		p.fields = append(p.fields, field{index: i, embedded: planOf(f.Type)})
 	default:
-		outer, inner, ok := strings.Cut(name, ">")
+		outer, inner, ok := strings.Cut(name, ">") // such as "Buckets>Bucket"
 		if !ok {
 			outer = ""
 			inner = name
@@ -134,6 +136,7 @@ func (p *plan) add(i int, f reflect.StructField) {
 	}
 }
 
+// append writes the fields of the struct v, without its own start and end tags.
 func (p *plan) append(b []byte, v reflect.Value) []byte {
 	if p.appender && v.CanAddr() {
 		return v.Addr().Interface().(appender).appendTo(b)
@@ -149,7 +152,9 @@ func (p *plan) append(b []byte, v reflect.Value) []byte {
 		case f.any:
 			b = appendNamed(b, fv)
 		case f.attr: // written in the start tag
+			continue
 		case f.omitEmpty && fv.IsZero():
+			continue
 		case f.outer != "":
 			b = appendStart(b, f.outer)
 			b = f.appendAll(b, fv)
@@ -169,8 +174,10 @@ func (f *field) appendAll(b []byte, v reflect.Value) []byte {
 		for i := range v.Len() {
 			start := len(b)
 			b = f.appendAll(b, v.Index(i))
-			if i == 0 { // a listing has a thousand values of similar size
-				b = slices.Grow(b, (len(b)-start)*v.Len()*9/8)
+			if i == 0 {
+				// A listing has a thousand values of similar size, so the buffer grows once, with an eighth to spare.
+				firstSize := len(b) - start
+				b = slices.Grow(b, firstSize*v.Len()*9/8)
 			}
 		}
 		return b
@@ -238,7 +245,8 @@ func appendValue(b []byte, v reflect.Value) []byte {
 func appendTime(b []byte, t time.Time) []byte {
 	b = t.UTC().AppendFormat(b, time.RFC3339) // much faster than any other format
 	ms := t.Nanosecond() / int(time.Millisecond)
-	return append(b[:len(b)-1], '.', byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z')
+	withoutZ := b[:len(b)-1]
+	return append(withoutZ, '.', byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z')
 }
 
 func appendText(b []byte, name, text string) []byte {

@@ -11,14 +11,17 @@ const replacement = "\uFFFD"
 func appendEscaped(b []byte, s string) []byte {
 	done := 0 // up to here s is in b
 	for i := 0; i < len(s); {
-		if c := s[i]; (c > '>' && c < utf8.RuneSelf) || (c >= '(' && c <= ';') { // most characters
+		// A shortcut for most characters: these two ranges have letters, digits and "-./_", but no markup.
+		switch c := s[i]; {
+		case c > '>' && c < utf8.RuneSelf,
+			c >= '(' && c <= ';':
 			i++
 			continue
 		}
-		size, other := escape(s[i:])
-		if other != "" {
+		size, escaped := escape(s[i:])
+		if escaped != "" {
 			b = append(b, s[done:i]...)
-			b = append(b, other...)
+			b = append(b, escaped...)
 			done = i + size
 		}
 		i += size
@@ -28,15 +31,17 @@ func appendEscaped(b []byte, s string) []byte {
 
 // escape returns the size of the first character of s, and what replaces it; "" if it is written
 // as it is.
-func escape(s string) (size int, other string) {
+func escape(s string) (size int, escaped string) {
 	switch c := s[0]; {
 	case c >= utf8.RuneSelf:
 		r, size := utf8.DecodeRuneInString(s)
-		if (r == utf8.RuneError && size == 1) || r == 0xFFFE || r == 0xFFFF {
+		invalidUTF8 := r == utf8.RuneError && size == 1
+		forbiddenInXML := r == 0xFFFE || r == 0xFFFF
+		if invalidUTF8 || forbiddenInXML {
 			return size, replacement
 		}
 		return size, ""
-	case c > '>':
+	case c > '>', c == '\t', c == '\n':
 		return 1, ""
 	case c == '&':
 		return 1, "&amp;"
@@ -46,9 +51,9 @@ func escape(s string) (size int, other string) {
 		return 1, "&gt;"
 	case c == '"':
 		return 1, "&quot;"
-	case c == '\r':
+	case c == '\r': // parsers would turn a literal one into a line feed
 		return 1, "&#xd;"
-	case c < ' ' && c != '\t' && c != '\n':
+	case c < ' ':
 		return 1, replacement
 	}
 	return 1, ""

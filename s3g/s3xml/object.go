@@ -56,7 +56,9 @@ type Contents struct {
 // appendTo implements appender.
 func (c *Contents) appendTo(b []byte) []byte {
 	b = appendText(b, "Key", c.Key)
-	b = appendEnd(appendTime(appendStart(b, "LastModified"), c.LastModified), "LastModified")
+	b = appendStart(b, "LastModified")
+	b = appendTime(b, c.LastModified)
+	b = appendEnd(b, "LastModified")
 	if c.ETag != "" {
 		b = appendText(b, "ETag", c.ETag)
 	}
@@ -66,9 +68,12 @@ func (c *Contents) appendTo(b []byte) []byte {
 	if c.ChecksumType != "" {
 		b = appendText(b, "ChecksumType", c.ChecksumType)
 	}
-	b = appendEnd(strconv.AppendInt(appendStart(b, "Size"), c.Size, 10), "Size")
+	b = appendStart(b, "Size")
+	b = strconv.AppendInt(b, c.Size, 10)
+	b = appendEnd(b, "Size")
 	if o := c.Owner; o != nil {
-		b = appendText(appendStart(b, "Owner"), "ID", o.ID)
+		b = appendStart(b, "Owner")
+		b = appendText(b, "ID", o.ID)
 		if o.DisplayName != "" {
 			b = appendText(b, "DisplayName", o.DisplayName)
 		}
@@ -78,6 +83,7 @@ func (c *Contents) appendTo(b []byte) []byte {
 	if c.UserMetadata == nil && c.UserTags == "" {
 		return b
 	}
+	// Only listings with MinIO's metadata=true pay for reflection.
 	return planOf(reflect.TypeFor[ListedMetadata]()).append(b, reflect.ValueOf(c.ListedMetadata))
 }
 

@@ -26,7 +26,7 @@ var unimplemented = map[string]string{
 	"ExcludeFolders":               "Versioning applies to the whole bucket.",
 }
 
-// NoEventHolds says what to use in place of an event hold.
+// NoEventHolds says what to use instead of an event hold.
 const NoEventHolds = "Use a legal hold, or a retention with a date."
 
 // schema is what an element may contain.
@@ -64,20 +64,23 @@ func schemaOf(t reflect.Type) *schema {
 	return s
 }
 
+// addFields allows in s what the fields of the struct type t can hold.
 func (s *schema) addFields(t reflect.Type) {
 	for _, f := range planOf(t).fields {
-		switch of := t.Field(f.index).Type; {
+		fieldType := t.Field(f.index).Type
+		switch {
 		case f.embedded != nil:
-			s.addFields(of)
+			s.addFields(fieldType)
 		case f.text:
 			s.text = true
 		case f.any:
 			s.open = true
 		case f.attr:
-		case f.outer != "":
-			s.children[f.outer] = &schema{children: map[string]*schema{f.name: schemaOf(of)}}
+			continue // the schema is only about elements
+		case f.outer != "": // a tag such as "Tags>Tag"
+			s.children[f.outer] = &schema{children: map[string]*schema{f.name: schemaOf(fieldType)}}
 		default:
-			s.children[f.name] = schemaOf(of)
+			s.children[f.name] = schemaOf(fieldType)
 		}
 	}
 }
@@ -92,6 +95,6 @@ func (s *schema) child(name string) (*schema, error) {
 	case instead != "":
 		return nil, s3err.NotImplemented.Withf("The element %s is not implemented. %s", name, instead)
 	}
-	return nil, s3err.MalformedXML.Withf("%s: the element %.64q is unknown in this place.",
+	return nil, s3err.MalformedXML.Withf("%s: the element %.64q is unknown at this position.",
 		s3err.MalformedXML.Message, name)
 }
