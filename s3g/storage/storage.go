@@ -14,10 +14,12 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// Absent reports whether err of GetObject means that the object, the version or the moment does not exist.
+// Absent reports whether err of GetObject means that the object, the version or the point in time does not exist.
 func Absent(err error) bool {
-	return errors.Is(err, ozerr.KeyNotFound) || errors.Is(err, ozerr.VersionNotFound) ||
-		errors.Is(err, ozerr.SnapshotNotFound) || errors.Is(err, ozerr.HistoryExpired)
+	if errors.Is(err, ozerr.KeyNotFound) || errors.Is(err, ozerr.VersionNotFound) {
+		return true
+	}
+	return errors.Is(err, ozerr.SnapshotNotFound) || errors.Is(err, ozerr.HistoryExpired)
 }
 
 // Cluster is the part of the store that concerns its servers.
@@ -46,7 +48,7 @@ type Buckets interface {
 	StatBucket(ctx context.Context, ref client.BucketRef, expectedOwner string) (client.Bucket, error)
 	SetBucket(ctx context.Context, ref client.BucketRef, change client.BucketChange,
 		expectedOwner string) (client.Bucket, error)
-	// ListenEvents waits a moment for events; after is the position that the previous call returned.
+	// ListenEvents waits briefly for events; after is the position that the previous call returned.
 	ListenEvents(ctx context.Context, ref client.BucketRef, f client.EventFilter,
 		after client.EventPosition) (records [][]byte, next client.EventPosition, err error)
 	GetBucketDocument(ctx context.Context, ref client.BucketRef, kind, expectedOwner string) (client.Document, error)
@@ -65,8 +67,9 @@ type Objects interface {
 	GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error)
 	// StatObject is GetObject for the current version, without parts and bytes.
 	StatObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error)
-	// ReadObject reads n bytes from offset off of exactly this version.
+	// Load returns the state of the queues in which transfers wait.
 	Load() client.Load
+	// ReadObject reads n bytes from offset off of exactly this version.
 	ReadObject(ctx context.Context, o client.Object, off, n int64) client.Reader
 	ListObjects(ctx context.Context, ref client.BucketRef, o client.ListOptions) (client.Listing, error)
 	DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,
@@ -106,7 +109,8 @@ type History interface {
 	ForkBucket(ctx context.Context, source client.BucketRef, o client.ForkOptions) (client.Bucket, error)
 	ListDeletedBuckets(ctx context.Context, ref client.BucketRef, owner string) ([]client.Bucket, error)
 	UndeleteBucket(ctx context.Context, id uint64, name string) (client.Bucket, error)
-	CreateSnapshot(ctx context.Context, ref client.BucketRef, name string, at client.PointInTime) (client.Snapshot, error)
+	CreateSnapshot(ctx context.Context, ref client.BucketRef, name string,
+		at client.PointInTime) (client.Snapshot, error)
 	DeleteSnapshot(ctx context.Context, ref client.BucketRef, name string) error
 	ExpireSnapshot(ctx context.Context, ref client.BucketRef, name string) (client.Snapshot, error)
 	MeasureSnapshots(ctx context.Context, ref client.BucketRef) ([]client.Snapshot, error)
