@@ -30,18 +30,19 @@ type Store struct{ storage.Store }
 // ReadObject returns exactly what GetObject has described.
 const etagPrefix = "sosapi-"
 
-// GetObject implements storage.Objects.
+// GetObject implements storage.Objects. If no object has the key of a document, it makes one up.
 func (s *Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
-	o, missing := s.Store.GetObject(ctx, ref, expectedOwner)
-	if missing == nil || (ref.Key != systemKey && ref.Key != capacityKey) || ref.VersionID != "" ||
-		!errors.Is(missing, ozerr.KeyNotFound) {
-		return o, missing
+	o, err := s.Store.GetObject(ctx, ref, expectedOwner)
+	hasDocumentKey := ref.Key == systemKey || ref.Key == capacityKey
+	wantsDocument := hasDocumentKey && ref.VersionID == ""
+	if !wantsDocument || !errors.Is(err, ozerr.KeyNotFound) {
+		return o, err
 	}
 	b, err := s.GetBucket(ctx, ref.BucketRef, expectedOwner)
 	if err != nil {
 		return o, err
 	}
-	o = client.Object{Bucket: b, Generation: storage.NoGeneration}
+	o = client.Object{Bucket: b, Generation: storage.NoGeneration} // by which ReadObject recognises a document
 	o.Key = ref.Key
 	o.Owner = b.Owner
 	o.Modified = time.Now()
@@ -52,6 +53,7 @@ func (s *Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner 
 		if err != nil {
 			return o, err
 		}
+		// The ETag carries the figures, so that ReadObject returns the same ones, with the size stated here.
 		o.ETag += fmt.Sprintf("%d-%d-%d", c.Capacity, c.Available, c.Used)
 	}
 	o.Size = int64(len(document(o.ETag)))
@@ -66,7 +68,7 @@ func (s *Store) ReadObject(ctx context.Context, o client.Object, off, n int64) c
 	return inMemory{bytes.NewReader(document(o.ETag)[off : off+n])}
 }
 
-// document returns the document with that entity tag.
+// document returns the document with that entity tag: capacity.xml if the tag has three figures, else system.xml.
 func document(etag string) []byte {
 	var c capacityInfo
 	if n, _ := fmt.Sscanf(etag, etagPrefix+"%d-%d-%d", &c.Capacity, &c.Available, &c.Used); n == 3 {
@@ -85,7 +87,7 @@ func (inMemory) Ready() error { return nil }
 
 func (inMemory) Close() error { return nil }
 
-// capacity returns the space for objects in b: the room that om computes, or the quota of the bucket if it is lower.
+// capacity returns the space for objects in b: what om computes, or the quota of the bucket if it is lower.
 func (s *Store) capacity(ctx context.Context, b client.Bucket) (c capacityInfo, err error) {
 	free, total, err := s.UsableSpace(ctx, b)
 	if err != nil {
