@@ -37,10 +37,10 @@ func (c *Config) Marshal() []byte { return s3xml.Marshal(&c.doc) }
 func check(d *s3xml.WebsiteConfiguration) error {
 	if all := d.RedirectAllRequestsTo; all != nil {
 		switch {
-		case d.IndexDocument != nil || d.ErrorDocument != nil || d.RoutingRules != nil:
+		case d.IndexDocument != nil, d.ErrorDocument != nil, d.RoutingRules != nil:
 			return s3err.Argument("RedirectAllRequestsTo", "not null",
 				"RedirectAllRequestsTo cannot be provided in conjunction with other Routing Rules.")
-		case all.HostName == "" || !plain(all.HostName):
+		case all.HostName == "" || !validInLocation(all.HostName):
 			return s3err.MalformedXML
 		}
 		return checkProtocol(all.Protocol)
@@ -80,34 +80,41 @@ func checkRule(r *s3xml.RoutingRule) error {
 			return s3err.InvalidRequest.With("Condition cannot be empty. " +
 				"To redirect all requests without a condition, the condition element shouldn't be present.")
 		}
-		if code := c.HTTPErrorCodeReturnedEquals; code != nil && (*code < 400 || *code > 599) {
+		if code := c.HTTPErrorCodeReturnedEquals; code != nil && !isErrorStatus(*code) {
 			return s3err.InvalidRequest.Withf(
 				"The provided HTTP error code (%d) is not valid. Valid codes are 4XX or 5XX.", *code)
 		}
 	}
-	if code := to.HTTPRedirectCode; code != nil && (*code <= 300 || *code > 399) {
+	if code := to.HTTPRedirectCode; code != nil && !isRedirectStatus(*code) {
 		return s3err.InvalidRequest.Withf(
 			"The provided HTTP redirect code (%d) is not valid. Valid codes are 3XX except 300.", *code)
 	}
 	if to.ReplaceKeyPrefixWith != nil && to.ReplaceKeyWith != nil {
 		return s3err.InvalidRequest.With("You can only define ReplaceKeyPrefix or ReplaceKey but not both.")
 	}
-	if !plain(to.HostName) || !plain(value(to.ReplaceKeyWith)) || !plain(value(to.ReplaceKeyPrefixWith)) {
-		return s3err.MalformedXML
+	for _, text := range []string{to.HostName, value(to.ReplaceKeyWith), value(to.ReplaceKeyPrefixWith)} {
+		if !validInLocation(text) {
+			return s3err.MalformedXML
+		}
 	}
 	return checkProtocol(to.Protocol)
 }
 
+func isErrorStatus(code int) bool { return code >= 400 && code <= 599 }
+
+func isRedirectStatus(code int) bool { return code >= 301 && code <= 399 }
+
 func checkProtocol(p string) error {
-	if p != "" && p != "http" && p != "https" {
+	known := p == "http" || p == "https"
+	if p != "" && !known {
 		return s3err.InvalidRequest.With("Invalid protocol, protocol can be http or https. " +
 			"If not defined the protocol will be selected automatically.")
 	}
 	return nil
 }
 
-// plain reports whether a Location header can contain s.
-func plain(s string) bool {
+// validInLocation reports whether a Location header can contain s.
+func validInLocation(s string) bool {
 	return !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
@@ -150,8 +157,10 @@ func (c *Config) ErrorPage() string {
 	return c.doc.ErrorDocument.Key
 }
 
-// Route returns where q is redirected. failed is the status of the error that the page gives, or 0
-// before the page is looked up.
+// beforeLookup stands for the error status of a page that has not been looked up yet.
+const beforeLookup = 0
+
+// Route returns where q is redirected. failed is the status of the error that the page gives, or beforeLookup.
 func (c *Config) Route(q Request, failed int) (Redirect, bool) {
 	if all := c.doc.RedirectAllRequestsTo; all != nil {
 		return Redirect{http.StatusMovedPermanently, q.location(all.Protocol, all.HostName, escape(q.Key))}, true
@@ -172,16 +181,19 @@ func (c *Config) Route(q Request, failed int) (Redirect, bool) {
 // been looked up, all others before that.
 func applies(c *s3xml.RoutingCondition, key string, failed int) bool {
 	if c == nil {
-		return failed == 0
+		return failed == beforeLookup
 	}
-	if code := c.HTTPErrorCodeReturnedEquals; (code != nil && *code != failed) || (code == nil && failed != 0) {
-		return false
+	wanted := beforeLookup
+	if c.HTTPErrorCodeReturnedEquals != nil {
+		wanted = *c.HTTPErrorCodeReturnedEquals
 	}
-	return strings.HasPrefix(key, value(c.KeyPrefixEquals))
+	return failed == wanted && strings.HasPrefix(key, value(c.KeyPrefixEquals))
 }
 
+// redirect returns where the rule r sends the request q.
 func redirect(r *s3xml.RoutingRule, q Request) Redirect {
-	to, path := r.Redirect, escape(q.Key)
+	to := r.Redirect
+	path := escape(q.Key)
 	switch {
 	case to.ReplaceKeyWith != nil:
 		path = *to.ReplaceKeyWith

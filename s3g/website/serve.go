@@ -1,7 +1,6 @@
 package website
 
 import (
-	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -54,7 +53,8 @@ func (*Service) Endpoint() request.Endpoint {
 		},
 		Document: func(h http.Header, e *s3err.Error, resource, requestID string) []byte {
 			h["Content-Type"] = []string{"text/html; charset=utf-8"}
-			h["X-Amz-Error-Code"], h["X-Amz-Error-Message"] = []string{e.Code}, []string{e.Message}
+			h["X-Amz-Error-Code"] = []string{e.Code}
+			h["X-Amz-Error-Message"] = []string{e.Message}
 			return Error(e, resource, requestID, requestID)
 		},
 	}
@@ -67,14 +67,17 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, on *request.R
 		return err
 	}
 	config, ok, err := s.configs.Of(r.Context(), b)
-	if !ok || err != nil {
-		return cmp.Or(err, error(s3err.NoSuchWebsiteConfiguration.WithField("BucketName", r.Bucket)))
+	if err != nil {
+		return err
+	}
+	if !ok {
+		return s3err.NoSuchWebsiteConfiguration.WithField("BucketName", r.Bucket)
 	}
 	asked := Request{Scheme: "http", Host: r.Host, Key: r.Key, Query: r.URL.RawQuery}
 	if r.Client.TLS {
 		asked.Scheme = "https"
 	}
-	if to, ok := config.Route(asked, 0); ok {
+	if to, ok := config.Route(asked, beforeLookup); ok {
 		return sendRedirect(w, to)
 	}
 	get := withKey(r, config.Page(asked.Key))
@@ -91,8 +94,9 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, on *request.R
 // Otherwise it sends the error page. The audit log records only the decision on the missing page.
 func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, b client.Bucket, config *Config,
 	asked Request, failed *s3err.Error) error {
-	public := failed.Status/100 == 4
-	if public && config.Page(asked.Key) == asked.Key {
+	isClientError := failed.Status/100 == 4
+	namesFile := config.Page(asked.Key) == asked.Key
+	if isClientError && namesFile { // "docs" may mean "docs/"
 		if _, err := s.findPage(withKey(r, config.Folder(asked.Key)).Unrecorded(), b); err == nil {
 			return sendRedirect(w, Redirect{Status: http.StatusFound, Location: folderPath(asked.Key)})
 		}
@@ -100,7 +104,7 @@ func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, b clien
 	if to, ok := config.Route(asked, failed.Status); ok {
 		return sendRedirect(w, to)
 	}
-	if !public || config.ErrorPage() == "" {
+	if !isClientError || config.ErrorPage() == "" {
 		return failed
 	}
 	get := withKey(r, config.ErrorPage())
