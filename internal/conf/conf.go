@@ -61,6 +61,7 @@ func (c *Config) Set(key, value, source string) error {
 	}
 	old, had := c.set[k.Name]
 	c.set[k.Name] = setting{raw: value, source: source}
+	// All values are checked, because others may refer to this key as ${key}.
 	if err := c.check(); err != nil {
 		delete(c.set, k.Name)
 		if had {
@@ -99,14 +100,16 @@ func (c *Config) check() error {
 // parse returns the value of k in the Go type of its kind.
 func (c *Config) parse(k Key) (any, error) {
 	raw, source := c.raw(k)
+	invalid := func(err error) error { return fmt.Errorf("%s: %s = %q: %w", source, k.Name, show(k, raw), err) }
 	text, err := c.expand(raw)
-	if err == nil {
-		var v any
-		if v, err = k.parse(text); err == nil {
-			return v, nil
-		}
+	if err != nil {
+		return nil, invalid(err)
 	}
-	return nil, fmt.Errorf("%s: %s = %q: %w", source, k.Name, show(k, raw), err)
+	value, err := k.parse(text)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	return value, nil
 }
 
 // raw returns the configured value of k or else its default, and the source.
@@ -143,7 +146,7 @@ func (c *Config) Dial(key string) string {
 	if err != nil {
 		return addr // empty: no listener
 	}
-	if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) {
+	if host == "" || net.ParseIP(host).IsUnspecified() {
 		return net.JoinHostPort("127.0.0.1", port)
 	}
 	return addr

@@ -23,7 +23,7 @@ func (c *Config) checkConflicts() error {
 			"a datanode is stale before it is dead")
 	}
 	if c.Size("ozone.scm.container.size") < c.Size("ozone.scm.block.size") {
-		conflict("ozone.scm.container.size", "ozone.scm.block.size", "a container must have room for a block")
+		conflict("ozone.scm.container.size", "ozone.scm.block.size", "a container must have space for a block")
 	}
 	if c.Int("hdds.datanode.disk.check.io.failures.tolerated") >= c.Int("hdds.datanode.disk.check.io.test.count") {
 		conflict("hdds.datanode.disk.check.io.failures.tolerated", "hdds.datanode.disk.check.io.test.count",

@@ -3,11 +3,11 @@ package conf
 // didYouMean returns " (did you mean KEY?)" with the known key that is most similar to name, or ""
 // if none is similar enough.
 func didYouMean(name string) string {
-	if len(name) > 200 {
+	if len(name) > 200 { // far longer than any key
 		return ""
 	}
 	best := ""
-	distance := 1 + len(name)/5
+	distance := 1 + len(name)/5 // to be beaten: at most a fifth of the name may differ
 	for _, k := range keys {
 		if d := editDistance(name, k.Name, distance); d < distance {
 			best = k.Name
@@ -25,6 +25,7 @@ func editDistance(a, b string, limit int) int {
 	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
 		return limit
 	}
+	// The Wagner-Fischer algorithm with a single row: after round i, row[j] is the distance of a[:i] and b[:j].
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
@@ -38,7 +39,7 @@ func editDistance(a, b string, limit int) int {
 				cost++
 			}
 			diagonal = row[j]
-			row[j] = min(cost, row[j]+1, row[j-1]+1)
+			row[j] = min(cost, row[j]+1, row[j-1]+1) // substitution, deletion, insertion
 		}
 	}
 	return min(row[len(b)], limit)

@@ -40,12 +40,14 @@ func (c *Config) Dump() []Setting {
 
 // show returns value without secrets.
 func show(k Key, value string) string {
-	if (k.Secret || secretName.MatchString(k.Name)) && value != "" {
+	isSecret := k.Secret || secretName.MatchString(k.Name)
+	if isSecret && value != "" {
 		return redacted
 	}
 	if !strings.Contains(value, "://") {
 		return value
 	}
+	// For example, https://user:password@host/?token=abc becomes https://******@host/?******.
 	return urlSecret.ReplaceAllStringFunc(value, func(part string) string {
 		if part[0] == '?' {
 			return "?" + redacted

@@ -54,7 +54,8 @@ func mustFind(name string) Key {
 	return k
 }
 
-// findSuffixed returns the key for a name with suffixes. The name of the returned key includes them.
+// findSuffixed returns the key for a name with suffixes, such as ozone.om.address.SERVICE.NODE. The result is a copy
+// of the table's key that answers only to its full name, including the suffixes.
 func findSuffixed(name string) (Key, bool) {
 	for _, k := range keys {
 		if k.Suffixes == 0 {
@@ -62,8 +63,11 @@ func findSuffixed(name string) (Key, bool) {
 		}
 		for _, base := range append([]string{k.Name}, k.Aliases...) {
 			rest, ok := strings.CutPrefix(name, base+".")
-			words := strings.Split(rest, ".")
-			if !ok || len(words) != k.Suffixes || slices.Contains(words, "") {
+			if !ok {
+				continue
+			}
+			suffixes := strings.Split(rest, ".")
+			if len(suffixes) != k.Suffixes || slices.Contains(suffixes, "") {
 				continue
 			}
 			k.Name += "." + rest

@@ -35,6 +35,7 @@ func Load(o Options) (*Config, error) {
 			c.env[name] = value
 		}
 	}
+	// Each source overrides those before it: file, variables with their own names, OZONE-SITE.XML_key, -D.
 	if err := c.loadFile(o); err != nil {
 		return nil, err
 	}
@@ -50,7 +51,8 @@ func Load(o Options) (*Config, error) {
 	}
 	for _, d := range o.Defines {
 		key, value, ok := strings.Cut(d, "=")
-		if key = strings.TrimSpace(key); !ok || key == "" {
+		key = strings.TrimSpace(key)
+		if !ok || key == "" {
 			return nil, fmt.Errorf("-D %s: want key=value", d)
 		}
 		c.put(key, value, "command line -D "+key)
@@ -75,7 +77,7 @@ func (c *Config) loadFile(o Options) error {
 		path = filepath.Join(path, SiteFile)
 	}
 	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) && o.File == "" {
+	if errors.Is(err, fs.ErrNotExist) && o.File == "" { // unlike --conf, OZONE_CONF_DIR need not lead to a file
 		return nil
 	}
 	if err != nil {

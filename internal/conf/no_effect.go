@@ -30,12 +30,14 @@ func (c *Config) missingFeature(k Key) string {
 	case k.Name == "mini.s3g.proxies.headers" && len(c.Strings("mini.s3g.proxies.trusted")) == 0:
 		return "mini.s3g.proxies.trusted is not set"
 	}
-	for prefix, needed := range map[string]string{
+	neededByPrefix := map[string]string{
 		"ozone.s3g.https-address": "mini.s3g.tls.cert.file",
 		"mini.s3g.kms.vault.":     "mini.s3g.kms.vault.address",
 		"mini.s3g.audit.webhook.": "mini.s3g.audit.webhook.url",
-	} {
-		if strings.HasPrefix(k.Name, prefix) && k.Name != needed && c.String(needed) == "" {
+	}
+	for prefix, needed := range neededByPrefix {
+		depends := strings.HasPrefix(k.Name, prefix) && k.Name != needed
+		if depends && c.String(needed) == "" {
 			return needed + " is not set"
 		}
 	}

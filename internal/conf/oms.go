@@ -15,6 +15,12 @@ type OM struct {
 	Raft    string // host:port for its peers; "" for an om without peers
 }
 
+// collidesWith reports whether two oms have the same id or share an address.
+func (om OM) collidesWith(other OM) bool {
+	sharesAddress := om.Address == other.Address || om.Raft == other.Raft
+	return om.ID == other.ID || sharesAddress
+}
+
 // Service returns the name of the service that the oms form (ozone.om.service.ids). It is "" for a
 // single om without a service.
 func (c *Config) Service() (string, error) {
@@ -56,8 +62,7 @@ func (c *Config) OMs() ([]OM, error) {
 		if err != nil {
 			return nil, err
 		}
-		same := func(o OM) bool { return o.ID == om.ID || o.Address == om.Address || o.Raft == om.Raft }
-		if slices.ContainsFunc(oms, same) {
+		if slices.ContainsFunc(oms, om.collidesWith) {
 			return nil, fmt.Errorf("%s: %s has the name or an address of another metadata server", key, id)
 		}
 		oms = append(oms, om)
@@ -134,8 +139,9 @@ func (c *Config) OMHTTPKey() (string, error) {
 	if err != nil || service == "" {
 		return all, err
 	}
-	if key := all + "." + service + "." + c.String("ozone.om.node.id"); c.isSet(key) {
-		return key, nil
+	own := all + "." + service + "." + c.String("ozone.om.node.id")
+	if c.isSet(own) { // it overrides the key for all oms
+		return own, nil
 	}
 	return all, nil
 }

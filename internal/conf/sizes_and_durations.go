@@ -14,12 +14,13 @@ import (
 // Units are powers of 1024. Negative sizes and sizes of 8 EB or more are errors.
 func ParseSize(text string) (int64, error) {
 	number, unit := splitUnit(text)
-	unit = strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(unit), "b"), "i")
+	unit = strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(unit), "b"), "i") // MiB, MB and M all become m
 	power := slices.Index([]string{"", "k", "m", "g", "t", "p", "e"}, unit)
 	if power < 0 || number == "" {
 		return 0, errors.New("want a size such as 4096, 512KB, 4MB or 5GB")
 	}
 	shift := 10 * power
+	// Whole numbers are tried first, because float64 would round large ones.
 	if n, err := strconv.ParseInt(number, 10, 64); err == nil {
 		if n > math.MaxInt64>>shift {
 			return 0, errors.New("size is too large")
@@ -30,7 +31,8 @@ func ParseSize(text string) (int64, error) {
 	if err != nil {
 		return 0, errors.New("want a size such as 4096, 512KB, 4MB or 5GB")
 	}
-	if f *= float64(int64(1) << shift); f >= math.MaxInt64 {
+	f *= float64(int64(1) << shift)
+	if f >= math.MaxInt64 {
 		return 0, errors.New("size is too large")
 	}
 	return int64(f), nil
@@ -44,9 +46,11 @@ func ParseDuration(text string) (time.Duration, error) {
 	}
 	var total time.Duration
 	for {
-		number, rest := splitUnit(text)
-		text = strings.TrimLeftFunc(rest, unicode.IsLetter)
-		unit := durationUnit(strings.TrimSuffix(rest, text))
+		// Each round consumes a number and its unit: "1h30m" gives "1" and "h", and leaves "30m".
+		number, afterNumber := splitUnit(text)
+		text = strings.TrimLeftFunc(afterNumber, unicode.IsLetter)
+		unitName := strings.TrimSuffix(afterNumber, text)
+		unit := durationUnit(unitName)
 		count, err := strconv.ParseFloat(number, 64)
 		if err != nil || unit == 0 {
 			return 0, errors.New("use a duration such as 30s, 5m, 24h or 7d")
@@ -88,9 +92,9 @@ func durationUnit(name string) time.Duration {
 // splitUnit splits "4 MB" into "4" and "MB". number is empty if text does not start with a digit.
 func splitUnit(text string) (number, unit string) {
 	text = strings.TrimSpace(text)
-	i := 0
-	for i < len(text) && ((text[i] >= '0' && text[i] <= '9') || (text[i] == '.' && i > 0)) {
-		i++
+	if strings.HasPrefix(text, ".") {
+		return "", text
 	}
-	return text[:i], strings.TrimSpace(text[i:])
+	rest := strings.TrimLeft(text, "0123456789.")
+	return strings.TrimSuffix(text, rest), strings.TrimSpace(rest)
 }

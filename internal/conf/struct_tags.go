@@ -9,7 +9,8 @@ func (c *Config) Fill(settings any) { c.fill(reflect.ValueOf(settings).Elem()) }
 func (c *Config) fill(v reflect.Value) {
 	for field, value := range v.Fields() {
 		if key := field.Tag.Get("conf"); key != "" {
-			value.Set(reflect.ValueOf(c.get(key, mustFind(key).Kind)).Convert(field.Type))
+			configured := c.get(key, mustFind(key).Kind)
+			value.Set(reflect.ValueOf(configured).Convert(field.Type))
 		} else if field.Type.Kind() == reflect.Struct {
 			c.fill(value)
 		}

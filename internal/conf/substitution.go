@@ -27,44 +27,47 @@ func references(raw string) []string {
 // expand replaces each ${name} like Hadoop: innermost first, and repeatedly, since values can contain
 // references. References to unknown names stay unchanged.
 func (c *Config) expand(text string) (string, error) {
-	from := 0
-	for n := 0; ; {
+	from := 0 // the text before this offset has only references to unknown names
+	expansions := 0
+	for {
 		at := reference.FindStringSubmatchIndex(text[from:])
 		if at == nil {
 			return text, nil
 		}
 		start := from + at[0]
 		end := from + at[1]
-		value, ok := c.variable(text[from+at[2] : from+at[3]])
+		name := text[from+at[2] : from+at[3]]
+		value, ok := c.variable(name)
 		if !ok {
 			from = end
 			continue
 		}
-		if n++; n > maxExpansions {
+		expansions++
+		if expansions > maxExpansions {
 			return "", fmt.Errorf("more than %d substitutions: do the values refer to each other?", maxExpansions)
 		}
 		text = text[:start] + value + text[end:]
-		from = 0
+		from = 0 // the value may complete an outer reference, as in ${a.${b}}
 		if len(text) > maxExpanded {
 			return "", errors.New("the expanded value is too long")
 		}
 	}
 }
 
-// variable returns the value of ${name}.
+// variable returns the value of ${name}, and whether there is one. name is a key, env.NAME or env.NAME:-fallback.
 func (c *Config) variable(name string) (string, bool) {
 	if env, ok := strings.CutPrefix(name, "env."); ok {
-		env, fallback, has := strings.Cut(env, ":-")
-		if value := c.env[env]; value != "" || !has {
-			_, set := c.env[env]
-			return value, set
+		env, fallback, hasFallback := strings.Cut(env, ":-")
+		value, isSet := c.env[env]
+		if value == "" && hasFallback {
+			return fallback, true
 		}
-		return fallback, true
+		return value, isSet
 	}
 	if k, ok := find(name); ok {
 		raw, _ := c.raw(k)
 		return raw, true
 	}
-	s, ok := c.set[name]
+	s, ok := c.set[name] // operators may define names of their own, only to refer to them
 	return s.raw, ok
 }

@@ -95,7 +95,8 @@ func (kind Kind) parse(text, fallback string) (any, error) {
 		return n, nil
 	case KindFloat:
 		f, err := strconv.ParseFloat(text, 64)
-		if err != nil || math.IsNaN(f) || math.IsInf(f, 0) {
+		isFinite := !math.IsNaN(f) && !math.IsInf(f, 0)
+		if err != nil || !isFinite {
 			return nil, errors.New("want a number")
 		}
 		return f, nil
@@ -136,12 +137,15 @@ func parseAddress(text, fallback string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
+		// The text may be a host alone, such as om1 or [::1].
 		_, port, _ = net.SplitHostPort(fallback)
 		host = text
 		if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
 			host = text[1 : len(text)-1]
 		}
-		if port == "" || strings.ContainsAny(host, "[]") || (strings.Contains(host, ":") && net.ParseIP(host) == nil) {
+		strayColon := strings.Contains(host, ":") && net.ParseIP(host) == nil // only IPv6 addresses have colons
+		malformed := strayColon || strings.ContainsAny(host, "[]")
+		if port == "" || malformed {
 			return "", errors.New("want host:port")
 		}
 	}

@@ -37,8 +37,8 @@ func ParseXML(r io.Reader) ([]Property, error) {
 	limited := &io.LimitedReader{R: r, N: maxFile + 1}
 	d := xml.NewDecoder(limited)
 	var props []Property
-	depth := 0
-	seen := false
+	depth := 0    // 1 inside <configuration>; never more, because parseProperty consumes a whole property
+	seen := false // <configuration> has begun
 	for {
 		tok, err := d.Token()
 		if limited.N <= 0 {
