@@ -43,7 +43,7 @@ func (c *Connections) Changed(conn net.Conn, state http.ConnState) {
 	case http.StateIdle:
 		c.setIdle(conn, true)
 	case http.StateClosed, http.StateHijacked:
-		c.setIdle(conn, false)
+		c.setIdle(conn, false) // takes it off the idle list
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.open, conn)
@@ -67,16 +67,18 @@ func (c *Connections) add(conn net.Conn) (victim net.Conn) {
 	if len(c.open) <= c.max {
 		return nil
 	}
+	// The list contains at least conn, which is the victim if all others are active.
 	victim = c.idle.Remove(c.idle.Front()).(net.Conn)
 	delete(c.open, victim) // its goroutine will notice
 	return victim
 }
 
+// setIdle moves conn to the end of the idle list, or takes it off the list.
 func (c *Connections) setIdle(conn net.Conn, idle bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	was, known := c.open[conn]
-	if !known {
+	if !known { // add has chosen it as a victim
 		return
 	}
 	if was != nil {

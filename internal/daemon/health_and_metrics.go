@@ -63,8 +63,12 @@ func ReadyHandler(ready func() error) http.HandlerFunc {
 		if ready != nil {
 			err = ready()
 		}
-		if r.URL.RawQuery == watchQuery && wasReady.Swap(err == nil) {
-			w.Header().Set(wasReadyHeader, "true")
+		// Each health check is a new process, so the server remembers for Watch what the previous one has found.
+		if r.URL.RawQuery == watchQuery {
+			readyLastTime := wasReady.Swap(err == nil)
+			if readyLastTime {
+				w.Header().Set(wasReadyHeader, "true")
+			}
 		}
 		if err != nil {
 			plain(w, http.StatusServiceUnavailable, "not ready: "+err.Error()+"\n")

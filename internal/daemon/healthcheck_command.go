@@ -33,10 +33,15 @@ const (
 // stays ready, Watch returns only after the period. Starting a check costs a container engine far more than an idle
 // server needs, so this makes checks rare without delaying the news of a start or a failure.
 func Watch(ctx context.Context, addr string, period time.Duration) error {
-	for end := time.Now().Add(period); ; {
+	end := time.Now().Add(period)
+	for {
 		header, err := askReady(ctx, addr, "/readyz?"+watchQuery, watchTimeout)
-		if err != nil || header.Get(wasReadyHeader) == "" || !time.Now().Before(end) {
+		if err != nil {
 			return err
+		}
+		justBecameReady := header.Get(wasReadyHeader) == ""
+		if justBecameReady || !time.Now().Before(end) {
+			return nil
 		}
 		if !ticks.Sleep(ctx, min(watchEvery, time.Until(end))) {
 			return ctx.Err()

@@ -75,10 +75,11 @@ func (r *repetitions) endPeriod(topic string, period time.Duration) {
 	defer r.mu.Unlock()
 	omitted := r.counted[topic]
 	delete(r.counted, topic)
-	if omitted.times == 0 {
+	if omitted.times == 0 { // the topic has gone quiet, so its next line is written at once
 		return
 	}
 	r.beginPeriod(topic, min(10*period, longestCount))
+	// The line is a JSON object, which is reopened to append a field.
 	fields := bytes.TrimSuffix(omitted.last, []byte("}\n"))
 	_, _ = fmt.Fprintf(r, "%s,\"repeated\":%d}\n", fields, omitted.times) // a log cannot report its own failure
 }
@@ -92,15 +93,17 @@ func topicOf(line []byte) string {
 	}
 	isPresent := func(name string) bool { return fields[name] != nil }
 	message, _ := fields[zerolog.MessageFieldName].(string)
+	neverOmitted := slices.ContainsFunc([]string{"problem", "work", "repeated"}, isPresent) || fields["log"] == "access"
 	switch {
-	case slices.ContainsFunc([]string{"problem", "work", "repeated"}, isPresent), fields["log"] == "access":
+	case neverOmitted:
 		return ""
-	case isPresent("request_id"):
+	case isPresent("request_id"): // requests that fail alike are one topic, whatever their path and caller
 		return fmt.Sprint(message, fields["op"], fields["status"])
 	case isPresent("lib"): // a library appends its details to the message
 		message, _, _ = strings.Cut(message, "=")
 		return message
 	}
+	// These fields, and all numbers, vary between the repetitions of one fault.
 	details := []string{
 		"time", "error", "reason", "code", "block", "what", "close",
 		"server", "node", "disks", // a machine with 60 disks fails as a whole, so only its host counts

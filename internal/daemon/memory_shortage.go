@@ -20,7 +20,7 @@ type Reporter interface {
 // reportShortage keeps the status up to date until ctx ends. A server with enough memory sends a single empty report,
 // which replaces the report from before its restart.
 func reportShortage(ctx context.Context, to Reporter, server string, shortage func() string) {
-	cleared := false
+	cleared := false // the leader has accepted an empty report, which need not be repeated
 	for range ticks.Every(ctx, shortageInterval) {
 		report := &ompb.ReportProblems{Source: "memory of " + server}
 		if line := shortage(); line != "" {

@@ -34,7 +34,7 @@ func Guard(h http.Handler, a Access) http.Handler {
 		})
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if a.public(r.URL.Path) || shows(r, a.Token) {
+		if a.public(r.URL.Path) || presentsToken(r, a.Token) {
 			h.ServeHTTP(w, r)
 			return
 		}
@@ -55,13 +55,17 @@ func (a Access) public(path string) bool {
 	return false
 }
 
-func shows(r *http.Request, token string) bool {
+// presentsToken reports whether r has the token, as a bearer token or as a password. An empty token never matches.
+func presentsToken(r *http.Request, token string) bool {
 	shown, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !ok {
 		_, shown, ok = r.BasicAuth()
 	}
+	if !ok || token == "" {
+		return false
+	}
 	// ConstantTimeCompare needs equal lengths, which the hashes have.
 	got := sha256.Sum256([]byte(shown))
 	want := sha256.Sum256([]byte(token))
-	return ok && token != "" && subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }

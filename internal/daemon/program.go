@@ -66,7 +66,7 @@ func (p Program) Main() int {
 // server fails it closes the server and returns, within mini.stop.timeout.
 func (p Program) Run(ctx context.Context, args, environ []string, out, errout io.Writer) int {
 	opts, code := p.parse(args, out, errout)
-	if code >= 0 {
+	if code != keepRunning {
 		return code
 	}
 	c, err := conf.Load(conf.Options{File: opts.conf, Defines: opts.defines, Environ: environ})
@@ -81,9 +81,11 @@ func (p Program) Run(ctx context.Context, args, environ []string, out, errout io
 		}
 		return ExitOK
 	}
-	if opts.level != "" && c.Set("mini.log.level", opts.level, "command line --log-level") != nil {
-		fmt.Fprintf(errout, "%s: %q is not a log level\n", p.Name, opts.level)
-		return ExitUsage
+	if opts.level != "" {
+		if err := c.Set("mini.log.level", opts.level, "command line --log-level"); err != nil {
+			fmt.Fprintf(errout, "%s: %q is not a log level\n", p.Name, opts.level)
+			return ExitUsage
+		}
 	}
 	log := NewLogger(errout, p.Name, LogLevel(c))
 	if err := p.serve(ctx, c, log); err != nil {
@@ -113,6 +115,7 @@ func (p Program) httpKey(c *conf.Config) (string, error) {
 	return p.HTTPKey, nil
 }
 
+// serve runs the server within its memory budget, until ctx ends or the server fails.
 func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) error {
 	for _, w := range append(c.Warnings(), c.WithoutEffect(nil)...) {
 		log.Warn().Msg(w)
@@ -121,15 +124,21 @@ func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) 
 	log.Info().Str("version", v.Version).Str("revision", v.Revision).Str("go", v.Go).
 		Int("pid", os.Getpid()).Msg("starting")
 	process := p.memory(c)
+	logShortage := func(message string) { log.Error().Msg(message) }
+	stopLimiting := ticks.Go(ctx, func(ctx context.Context) { process.Limit(ctx, logShortage) })
+	defer stopLimiting()
+
+	// A shortage reaches the status of the store through the server, so the reports begin once that is open.
 	opened := make(chan Reporter, 1)
-	defer ticks.Go(ctx, func(ctx context.Context) { process.Limit(ctx, func(line string) { log.Error().Msg(line) }) })()
-	defer ticks.Go(ctx, func(ctx context.Context) {
+	stopReporting := ticks.Go(ctx, func(ctx context.Context) {
 		select {
 		case to := <-opened:
 			reportShortage(ctx, to, p.title(c), process.Shortage)
 		case <-ctx.Done():
 		}
-	})()
+	})
+	defer stopReporting()
+
 	return Serve(ctx, p.Name, c, log, func(ctx context.Context, traces trace.TracerProvider) (Service, error) {
 		service, err := p.Open(ctx, c, traces, log)
 		if to, ok := service.(Reporter); ok && err == nil {
@@ -153,7 +162,8 @@ func (p Program) memory(c *conf.Config) *memory.Process {
 	budget := memory.FromConf(c)
 	process := &memory.Process{Budget: budget, Share: budget, Least: memory.LeastForServer}
 	if p.MemoryShare != nil {
-		process.Share, process.Least = p.MemoryShare(budget), 0 // the parent checks the budget at the start
+		process.Share = p.MemoryShare(budget)
+		process.Least = 0 // the parent checks the budget at the start
 	}
 	return process
 }
@@ -167,8 +177,10 @@ type options struct {
 	watch   time.Duration
 }
 
-// parse parses the command line. code is the exit code if there is nothing left to do, else
-// negative.
+// keepRunning is what parse returns instead of an exit code if the program has work to do.
+const keepRunning = -1
+
+// parse parses the command line. code is the exit code if there is nothing left to do, else keepRunning.
 func (p Program) parse(args []string, out, errout io.Writer) (o options, code int) {
 	if len(args) > 0 && args[0] == "healthcheck" {
 		o.health = true
@@ -205,7 +217,7 @@ func (p Program) parse(args []string, out, errout io.Writer) (o options, code in
 		fmt.Fprintln(out, p.Name, version.Get())
 		return o, ExitOK
 	}
-	return o, -1
+	return o, keepRunning
 }
 
 func (p Program) usage(fs *flag.FlagSet, w io.Writer) {

@@ -47,16 +47,17 @@ func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
 	defer traces.Close()
 	limit := c.Duration("mini.stop.timeout")
 	var svc Service
-	if err := finish(ctx, limit, func() (err error) {
+	start := func() (err error) {
 		svc, err = open(ctx, traces.Provider())
 		return err
-	}); err != nil {
+	}
+	if err := finish(ctx, limit, start); err != nil {
 		return err
 	}
 	log.Info().Msg("started")
 	failure := wait(ctx, svc, c.Bool("ozone.security.enabled"), log)
 	log.Info().Msg("stopping")
-	stop()
+	stop() // after a failure, ctx is not done yet, and finish would wait for Close without a limit
 	if d, ok := svc.(Drainer); ok {
 		limit += d.DrainTimeout()
 	}
@@ -85,7 +86,7 @@ func finish(ctx context.Context, limit time.Duration, f func() error) error {
 // wait returns nil when ctx is done, or the error if the service fails. In open mode it logs a
 // warning at the start and every hour.
 func wait(ctx context.Context, svc Service, secure bool, log zerolog.Logger) error {
-	var failed <-chan error
+	var failed <-chan error // stays nil, and so blocks forever, if the service cannot fail
 	if f, ok := svc.(Failer); ok {
 		failed = f.Failed()
 	}
