@@ -49,8 +49,8 @@ func releaseWhenIdle(ctx context.Context) {
 	}
 }
 
-// shouldRelease takes the sample at the end of an interval. A release costs more with a larger heap, and so must gain
-// more there.
+// shouldRelease records the sample from the end of an interval. It reports whether the process was idle in that
+// interval, and holds enough unneeded memory for a release.
 func (w *idleWatch) shouldRelease(now usage) bool {
 	computed := now.processorTime-w.last.processorTime > idleProcessorTime
 	allocated := now.allocated-w.last.allocated > idleAllocations
@@ -60,6 +60,7 @@ func (w *idleWatch) shouldRelease(now usage) bool {
 		return false
 	}
 	surplus := now.occupied + now.free - w.needed
+	// A release costs more with a larger heap, and so must gain more there.
 	return surplus > max(leastSurplus, w.needed/8)
 }
 

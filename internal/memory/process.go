@@ -31,7 +31,7 @@ type Process struct {
 	Share  Budget // the part of Budget for this process
 	Least  Budget // a smaller Budget is reported at the start
 
-	needed atomic.Int64 // the budget that would be enough; 0 while Budget is
+	needed atomic.Int64 // the budget that would be enough; 0 if Budget suffices
 	since  time.Time    // from when the process has exceeded Share; zero if it does not
 	lowest int64        // the lowest demand since then
 }
@@ -40,9 +40,14 @@ type Process struct {
 // it, because Go would otherwise collect garbage without a pause. GOMEMLIMIT in the environment takes precedence.
 // report receives the Shortage whenever the needed size has grown. Limit also releases memory after each load.
 func (p *Process) Limit(ctx context.Context, report func(line string)) {
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
-	defer ticks.Go(ctx, releaseWhenIdle)()
-	for reported := int64(0); ctx.Err() == nil; {
+	previousLimit := debug.SetMemoryLimit(-1) // a negative value only reads the limit
+	defer debug.SetMemoryLimit(previousLimit)
+	stopReleasing := ticks.Go(ctx, releaseWhenIdle)
+	defer stopReleasing()
+
+	var reported int64 // the largest needed budget so far
+	for ctx.Err() == nil {
+		// Go measures the live heap only in a garbage collection, so the loop runs once for each.
 		collected := nextCollection()
 		demand := currentDemand()
 		if os.Getenv("GOMEMLIMIT") == "" {
@@ -66,12 +71,13 @@ func (p *Process) Shortage() string {
 	if p == nil {
 		return ""
 	}
-	needed := p.needed.Load() >> 20
-	if needed == 0 {
+	neededMiB := p.needed.Load() >> 20
+	if neededMiB == 0 {
 		return ""
 	}
+	containerMiB := neededMiB / 3 * 4 // the default budget is three quarters of the container's limit
 	return fmt.Sprintf("the memory budget of %d MiB is too small: give the container %d MiB, or set %s to %dMB",
-		p.Budget>>20, needed/3*4, Setting, needed)
+		p.Budget>>20, containerMiB, Setting, neededMiB)
 }
 
 // observe updates the needed budget. A peak of the demand does not count, only its lowest value in shortageAfter.
@@ -80,15 +86,18 @@ func (p *Process) observe(now time.Time, demand int64) {
 	case demand <= int64(p.Share):
 		p.since = time.Time{}
 		p.need(0)
-	case p.since.IsZero():
+	case p.since.IsZero(): // the share has just been exceeded
 		p.since = now
 		p.lowest = demand
 		p.need(0)
 	case now.Sub(p.since) < shortageAfter:
 		p.lowest = min(p.lowest, demand)
 	default:
-		const roomForBuffers = 1.5
-		p.need(Budget(roomForBuffers * float64(min(p.lowest, demand)) * float64(p.Budget) / float64(p.Share)))
+		// Buffers grow with the budget, so a share that merely equals the demand would be exceeded again.
+		const marginForBuffers = 1.5
+		neededShare := marginForBuffers * float64(min(p.lowest, demand))
+		// The operator sets the whole budget, of which this process gets only a fraction.
+		p.need(Budget(neededShare * float64(p.Budget) / float64(p.Share)))
 		p.since = now
 		p.lowest = demand
 	}
@@ -96,14 +105,15 @@ func (p *Process) observe(now time.Time, demand int64) {
 
 // need records the needed budget, rounded up to that of a container with a multiple of 128 MiB.
 func (p *Process) need(b Budget) {
-	const step = 96 << 20
-	if b = max(b, p.Least); b <= p.Budget {
-		b = 0
+	const step = 96 << 20 // a budget is three quarters of the container's limit
+	b = max(b, p.Least)
+	if b <= p.Budget {
+		b = 0 // no shortage
 	}
 	p.needed.Store(int64((b + step - 1) / step * step))
 }
 
-// currentDemand returns the lowest limit in bytes at which Go still has room to allocate between two collections.
+// currentDemand returns the lowest limit in bytes at which Go can still allocate between two collections.
 func currentDemand() int64 {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
@@ -119,6 +129,7 @@ func currentDemand() int64 {
 	for _, s := range samples {
 		used += int64(s.Value.Uint64())
 	}
+	// With a limit at exactly the used bytes, Go would collect garbage without a pause.
 	return used + max(used/6, 10<<20)
 }
 
@@ -126,6 +137,7 @@ func currentDemand() int64 {
 // an idle server.
 func nextCollection() <-chan struct{} {
 	collected := make(chan struct{})
+	// Nothing refers to the new object, so the next collection runs its cleanup.
 	runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
 	return collected
 }
