@@ -45,13 +45,14 @@ func StartCall(ctx context.Context, method, addr string) (context.Context, Span)
 	return ctx, s
 }
 
+// start begins a child of the span in ctx, if that span is sampled.
 func start(ctx context.Context, name string, kind trace.SpanKind) (context.Context, Span) {
 	parent := trace.SpanFromContext(ctx)
-	of := parent.SpanContext()
-	if !of.IsSampled() {
+	parentContext := parent.SpanContext()
+	if !parentContext.IsSampled() {
 		return ctx, Span{}
 	}
-	if of.IsRemote() {
+	if parentContext.IsRemote() { // the first span in this process is the server's side of a call
 		kind = trace.SpanKindServer
 	}
 	ctx, span := parent.TracerProvider().Tracer(scope).Start(ctx, name, trace.WithSpanKind(kind))
@@ -101,15 +102,14 @@ func Parent(ctx context.Context) string {
 	return carrier[traceparent]
 }
 
-// WithParent returns ctx with the span of another process that Parent has returned there. Its parts are
-// recorded by p; nil records none.
+// WithParent returns a context that continues the trace of another process. parent is the result of Parent in that
+// process. p records the spans that begin in the context; nil records none.
 func WithParent(ctx context.Context, p trace.TracerProvider, parent string) context.Context {
 	if p == nil {
 		return ctx
 	}
-	of := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(ctx,
-		propagation.MapCarrier{traceparent: parent}))
-	return trace.ContextWithSpan(ctx, remote{context: of, provider: p})
+	extracted := propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{traceparent: parent})
+	return trace.ContextWithSpan(ctx, remote{context: trace.SpanContextFromContext(extracted), provider: p})
 }
 
 // remote is a span of another process.

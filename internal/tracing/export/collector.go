@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -69,8 +70,8 @@ func variable(name string) string {
 // endpoint returns the URL for traces, nil if there is none.
 func endpoint() (*url.URL, error) {
 	address := variable("ENDPOINT")
-	if address == "" || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") ||
-		os.Getenv("OTEL_TRACES_EXPORTER") == "none" {
+	disabled := strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") || os.Getenv("OTEL_TRACES_EXPORTER") == "none"
+	if address == "" || disabled {
 		return nil, nil
 	}
 	if p := variable("PROTOCOL"); p != "" && p != "http/protobuf" {
@@ -78,9 +79,11 @@ func endpoint() (*url.URL, error) {
 			"OTEL_EXPORTER_OTLP_PROTOCOL: %q is not supported; use http/protobuf, usually on port 4318", p)
 	}
 	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	isHTTP := err == nil && slices.Contains([]string{"http", "https"}, u.Scheme)
+	if !isHTTP || u.Host == "" {
 		return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT is not a URL such as http://localhost:4318")
 	}
+	// OpenTelemetry defines the endpoint for all signals as a base URL, and the one for traces as a complete URL.
 	if os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") == "" {
 		u = u.JoinPath("v1", "traces")
 	}
@@ -111,7 +114,8 @@ func (c *collector) UploadTraces(ctx context.Context, list []*spans.ResourceSpan
 }
 
 func (c *collector) send(ctx context.Context, list []*spans.ResourceSpans) error {
-	body, err := proto.Marshal(&spans.TracesData{ResourceSpans: list}) // the same bytes as of a request
+	// TracesData is encoded like OTLP's export request, whose package would bring gRPC along.
+	body, err := proto.Marshal(&spans.TracesData{ResourceSpans: list})
 	if err != nil {
 		return err
 	}

@@ -35,14 +35,14 @@ func Open(service string, trusted *x509.CertPool, log zerolog.Logger) *Exporter 
 		return nil
 	}
 	ctx := context.Background()
-	of, err := resource.New(ctx, resource.WithHost(), resource.WithAttributes(
+	origin, err := resource.New(ctx, resource.WithHost(), resource.WithAttributes(
 		attribute.String("service.name", service), attribute.String("service.version", version.Get().Version)),
 		resource.WithFromEnv())
 	if err != nil {
 		log.Warn().Err(err).Msg("the attributes of traces are incomplete")
 	}
 	log.Info().Str("collector", c.url.Redacted()).Msg("sending traces")
-	return &Exporter{sdk.NewTracerProvider(sdk.WithBatcher(otlptrace.NewUnstarted(c)), sdk.WithResource(of))}
+	return &Exporter{sdk.NewTracerProvider(sdk.WithBatcher(otlptrace.NewUnstarted(c)), sdk.WithResource(origin))}
 }
 
 // Provider returns what records spans, nil without a collector.
