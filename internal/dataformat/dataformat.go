@@ -41,7 +41,8 @@ func CheckDir(dir string) error {
 // isOlderOM reports whether om.id has only the id. This build writes the format before it.
 func isOlderOM(dir string) bool {
 	id, complete := strings.CutSuffix(read(dir, "om.id"), "\n")
-	return complete && id != "" && !strings.ContainsAny(id, " \n")
+	isOneWord := id != "" && !strings.ContainsAny(id, " \n")
+	return complete && isOneWord
 }
 
 func isOlderDatanode(dir string) bool {
