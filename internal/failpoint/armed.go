@@ -50,6 +50,7 @@ type register struct {
 	log     string
 }
 
+// arm activates one failpoint, given as NAME=kill or NAME=sleep:DURATION, with an optional @N for the N-th hit.
 func (r *register) arm(s string) error {
 	name, what, ok := strings.Cut(s, "=")
 	if !ok {
@@ -80,6 +81,7 @@ func (r *register) arm(s string) error {
 	return nil
 }
 
+// hit counts a hit of a failpoint, and logs the first one. It returns the action, and whether this hit triggers it.
 func (r *register) hit(name string) (action, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -97,12 +99,12 @@ func (r *register) hit(name string) (action, bool) {
 // Hit executes the action of a failpoint if it is due.
 func Hit(name string) {
 	a, due := points().hit(name)
-	switch {
-	case !due:
-	case a.kill:
-		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-		select {} // the signal takes a moment
-	default:
-		time.Sleep(a.sleep)
+	if !due {
+		return
 	}
+	if a.kill {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		select {} // the signal does not arrive at once
+	}
+	time.Sleep(a.sleep)
 }

@@ -1,6 +1,6 @@
 //go:build !failpoints
 
-// Package failpoint marks critical places in the code, so that a test can kill the process or
+// Package failpoint marks critical points in the code, so that a test can kill the process or
 // delay it exactly there. In a normal build Hit is empty and costs nothing. `go build -tags
 // failpoints` enables it (see armed.go).
 //
