@@ -30,6 +30,7 @@ func Get() Info {
 	return v
 }
 
+// read fills in what the toolchain has recorded. A version from the linker takes precedence.
 func (v *Info) read(build *debug.BuildInfo) {
 	if v.Version == "" && build.Main.Version != "(devel)" {
 		v.Version = build.Main.Version
@@ -37,7 +38,7 @@ func (v *Info) read(build *debug.BuildInfo) {
 	for _, s := range build.Settings {
 		switch s.Key {
 		case "vcs.revision":
-			v.Revision = s.Value + v.Revision
+			v.Revision = s.Value + v.Revision // keeps "-dirty" if vcs.modified came first
 		case "vcs.time":
 			v.Built = s.Value
 		case "vcs.modified":
