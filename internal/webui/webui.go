@@ -38,6 +38,7 @@ type Page struct {
 
 // NewPage returns the page of source, which defines the templates "title" and "main".
 func NewPage(source string) *Page {
+	// The layout contains the stylesheet, and the Content-Security-Policy allows only that one, by its hash.
 	sum := sha256.Sum256([]byte(style))
 	return &Page{
 		content: Template(source),
