@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// FastTempDir is like t.TempDir, but in memory if /dev/shm has room, so that a sync takes no time.
+// FastTempDir is like t.TempDir, but in memory if /dev/shm has 2 GiB free, so that a sync takes no time.
 func FastTempDir(t testing.TB) string {
 	t.Helper()
 	var disk unix.Statfs_t

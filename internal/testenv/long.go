@@ -10,7 +10,10 @@ import (
 // names them, or with MINI_OZONE_SLOW=true. Quick must not be called before the flags are parsed.
 func Quick() bool {
 	named := flag.Lookup("test.run").Value.String() != ""
-	return testing.Short() || !(named || os.Getenv("MINI_OZONE_SLOW") == "true")
+	if testing.Short() {
+		return true
+	}
+	return !named && os.Getenv("MINI_OZONE_SLOW") != "true"
 }
 
 // Slow marks a test that takes too long for a Quick run, which skips it. The search runs it.

@@ -6,6 +6,7 @@ package testenv
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -31,6 +32,9 @@ func tools() []tool {
 		{name: "s3fs", deb: "s3fs"},
 		{name: "fusermount3", deb: "fuse3"},
 		{name: "chromium", deb: "chromium"},
+		{name: "tsc", deb: "node-typescript"},
+		// Debian's eslint only recommends some of the modules that it loads.
+		{name: "eslint", deb: "eslint node-chalk node-js-yaml node-strip-ansi node-text-table"},
 		{name: "ip", deb: "iproute2"},
 		{name: "iptables", deb: "iptables"},
 		{name: "mkfs.ext4", deb: "e2fsprogs"},
@@ -67,12 +71,9 @@ func Missing() (names, packages []string) {
 func Need(t testing.TB, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		i := 0
 		all := tools()
-		for i < len(all) && all[i].name != name {
-			i++
-		}
-		if i == len(all) {
+		i := slices.IndexFunc(all, func(known tool) bool { return known.name == name })
+		if i < 0 {
 			t.Fatalf("testenv has no tool named %q", name)
 		}
 		if !all[i].works() {

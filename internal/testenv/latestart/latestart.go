@@ -17,7 +17,7 @@ const (
 	frequent = 1000
 )
 
-// Site counts the goroutines that one place in the source code has started.
+// Site counts the goroutines that one statement in the source code has started.
 type Site struct{ starts atomic.Int64 }
 
 // Wrap returns the function f, or at random a function that waits before it calls f.

@@ -25,10 +25,12 @@ func main() {
 	}
 }
 
+// printReasons reads the events of "go test -json" from r, and writes the last messages of each failed test to w.
 func printReasons(w io.Writer, r io.Reader) error {
 	type test struct{ Package, Test string }
 	output := map[test][]string{}
-	for events := json.NewDecoder(r); ; {
+	events := json.NewDecoder(r)
+	for {
 		var e struct {
 			test
 			Action, Output string
@@ -50,6 +52,10 @@ func printReasons(w io.Writer, r io.Reader) error {
 // isMessage reports whether the test has written a line itself, rather than a server or the test runner.
 func isMessage(line string) bool {
 	line = strings.TrimSpace(line)
-	return line != "" && !strings.HasPrefix(line, "=== ") && !strings.HasPrefix(line, "--- ") &&
-		!strings.HasSuffix(line, `"}`) && !strings.HasSuffix(line, "end of the log:")
+	if line == "" {
+		return false
+	}
+	fromRunner := strings.HasPrefix(line, "=== ") || strings.HasPrefix(line, "--- ")
+	fromServer := strings.HasSuffix(line, `"}`) || strings.HasSuffix(line, "end of the log:") // servers log JSON
+	return !fromRunner && !fromServer
 }

@@ -49,16 +49,20 @@ type step struct {
 	input, output string
 }
 
+// read parses the scenarios of a file.
 func read(t *testing.T, file string) (scenarios []*scenario) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, line := range strings.Split(string(text), "\n") {
-		switch name, heading := strings.CutPrefix(line, "== "); {
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		name, heading := strings.CutPrefix(line, "== ")
+		switch {
 		case heading:
 			scenarios = append(scenarios, &scenario{name: name})
-		case line == "" || line[0] == '#':
 		case len(scenarios) == 0:
 			t.Fatalf("%s:%d: a command before the first scenario", file, i+1)
 		default:

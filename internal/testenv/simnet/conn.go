@@ -37,23 +37,29 @@ func (p *pipe) link() link { return link{p.from.machine, p.to.machine} }
 // wait waits for a change, or until the given time if it is not zero.
 func (p *pipe) wait(until time.Time) {
 	if !until.IsZero() {
-		defer time.AfterFunc(time.Until(until), func() {
+		// A sync.Cond has no timeout.
+		alarm := time.AfterFunc(time.Until(until), func() {
 			p.changed.L.Lock()
 			defer p.changed.L.Unlock()
 			p.changed.Broadcast()
-		}).Stop()
+		})
+		defer alarm.Stop()
 	}
 	p.changed.Wait()
 }
 
 // take moves the bytes that have arrived into b, and returns their number.
 func (p *pipe) take(b []byte, now time.Time) (n int) {
-	for n < len(b) && len(p.queue) > 0 && !now.Before(p.queue[0].due) {
+	for n < len(b) && len(p.queue) > 0 {
 		first := &p.queue[0]
+		if now.Before(first.due) {
+			break
+		}
 		copied := copy(b[n:], first.data)
 		n += copied
-		if first.data = first.data[copied:]; len(first.data) == 0 {
-			first.data = nil
+		first.data = first.data[copied:]
+		if len(first.data) == 0 {
+			first.data = nil // the array of the queue would keep the bytes alive
 			p.queue = p.queue[1:]
 		}
 	}
@@ -69,7 +75,8 @@ type conn struct {
 func (c *conn) Read(b []byte) (int, error) {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
-	for p := c.in; ; {
+	p := c.in
+	for {
 		now := time.Now()
 		wake := p.deadline
 		switch {
@@ -77,15 +84,15 @@ func (c *conn) Read(b []byte) (int, error) {
 			return 0, net.ErrClosed
 		case !wake.IsZero() && !now.Before(wake):
 			return 0, os.ErrDeadlineExceeded
-		case c.network.blocked(p.link()) && !p.to.killed: // not even a reset gets through
+		case c.network.blocked(p.link()) && !p.to.killed: // wait: not even a reset gets through
 		case p.reset:
 			return 0, syscall.ECONNRESET
 		case len(p.queue) == 0 && p.writerClosed:
 			return 0, io.EOF
-		case len(p.queue) == 0:
+		case len(p.queue) == 0: // wait for the writer
 		case !now.Before(p.queue[0].due):
 			return p.take(b, now), nil
-		case wake.IsZero() || p.queue[0].due.Before(wake):
+		case wake.IsZero() || p.queue[0].due.Before(wake): // the next bytes arrive before the deadline
 			wake = p.queue[0].due
 		}
 		p.wait(wake)
@@ -97,21 +104,24 @@ func (c *conn) Write(b []byte) (written int, err error) {
 		size, wait := c.network.nextPacket(c.out.from.machine, len(b)-written)
 		time.Sleep(wait)
 		size, err = c.send(b[written : written+size])
-		if written += size; err != nil || written == len(b) {
+		written += size
+		if err != nil || written == len(b) {
 			return written, err
 		}
 	}
 }
 
+// send queues b for the other end, where it arrives after the latency of the link. If that end is closed, b is lost.
 func (c *conn) send(b []byte) (int, error) {
 	n := c.network
 	p := c.out
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	resetHasArrived := p.reset && !n.blocked(c.in.link())
 	switch {
 	case p.writerClosed:
 		return 0, net.ErrClosed
-	case p.from.killed || (p.reset && !n.blocked(c.in.link())):
+	case p.from.killed || resetHasArrived:
 		return 0, syscall.EPIPE
 	case len(b) > 0 && !p.readerClosed:
 		p.queue = append(p.queue, segment{bytes.Clone(b), time.Now().Add(latency + n.delay[p.link()])})

@@ -76,25 +76,41 @@ func (n *Network) Delay(from, to string, d time.Duration) {
 func (n *Network) Reset(a, b string) {
 	n.change(func() {
 		for p := range n.pipes {
-			p.reset = p.reset || p.link() == link{a, b} || p.link() == link{b, a}
+			switch p.link() {
+			case link{a, b}, link{b, a}:
+				p.reset = true
+			}
 		}
 	})
 }
 
 // Reject breaks the connections between two machines and refuses new ones, so both notice the fault at once.
 func (n *Network) Reject(a, b string) {
-	n.change(func() { n.rejected[link{a, b}], n.rejected[link{b, a}] = true, true })
+	n.change(func() {
+		n.rejected[link{a, b}] = true
+		n.rejected[link{b, a}] = true
+	})
 	n.Reset(a, b)
 }
 
 // Heal ends all faults.
 func (n *Network) Heal() {
-	n.change(func() { clear(n.cut); clear(n.delay); clear(n.rejected); clear(n.unplugged); clear(n.uplinks) })
+	n.change(func() {
+		clear(n.cut)
+		clear(n.delay)
+		clear(n.rejected)
+		clear(n.unplugged)
+		clear(n.uplinks)
+	})
 }
 
 // blocked reports whether bytes cannot pass the link. The caller holds mu.
 func (n *Network) blocked(l link) bool {
-	return l.from != l.to && (n.cut[l] || n.unplugged[l.from] || n.unplugged[l.to])
+	if l.from == l.to { // a machine always reaches itself
+		return false
+	}
+	unplugged := n.unplugged[l.from] || n.unplugged[l.to]
+	return n.cut[l] || unplugged
 }
 
 // Process is the network as one process sees it. It implements rpc.Network.
@@ -129,7 +145,9 @@ func (p *Process) Kill() {
 	p.network.change(func() {
 		p.killed = true
 		for pipe := range p.network.pipes {
-			pipe.reset = pipe.reset || pipe.from == p || pipe.to == p
+			if pipe.from == p || pipe.to == p {
+				pipe.reset = true
+			}
 		}
 	})
 }
@@ -149,7 +167,7 @@ func (p *Process) Listen(address string) (net.Listener, error) {
 	}
 	l := &listener{owner: p, address: net.JoinHostPort(p.machine, port),
 		queue: make(chan net.Conn, 1024), closed: make(chan struct{})}
-	if p.killed {
+	if p.killed { // its goroutines still run, and get a listener that nobody can reach
 		return l, nil
 	}
 	if other := n.listeners[l.address]; other != nil && !other.owner.killed {
@@ -161,6 +179,7 @@ func (p *Process) Listen(address string) (net.Listener, error) {
 
 // Dial connects to machine:port. While a link is cut, it tries again every second until ctx ends.
 func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
+	// The first pause is the round trip of TCP's handshake.
 	for pause := 2 * latency; ; pause = time.Second {
 		select {
 		case <-time.After(pause):
@@ -177,16 +196,20 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 func (p *Process) connect(address string) (net.Conn, error) {
 	machine, port, _ := net.SplitHostPort(address)
 	if net.ParseIP(machine).IsLoopback() {
-		machine, address = p.machine, net.JoinHostPort(p.machine, port)
+		machine = p.machine
+		address = net.JoinHostPort(p.machine, port)
 	}
 	n := p.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.listeners[address]
+	unreachable := n.blocked(link{p.machine, machine}) || n.blocked(link{machine, p.machine})
+	listening := l != nil && !l.owner.killed
+	accepting := listening && len(l.queue) < cap(l.queue)
 	switch {
-	case !p.killed && (n.blocked(link{p.machine, machine}) || n.blocked(link{machine, p.machine})):
+	case unreachable && !p.killed:
 		return nil, nil
-	case p.killed || l == nil || l.owner.killed || n.rejected[link{p.machine, machine}] || len(l.queue) == cap(l.queue):
+	case p.killed, !accepting, n.rejected[link{p.machine, machine}]:
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: addr(address), Err: syscall.ECONNREFUSED}
 	}
 	out := n.newPipe(p, l.owner)

@@ -24,6 +24,7 @@ func Run(t *testing.T, test func(*testing.T)) {
 	go watch(&seconds, done)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // terms and ids are made from the date
+		// The timer counts the simulated seconds for watch, which runs on the real clock.
 		var timer atomic.Pointer[time.Timer]
 		timer.Store(time.AfterFunc(time.Second, func() {
 			seconds.Add(1)
@@ -39,7 +40,8 @@ func Run(t *testing.T, test func(*testing.T)) {
 
 // watch panics if the simulated seconds stop growing while a goroutine waits for a mutex.
 func watch(seconds *atomic.Int64, done <-chan struct{}) {
-	for last := int64(-1); ; {
+	last := int64(-1)
+	for {
 		select {
 		case <-done:
 			return
@@ -50,7 +52,9 @@ func watch(seconds *atomic.Int64, done <-chan struct{}) {
 			continue
 		}
 		stacks := make([]byte, 64<<20)
-		for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		for stack := range strings.SplitSeq(string(stacks), "\n\n") {
+			// After a long wait, the first line is like "goroutine 7 [sync.Mutex.Lock, 2 minutes]:".
 			state, _, _ := strings.Cut(stack, "\n")
 			if strings.Contains(state, "Mutex") && strings.Contains(state, "minutes") {
 				panic("the simulated clock stands still, because this goroutine waits for a mutex:\n" + stack)

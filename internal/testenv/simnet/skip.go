@@ -17,15 +17,17 @@ const (
 	Overdue = time.Second
 )
 
-// Skip waits for an idle moment, and then lets d pass on the simulated clock without running any goroutine. A timer
+// Skip waits until all is idle, and then lets d pass on the simulated clock without running any goroutine. A timer
 // that was due within Overdue keeps the time that it had left. Any other timer that was due meanwhile fires when
 // Overdue has passed, and a ticker does so only once. The read deadlines in the networks move with the clock.
 //
 // The race detector does not see how the runtime guards its timers, so a test that skips calls testenv.WithoutRace.
 func Skip(d time.Duration, networks ...*Network) {
 	timers := simulatedTimers()
-	for synctest.Wait(); timers.anyDueBy(time.Now().Add(idleFor).UnixNano()); synctest.Wait() {
+	synctest.Wait()
+	for timers.anyDueBy(time.Now().Add(idleFor).UnixNano()) {
 		time.Sleep(idleFor)
+		synctest.Wait()
 	}
 	for _, n := range networks {
 		n.postponeDeadlines(d)
@@ -74,12 +76,24 @@ func simulatedTimers() *runtimeTimers {
 	synctest.Wait()
 	probe := time.AfterFunc(time.Hour, func() {})
 	defer probe.Stop()
+	// The runtime keeps its own timer directly behind the fields of a time.Timer.
 	t := (*runtimeTimer)(unsafe.Add(unsafe.Pointer(probe), unsafe.Sizeof(time.Timer{})))
-	if t.when != time.Now().Add(time.Hour).UnixNano() || t.owner == nil || int(t.owner.length) != len(t.owner.heap) ||
-		!slices.Contains(t.owner.heap, heapEntry{t, t.when}) || t.owner.earliest != t.owner.heap[0].when {
+	if !t.hasKnownLayout(time.Now().Add(time.Hour)) {
 		panic("the timers of this Go have changed: adapt runtimeTimer and runtimeTimers to runtime/time.go")
 	}
 	return t.owner
+}
+
+// hasKnownLayout reports whether the fields of a running timer and of its owner have the values that they must have.
+func (t *runtimeTimer) hasKnownLayout(due time.Time) bool {
+	if t.when != due.UnixNano() || t.owner == nil {
+		return false
+	}
+	heap := t.owner.heap
+	if int(t.owner.length) != len(heap) {
+		return false
+	}
+	return slices.Contains(heap, heapEntry{t, t.when}) && t.owner.earliest == heap[0].when
 }
 
 func (ts *runtimeTimers) anyDueBy(limit int64) bool {
@@ -91,18 +105,21 @@ func (ts *runtimeTimers) anyDueBy(limit int64) bool {
 	return false
 }
 
-// postpone needs no lock, because all other goroutines of the clock are waiting.
+// postpone delays the timers that are due up to horizon by some nanoseconds. Later timers fire at horizon+by at the
+// earliest. It needs no lock, because all other goroutines of the clock are waiting.
 //
 // Invariant: no timer overtakes another, so the heap stays in order.
 func (ts *runtimeTimers) postpone(horizon, by int64) {
 	later := func(when int64) int64 {
-		if when == 0 {
+		if when == 0 { // not running
 			return 0
 		}
 		return max(when, min(when, horizon)+by)
 	}
 	for i, entry := range ts.heap {
-		ts.heap[i].when, entry.timer.when = later(entry.when), later(entry.timer.when)
+		ts.heap[i].when = later(entry.when)
+		entry.timer.when = later(entry.timer.when)
 	}
-	ts.earliest, ts.earliestModified = later(ts.earliest), later(ts.earliestModified)
+	ts.earliest = later(ts.earliest)
+	ts.earliestModified = later(ts.earliestModified)
 }
