@@ -38,7 +38,7 @@ func (k *keyLoad) key(n int64) client.KeyRef {
 // ensureBucket creates the volume and the bucket if they do not exist.
 func (k *keyLoad) ensureBucket(ctx context.Context, c cli.Cluster) error {
 	o := client.CreateBucketOptions{Volume: k.Volume, Bucket: k.Bucket}
-	if k.Volume == "" {
+	if k.Volume == "" { // the bucket was given as s3://NAME
 		o.Volume = cli.S3Volume
 		o.S3 = true
 	} else if err := c.CreateVolume(ctx, k.Volume, ""); err != nil && !errors.Is(err, ozerr.VolumeAlreadyExists) {
@@ -100,7 +100,7 @@ compare every byte.
   ozone freon ockv -n 1000 -p run1`,
 		PreRunE: k.needsPrefix,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			content := load.NewContent(0)
+			content := load.NewContent(0) // only the pattern is needed: each key is compared up to its own size
 			return k.run(ctx, s, "ockv", func(ctx context.Context, n int64) (int64, error) {
 				return verifyKey(ctx, c, k.key(n), content)
 			})
@@ -138,16 +138,19 @@ func putKey(ctx context.Context, c cli.Cluster, ref client.KeyRef, content *load
 	return content.Size, err
 }
 
+// verifyKey reads a key, compares its bytes with the pattern of content, and returns its size.
 func verifyKey(ctx context.Context, c cli.Cluster, ref client.KeyRef, content *load.Content) (int64, error) {
 	object, err := c.GetObject(ctx, ref, "")
 	if err != nil {
 		return 0, err
 	}
-	v := content.Verifier()
-	r := c.ReadObject(ctx, object, 0, -1)
-	_, err = r.WriteTo(v)
-	if err = errors.Join(err, r.Close()); err == nil {
-		err = v.Close(object.Size)
+	const toTheEnd = -1
+	verifier := content.Verifier()
+	body := c.ReadObject(ctx, object, 0, toTheEnd)
+	_, err = body.WriteTo(verifier)
+	err = errors.Join(err, body.Close())
+	if err == nil {
+		err = verifier.Close(object.Size)
 	}
 	if errors.Is(err, load.ErrContent) {
 		return 0, &ozerr.Error{Code: ozerr.ChecksumMismatch, Message: ref.Key + ": " + err.Error(), Err: err}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -20,6 +21,9 @@ import (
 
 // minPartSize is the minimum size of a part of a multipart upload, except the last one.
 const minPartSize = 5 << 20
+
+// maxParts is S3's limit on the number of parts of a multipart upload.
+const maxParts = 10000
 
 const s3CredentialsHelp = `
 
@@ -40,7 +44,8 @@ func (o *s3Load) addFlags(cmd *cobra.Command) {
 // connect returns a client with one connection for each thread.
 func (o *s3Load) connect(s *cli.Session) (*minio.Core, error) {
 	u, err := url.Parse(o.endpoint)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	isHTTP := err == nil && slices.Contains([]string{"http", "https"}, u.Scheme)
+	if !isHTTP || u.Host == "" {
 		return nil, ozerr.New(ozerr.InvalidArgument, "endpoint %q is not of the form http://host:port", o.endpoint)
 	}
 	accessKey := cmp.Or(s.Variable("AWS_ACCESS_KEY_ID"), "freon")
@@ -115,11 +120,13 @@ func newS3KeyLoadCommand(s *cli.Session) *cobra.Command {
 }
 
 func (o *s3KeyLoad) putKeys(ctx context.Context, s *cli.Session) error {
-	switch {
-	case o.multipart && (o.parts < 1 || o.parts > 10000):
-		return cli.Usagef("--parts must be in 1..10000, not %d", o.parts)
-	case o.multipart && o.parts > 1 && o.size < minPartSize:
-		return cli.Usagef("--size must be 5MB or more with --multi-part-upload: S3 has no smaller parts")
+	if o.multipart {
+		switch {
+		case o.parts < 1 || o.parts > maxParts:
+			return cli.Usagef("--parts must be in 1..10000, not %d", o.parts)
+		case o.parts > 1 && o.size < minPartSize:
+			return cli.Usagef("--size must be 5MB or more with --multi-part-upload: S3 has no smaller parts")
+		}
 	}
 	c, err := o.connect(s)
 	if err != nil {
@@ -128,7 +135,8 @@ func (o *s3KeyLoad) putKeys(ctx context.Context, s *cli.Session) error {
 	// If the bucket belongs to another user, writing the first key fails.
 	err = c.MakeBucket(ctx, o.bucket, minio.MakeBucketOptions{})
 	code := minio.ToErrorResponse(err).Code
-	if err != nil && code != "BucketAlreadyOwnedByYou" && code != "BucketAlreadyExists" {
+	exists := code == "BucketAlreadyOwnedByYou" || code == "BucketAlreadyExists"
+	if err != nil && !exists {
 		return coded(err)
 	}
 	content := load.NewContent(o.size)

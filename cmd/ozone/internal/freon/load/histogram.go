@@ -77,7 +77,9 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	rank := uint64(math.Ceil(q * float64(h.count)))
 	var seen uint64
 	for i, n := range h.buckets {
-		if seen += n; n > 0 && seen >= rank {
+		seen += n
+		if n > 0 && seen >= rank {
+			// The bound of a bucket may lie outside the durations that were measured.
 			return min(max(upperBound(i), h.min), h.max)
 		}
 	}
@@ -91,8 +93,12 @@ func bucketOf(d time.Duration) int {
 	if v < subBuckets {
 		return int(v)
 	}
+	// The highest bit selects a group of buckets, and the subBits bits below it one bucket of the group. For example,
+	// 32 to 63 have a bucket each, and 64 and 65 share the first bucket of the next group.
 	shift := bits.Len64(v) - 1 - subBits
-	return (shift+1)<<subBits + int(v>>shift) - subBuckets
+	group := shift + 1
+	inGroup := int(v>>shift) - subBuckets
+	return group*subBuckets + inGroup
 }
 
 // upperBound returns the largest duration of a bucket.
@@ -100,9 +106,11 @@ func upperBound(bucket int) time.Duration {
 	if bucket < subBuckets {
 		return time.Duration(bucket)
 	}
-	shift := bucket>>subBits - 1
-	top := uint64(bucket&(subBuckets-1)+subBuckets+1)<<shift - 1
-	return time.Duration(min(top, math.MaxInt64))
+	// The inverse of bucketOf.
+	group := bucket / subBuckets
+	inGroup := bucket % subBuckets
+	startOfNext := uint64(subBuckets+inGroup+1) << (group - 1)
+	return time.Duration(min(startOfNext-1, math.MaxInt64))
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

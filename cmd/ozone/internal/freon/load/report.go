@@ -37,7 +37,7 @@ func (r *Report) merge(other *Report) {
 
 // Print writes the report in Ozone's format. Programs read its last three lines.
 func (r *Report) Print(w io.Writer) error {
-	elapsed := max(r.Elapsed.Seconds(), 1e-9)
+	elapsed := max(r.Elapsed.Seconds(), 1e-9) // the rates must not divide by zero
 	title := "-- Timers "
 	fmt.Fprintf(w, "%s%s\n%s\n", title, strings.Repeat("-", 80-len(title)), r.Name)
 	line := func(name, format string, args ...any) {

@@ -75,7 +75,7 @@ type run struct {
 
 // work performs operations until the run ends.
 func (r *run) work(ctx context.Context) {
-	var mine Report
+	var mine Report // merged only at the end, so that workers do not wait for each other
 	for ctx.Err() == nil {
 		n := r.next.Add(1) - 1
 		if r.over(n) {
@@ -102,6 +102,7 @@ func (r *run) work(ctx context.Context) {
 	r.report.merge(&mine)
 }
 
+// over reports whether the run ends before operation number n.
 func (r *run) over(n int64) bool {
 	if r.end.IsZero() {
 		return n >= r.options.Tests
