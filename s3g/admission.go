@@ -21,23 +21,26 @@ func documentMemory(n int64) int64 { return min(100*n, 16*n+frontend.ListingMemo
 // admit waits for the memory of a request whose caller is known. A request with a body gives that memory back while the
 // client sends the first bytes, and then waits for the memory of the whole body.
 func (g *gateway) admit(r *request.Request) error {
-	if g.minIO.HasSent(r) { // it must not wait for the request that waits for it, and that is charged for both
+	// MinIO's admin API makes S3 requests of its own. The admin request is charged for both and waits for the inner
+	// one, which therefore must not wait for that memory.
+	if g.minIO.HasSent(r) {
 		return nil
 	}
 	ctx := r.Context()
 	w := r.Writer
 	response := g.responseDemand(r)
 	if r.Incoming != nil {
-		n := bodyMemory(r)
-		r.Incoming.SetMemory(w.ReleaseMemory, func(receiving bool) error {
-			if n == 0 {
+		forBody := bodyMemory(r)
+		admitWithBody := func(receiving bool) error {
+			if forBody == 0 { // a large upload, whose memory package client manages
 				return nil
 			}
 			whole := response
-			whole.Bytes += n
+			whole.Bytes += forBody
 			whole.Receiving = receiving
 			return g.admission.Admit(ctx, w, whole)
-		})
+		}
+		r.Incoming.SetMemory(w.ReleaseMemory, admitWithBody)
 	}
 	return g.admission.Admit(ctx, w, response)
 }
@@ -45,14 +48,17 @@ func (g *gateway) admit(r *request.Request) error {
 // bodyMemory returns the memory for the body of r. It is 0 for a large upload, whose memory package client manages.
 func bodyMemory(r *request.Request) int64 {
 	isUpload := r.Op == "PutObject" || r.Op == "UploadPart" || r.Op == "PostObject"
+	unknownLength := r.ContentLength < 0
+	mayBeLarge := unknownLength || r.ContentLength > client.SmallBody
 	switch {
-	case isUpload && (r.ContentLength < 0 || r.ContentLength > client.SmallBody):
+	case isUpload && mayBeLarge:
 		return 0
 	case isUpload:
 		return r.ContentLength
-	case r.ContentLength < 0:
+	case unknownLength:
 		return documentMemory(request.MaxXML)
 	}
+	// A client can claim any length, which must not overflow the multiplication.
 	return documentMemory(min(r.ContentLength, 1<<30))
 }
 
@@ -72,8 +78,8 @@ func (g *gateway) enter(r *request.Request) (leave func(), err error) {
 }
 
 // readQuery returns the body of a request to IAM or STS. The signature covers the body, so the caller is still
-// anonymous. If strangers occupy all their connections, a short body that arrives at once is read nevertheless:
-// the request may be the one that locks a thief out.
+// anonymous. If anonymous callers have used up their share of the connections, a short body that arrives at once is
+// read nevertheless: the request may be the one that revokes a compromised key.
 func (g *gateway) readQuery(w http.ResponseWriter, r *request.Request) ([]byte, error) {
 	if isShortQuery(r) {
 		if leave, err := g.enter(r); err == nil {
@@ -115,11 +121,12 @@ func (g *gateway) responseDemand(r *request.Request) frontend.Demand {
 // objectListMemory returns the memory for the page of objects or versions that r asks for.
 func (g *gateway) objectListMemory(r *request.Request) int64 {
 	page := int64(frontend.ListingMemory)
-	if r.Query.Get("metadata") == "true" {
+	if r.Query.Get("metadata") == "true" { // MinIO's extension: each entry also has metadata and tags
 		page = g.admission.ReportMemory()
 	}
 	if keys, err := strconv.ParseInt(r.Query.Get("max-keys"), 10, 32); err == nil {
-		return page * min(max(keys, 0), request.MaxListKeys) / request.MaxListKeys
+		keys = min(max(keys, 0), request.MaxListKeys)
+		return page * keys / request.MaxListKeys
 	}
 	return page
 }

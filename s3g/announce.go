@@ -24,7 +24,11 @@ func (s *Server) announce(ctx context.Context) {
 	answering.SetLimit(1)
 	announce := func() {
 		if trial := s.sendAnnouncement(ctx, self); trial.ID != "" {
-			answering.TryGo(func() error { s.answerTrial(ctx, self, trial); return nil })
+			// If an answer is still under way, this trial is dropped, and om repeats it.
+			answering.TryGo(func() error {
+				s.answerTrial(ctx, self, trial)
+				return nil
+			})
 		}
 	}
 	announce()
@@ -34,8 +38,9 @@ func (s *Server) announce(ctx context.Context) {
 	_ = answering.Wait() // never fails
 }
 
-// sendAnnouncement ignores errors: om does not count on a gateway that it does not hear, and it repeats a trial
-// until it has the answer.
+// sendAnnouncement adds the gateway's present state to an announcement and sends it. It returns the encryption keys
+// that om wants tried, if any. Errors are ignored: om does not count on a silent gateway, and repeats a trial until it
+// has the answer.
 func (s *Server) sendAnnouncement(ctx context.Context, announcement client.Announcement) client.KeyTrial {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -19,27 +19,15 @@ import (
 // names, and why that was allowed or not. Administrative changes, and a limited number of the
 // denials of users, are recorded at every log level.
 func (g *gateway) audit(o *request.Outcome) {
-	if !g.cfg.Secure || (o.Verdict == nil && g.unaudited[o.Request.Op]) {
+	if !g.cfg.Secure {
+		return
+	}
+	if o.Verdict == nil && g.unaudited[o.Request.Op] {
 		return
 	}
 	r := o.Request
-	v := o.Verdict
-	if v == nil { // the request failed before the decision
-		v = &request.Verdict{Resource: r.Bucket}
-		if r.Key != "" {
-			v.Resource += "/" + r.Key
-		}
-	}
-	if v.Reason == "" && o.Err != nil {
-		v.Reason = request.Translate(r, o.Err).Code
-	}
-	decision := "denied"
-	if v.Allowed {
-		decision = "allowed"
-	} else if o.Verdict == nil && o.Response.Status != http.StatusForbidden &&
-		(r.Caller != nil || r.Auth.AccessKey == "") { // nothing was wrong with the credentials
-		decision = "failed"
-	}
+	v := completeVerdict(o)
+	decision := auditDecision(o)
 	if decision == "denied" && r.Client.UntrustedProxy {
 		g.proxyWarning.Do(func() {
 			g.log.Warn().Str("remote", r.Remote()).Msg("a denied request came from a proxy that is not in " +
@@ -51,9 +39,11 @@ func (g *gateway) audit(o *request.Outcome) {
 	if caller != nil {
 		user = caller.String()
 	}
-	if !v.Allowed && user == identity.Anonymous && !g.refused.Allow(time.Now(), g.log) { // anyone can send these
+	isRefusedStranger := !v.Allowed && user == identity.Anonymous
+	if isRefusedStranger && !g.refused.Allow(time.Now(), g.log) { // anyone can send these, so their rate is limited
 		return
 	}
+	// Records have the level info. For those that must appear in any case, the logger's level is lowered to that.
 	log := g.auditLog
 	isOfUser := caller != nil || v.Allowed
 	isHiddenDenial := decision == "denied" && log.GetLevel() > zerolog.InfoLevel
@@ -82,16 +72,55 @@ func (g *gateway) audit(o *request.Outcome) {
 		Str("remote", r.Remote()).Str("request_id", r.ID).Msg("audit")
 }
 
+// completeVerdict returns the verdict on a request, or a substitute if the request failed before the decision. A
+// verdict without a reason gets the code of the request's error.
+func completeVerdict(o *request.Outcome) *request.Verdict {
+	r := o.Request
+	v := o.Verdict
+	if v == nil {
+		v = &request.Verdict{Resource: r.Bucket}
+		if r.Key != "" {
+			v.Resource += "/" + r.Key
+		}
+	}
+	if v.Reason == "" && o.Err != nil {
+		v.Reason = request.Translate(r, o.Err).Code
+	}
+	return v
+}
+
+// auditDecision returns "allowed" or "denied", or "failed" for a request that ended before its authorization although
+// nothing was wrong with its credentials.
+func auditDecision(o *request.Outcome) string {
+	if o.Verdict != nil {
+		if o.Verdict.Allowed {
+			return "allowed"
+		}
+		return "denied"
+	}
+	unverifiedKey := o.Request.Auth.AccessKey != "" && o.Request.Caller == nil
+	if unverifiedKey || o.Response.Status == http.StatusForbidden {
+		return "denied"
+	}
+	return "failed"
+}
+
 // administrative reports whether the audit log records a request for this row, which may be nil, at every log level.
 func (row *row) administrative(r *request.Request, v *request.Verdict) bool {
-	return row != nil && row.handle != nil && (row.routine == nil || !row.routine(r, v))
+	if row == nil || row.handle == nil { // the operation is unknown or not implemented
+		return false
+	}
+	return row.routine == nil || !row.routine(r, v)
 }
 
 // changesNoIdentity reports whether a request to IAM or STS only reads, or begins a session.
 func changesNoIdentity(_ *request.Request, v *request.Verdict) bool {
 	name, ofIAM := strings.CutPrefix(v.Action, "iam:")
-	return !ofIAM || strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List") ||
-		strings.HasPrefix(name, "Simulate")
+	if !ofIAM {
+		return true
+	}
+	reads := strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List")
+	return reads || strings.HasPrefix(name, "Simulate")
 }
 
 // readsWithoutExport reports whether a request to MinIO's admin API neither changes nor exports anything.
@@ -101,7 +130,9 @@ func readsWithoutExport(r *request.Request, v *request.Verdict) bool {
 
 // noteUse records the use of the access key that signed the request.
 func (g *gateway) noteUse(o *request.Outcome) {
-	if r := o.Request; g.cfg.Secure && r.Caller != nil && !r.Caller.Temporary {
+	r := o.Request
+	hasPermanentKey := r.Caller != nil && !r.Caller.Temporary
+	if g.cfg.Secure && hasPermanentKey {
 		g.access.IAM.Used(r.Auth.AccessKey, r.Start)
 	}
 }
@@ -144,7 +175,8 @@ func (g *gateway) logRequest(o *request.Outcome) {
 func storeFailed(o *request.Outcome) bool {
 	w := o.Response
 	if w.Abort {
-		return !w.Undelivered && o.Request.Context().Err() == nil
+		clientHasGone := w.Undelivered || o.Request.Context().Err() != nil
+		return !clientHasGone
 	}
 	return w.Status >= http.StatusInternalServerError && w.Status != http.StatusNotImplemented
 }

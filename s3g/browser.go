@@ -17,7 +17,8 @@ func (c *Config) admitsAnybody() bool {
 	return !c.Secure || c.RootSecretKey == identity.DefaultCredential
 }
 
-// checkBrowser refuses requests that browsers send for the wrong pages.
+// checkBrowser keeps pages of other websites from using the store through the browser of a visitor. They could do so
+// if the store is in open mode or has the default password.
 func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *request.Resource) error {
 	switch {
 	// A service worker would stay in the browser, and could replace what the console shows.
@@ -26,8 +27,9 @@ func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *reque
 	case !g.cfg.admitsAnybody(), r.Method == http.MethodOptions, !browser.Sends(r.Header):
 		return nil
 	}
-	if why := browser.RefuseHost(r.Header, r.Host, slices.Concat(g.cfg.WebHosts, g.cfg.Domains)); why != "" &&
-		!r.Client.TLS {
+	// A website can point its own host name at the store (DNS rebinding). With TLS, the certificate prevents that.
+	why := browser.RefuseHost(r.Header, r.Host, slices.Concat(g.cfg.WebHosts, g.cfg.Domains))
+	if why != "" && !r.Client.TLS {
 		return s3err.AccessForbidden.With(why)
 	}
 	if r.Target.Level == request.Site { // other pages may use a website
@@ -38,7 +40,11 @@ func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *reque
 		return s3err.AccessForbidden.With("Browsers must send requests to IAM and STS with POST.")
 	}
 	page := browser.Page(r.Header, r.Host)
-	if page == "" || (reads && !includes(r.Header)) || g.allowsPage(r, on, page) {
+	if page == "" { // no other website has sent the request
+		return nil
+	}
+	harmlessRead := reads && !exposedToPage(r.Header)
+	if harmlessRead || g.allowsPage(r, on, page) {
 		return nil
 	}
 	return s3err.AccessForbidden.Withf("This store is in open mode or has the default password, "+
@@ -46,9 +52,9 @@ func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *reque
 		"To allow it for pages from %s, add a CORS rule to the bucket, or set mini.s3g.cors.origins.", page)
 }
 
-// includes reports whether the response becomes part of a page, which can then read it. Browsers do not
+// exposedToPage reports whether the response becomes part of a page, which can then read it. Browsers do not
 // show a page what else it requests from others, such as links, downloads and images.
-func includes(h http.Header) bool {
+func exposedToPage(h http.Header) bool {
 	to := h.Get("Sec-Fetch-Dest")
 	return to == "script" || to == "style"
 }

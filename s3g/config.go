@@ -96,7 +96,7 @@ func (c *Config) Validate() error {
 		return errors.New("s3g: an administrator needs both mini.s3g.root.access.key and mini.s3g.root.secret.key")
 	}
 	for _, d := range c.Domains {
-		if d == "" || d != strings.ToLower(d) || strings.Trim(d, ".") != d || strings.ContainsAny(d, ":/ ") {
+		if !isDomain(d) {
 			return fmt.Errorf("s3g: invalid domain %q: use a host name in lower case", d)
 		}
 	}
@@ -107,11 +107,22 @@ func (c *Config) Validate() error {
 	return c.SingleSignOn.Validate(c.Secure)
 }
 
+// isDomain reports whether name is a bare host name in lower case, without a dot at either end.
+func isDomain(name string) bool {
+	if name == "" || strings.ContainsAny(name, ":/ ") {
+		return false
+	}
+	return name == strings.ToLower(name) && name == strings.Trim(name, ".")
+}
+
 // isOrigin reports whether a URL consists of http or https and a host.
 func isOrigin(address string) bool {
 	u, err := url.Parse(address)
-	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" &&
-		strings.TrimSuffix(address, "/") == u.Scheme+"://"+u.Host
+	if err != nil || u.Host == "" {
+		return false
+	}
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && strings.TrimSuffix(address, "/") == u.Scheme+"://"+u.Host
 }
 
 // FromConf reads the settings of the gateway from c.

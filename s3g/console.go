@@ -17,37 +17,46 @@ import (
 // console is only available at the domain of the service. If the host name contains a bucket, every
 // path is a key.
 func (g *gateway) consolePage(r *http.Request) http.Handler {
-	file := strings.HasPrefix(r.URL.Path, console.Path)
-	if !g.cfg.Console || (r.Method != http.MethodGet && r.Method != http.MethodHead) || (!file && !fromBrowser(r)) {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if !g.cfg.Console || !reads {
+		return nil
+	}
+	isConsoleFile := strings.HasPrefix(r.URL.Path, console.Path)
+	if !isConsoleFile && !fromBrowser(r) {
 		return nil
 	}
 	host := g.cfg.Proxies.Client(r).Host
-	name := request.VirtualBucket(r.Context(), host, g.cfg.Domains)
-	service := ""
-	elsewhere := g.cfg.ConsoleAddress != "" && !frontend.AtConsoleAddress(r.Context())
+	bucket := request.VirtualBucket(r.Context(), host, g.cfg.Domains)
+	wantsConsole := isConsoleFile || r.URL.RequestURI() == "/"
+	atWrongPort := g.cfg.ConsoleAddress != "" && !frontend.AtConsoleAddress(r.Context())
 	switch {
 	case request.WebsiteBucket(host) != "":
 		return nil
-	case name != "" && r.URL.Path == "/":
-		service = "//" + host[len(name)+1:]
-	case name != "":
+	case bucket != "" && r.URL.Path == "/":
+		domain := host[len(bucket)+len("."):]
+		return toBucketPage(r, "//"+domain, bucket)
+	case bucket != "":
 		return nil
-	case elsewhere && (file || r.URL.RequestURI() == "/"):
+	case atWrongPort && wantsConsole:
 		return g.toConsoleAddress(r, host)
-	case file:
+	case isConsoleFile:
 		return g.console
 	case r.URL.Path == iam.CallbackPath && g.cfg.SingleSignOn.ConfigURL != "":
 		return http.RedirectHandler(console.Path+"?"+r.URL.RawQuery, http.StatusSeeOther)
 	case r.URL.Path == "/" && r.URL.RawQuery == "":
 		return http.RedirectHandler(console.Path, http.StatusSeeOther)
-	default:
-		name = strings.Trim(r.URL.Path, "/")
 	}
+	return toBucketPage(r, "", strings.Trim(r.URL.Path, "/"))
+}
+
+// toBucketPage redirects a request for a bucket with Ozone's parameter ?browser to the bucket's page in the console.
+// It returns nil for other requests. service is "//HOST" if the console has another host name than r, else "".
+func toBucketPage(r *http.Request, service, bucket string) http.Handler {
 	query := r.URL.Query()
-	if !request.PlausibleBucket(name) || !query.Has("browser") {
+	if !request.PlausibleBucket(bucket) || !query.Has("browser") {
 		return nil
 	}
-	page := url.Values{"bucket": {name}, "prefix": {query.Get("prefix")}}
+	page := url.Values{"bucket": {bucket}, "prefix": {query.Get("prefix")}}
 	return http.RedirectHandler(service+console.Path+"?"+page.Encode(), http.StatusSeeOther)
 }
 
@@ -68,13 +77,18 @@ func (g *gateway) toConsoleAddress(r *http.Request, host string) http.Handler {
 // fromBrowser reports whether a person has opened the URL in a browser. Only browsers accept HTML
 // and call themselves Mozilla: Java's HTTP client accepts HTML too.
 func fromBrowser(r *http.Request) bool {
-	return r.Header["Authorization"] == nil && strings.Contains(r.Header.Get("Accept"), "text/html") &&
-		strings.HasPrefix(r.UserAgent(), "Mozilla/")
+	if r.Header["Authorization"] != nil {
+		return false
+	}
+	return strings.Contains(r.Header.Get("Accept"), "text/html") && strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
 // hasConsole reports whether browsers may get the console at that host name. The buckets at this address have
 // the same origin as the console, so their objects must not run scripts that could use the keys of a
 // user who signs in there. A bucket or website with a host name of its own has an origin of its own.
 func (g *gateway) hasConsole(ctx context.Context, host string) bool {
-	return g.cfg.Console && request.WebsiteBucket(host) == "" && request.VirtualBucket(ctx, host, g.cfg.Domains) == ""
+	if !g.cfg.Console {
+		return false
+	}
+	return request.WebsiteBucket(host) == "" && request.VirtualBucket(ctx, host, g.cfg.Domains) == ""
 }

@@ -68,6 +68,7 @@ type gateway struct {
 }
 
 func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger) (*gateway, error) {
+	// Handlers see the store with the folders below .snapshot/ and the optional objects. The past is read from base.
 	base := store
 	store = &history.Store{Store: withOptionalObjects(base), Base: base}
 	cfg.CacheBytes = cfg.Memory.Documents()
@@ -90,19 +91,7 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	g.consoleAPI = &api.Service{Store: store, Access: who, Encryption: g.encryption}
 	g.history = &history.Service{Store: base, Access: who, DefaultOwnership: cfg.ObjectOwnership}
 	g.optional = newOptional(g)
-	g.rows, g.rowOf, g.unaudited = g.routes(), map[string]*row{}, map[string]bool{}
-	for i := range g.rows {
-		row := &g.rows[i]
-		m.add(row.op)
-		g.rowOf[row.op] = row
-		row.public = row.public || (row.level == request.Scrape && cfg.PublicMetrics)
-		g.unaudited[row.op] = row.public || row.identify != nil
-		if row.public {
-			row.identify = later
-		} else if row.identify == nil {
-			row.identify = who.Authenticate
-		}
-	}
+	g.buildRouteTable()
 	g.endpoints = []request.Endpoint{
 		g.websites.Endpoint(), g.bucketTagsAPI(), g.minIO.Endpoint(), g.minIO.MetricsEndpoint(), g.iamAPI(),
 	}
@@ -112,6 +101,28 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 	g.selectors = selectors(g.rows)
 	g.router = newRouter(g.rows)
 	return g, nil
+}
+
+// buildRouteTable creates the rows and their metrics, and settles how each operation identifies its caller.
+func (g *gateway) buildRouteTable() {
+	g.rows = g.routes()
+	g.rowOf = map[string]*row{}
+	g.unaudited = map[string]bool{}
+	for i := range g.rows {
+		row := &g.rows[i]
+		g.metrics.add(row.op)
+		g.rowOf[row.op] = row
+		if row.level == request.Scrape && g.cfg.PublicMetrics {
+			row.public = true
+		}
+		bySignature := !row.public && row.identify == nil
+		g.unaudited[row.op] = !bySignature
+		if bySignature {
+			row.identify = g.access.Authenticate
+		} else if row.public {
+			row.identify = later // which does nothing
+		}
+	}
 }
 
 // ServeHTTP responds to an S3 request, or to a request for the web console.
@@ -165,7 +176,11 @@ func (g *gateway) serve(w *frontend.Writer, r *request.Request, on *request.Reso
 	}
 	row, err := g.router.find(r)
 	if err != nil {
-		return cmp.Or(g.access.Authenticate(r), err)
+		// Wrong credentials are reported before an unknown operation.
+		if authErr := g.access.Authenticate(r); authErr != nil {
+			return authErr
+		}
+		return err
 	}
 	r.Op = row.op
 	r.Action = row.action
@@ -199,7 +214,9 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	if err := g.history.Locate(r); err != nil {
 		return err
 	}
-	decided := false // authorize reads some documents before it decides
+	// The caller's rights are checked again while a slow body arrives. authorize reads some bodies before it decides,
+	// so these checks must know whether there is a decision to repeat.
+	decided := false
 	if g.cfg.Secure {
 		r.Confirm = func(r *request.Request) error { return g.access.Confirm(r, on, decided) }
 		r.Revoked = func(r *request.Request) error { return g.access.Revoked(*r, *on, decided) }
@@ -210,6 +227,7 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, o
 	decided = row.authorizedByGateway()
 	err := row.handle(w, r, on)
 	if errors.Is(err, ozerr.EncryptionRequired) {
+		// The cache of buckets without default encryption is out of date. The client's next attempt is encrypted.
 		g.encryption.Plain.Remove(r.Bucket)
 	}
 	return err
@@ -243,7 +261,7 @@ func (g *gateway) finish(o *request.Outcome) {
 	w := o.Response
 	broken := false
 	if p := recover(); p != nil {
-		broken = w.Status != 0
+		broken = w.Status != 0         // the response has begun, and must not look complete
 		if p != http.ErrAbortHandler { //nolint:errorlint // the value net/http compares
 			g.log.Error().Str("request_id", r.ID).Str("op", r.Operation()).Interface("panic", p).
 				Bytes("stack", debug.Stack()).Msg("panic in a request handler")

@@ -31,7 +31,10 @@ func (h *health) check(ctx context.Context, store storage.Buckets) {
 	_, _, err := store.ListBuckets(ctx, client.ListBucketsOptions{Limit: 1})
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.err, h.starting = err, h.starting && err != nil
+	h.err = err
+	if err == nil {
+		h.starting = false
+	}
 }
 
 // awaitStart checks the store until it responds for the first time, or ctx is done.
@@ -42,15 +45,16 @@ func (h *health) awaitStart(ctx context.Context, store storage.Buckets) {
 	}
 }
 
-func (h *health) state() (s struct {
+// healthState is a copy of the fields of health.
+type healthState struct {
 	err      error
 	starting bool
-}) {
+}
+
+func (h *health) state() healthState {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s.err = h.err
-	s.starting = h.starting
-	return s
+	return healthState{err: h.err, starting: h.starting}
 }
 
 // healthPaths are the paths on the S3 port that report the health of the gateway, as on MinIO and
@@ -74,20 +78,37 @@ var healthPaths = map[string]bool{
 // With ?maintenance=true, its status is 412 if the cluster cannot do without this machine.
 func (g *gateway) serveHealth(w http.ResponseWriter, r *http.Request) bool {
 	ofStore, ok := healthPaths[r.URL.Path]
-	if !ok || (r.Method != http.MethodGet && r.Method != http.MethodHead) || r.Header["Authorization"] != nil ||
-		request.Presigned(r) || request.WebsiteBucket(g.cfg.Proxies.Client(r).Host) != "" ||
-		request.VirtualBucket(r.Context(), g.cfg.Proxies.Client(r).Host, g.cfg.Domains) != "" {
+	if !ok || !g.isUnsignedServiceRead(r) {
 		return false
 	}
 	state := g.health.state()
 	if state.err != nil {
 		w.Header()["X-Minio-Server-Status"] = []string{"offline"}
 	}
-	readOnly := r.URL.Path == "/minio/health/cluster" && g.cfg.ReadOnly != nil && g.cfg.ReadOnly()
-	if state.starting || (ofStore && state.err != nil) || readOnly {
+	readOnly := r.URL.Path == "/minio/health/cluster" && g.isReadOnly()
+	storeIsDown := ofStore && state.err != nil
+	asksToStop := ofStore && r.URL.Query().Get("maintenance") == "true"
+	switch {
+	case state.starting, storeIsDown, readOnly:
 		w.WriteHeader(http.StatusServiceUnavailable)
-	} else if ofStore && r.URL.Query().Get("maintenance") == "true" && g.cfg.MayStop != nil && !g.cfg.MayStop() {
+	case asksToStop && !g.mayStop():
 		w.WriteHeader(http.StatusPreconditionFailed)
 	}
 	return true
 }
+
+// isUnsignedServiceRead reports whether r is an unsigned GET or HEAD whose host name contains no bucket.
+func (g *gateway) isUnsignedServiceRead(r *http.Request) bool {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return false
+	}
+	if r.Header["Authorization"] != nil || request.Presigned(r) {
+		return false
+	}
+	host := g.cfg.Proxies.Client(r).Host
+	return request.WebsiteBucket(host) == "" && request.VirtualBucket(r.Context(), host, g.cfg.Domains) == ""
+}
+
+func (g *gateway) isReadOnly() bool { return g.cfg.ReadOnly != nil && g.cfg.ReadOnly() }
+
+func (g *gateway) mayStop() bool { return g.cfg.MayStop == nil || g.cfg.MayStop() }

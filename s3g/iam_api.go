@@ -20,8 +20,10 @@ const maxQuery = 256 << 10
 // is not in the headers, by their parameters.
 func (g *gateway) iamAPI() request.Endpoint {
 	return request.Endpoint{Level: request.Query, Finds: func(r *request.Request) (bool, error) {
-		if r.URL.Path != "/" || r.Method == http.MethodOptions ||
-			request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains) != "" {
+		if r.URL.Path != "/" || r.Method == http.MethodOptions {
+			return false, nil
+		}
+		if request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains) != "" {
 			return false, nil
 		}
 		err := r.ReadQuery()
@@ -42,8 +44,9 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *reques
 	if err != nil {
 		return err
 	}
-	r.Writer.KeepMemory(2 * int64(len(body))) // the form
+	r.Writer.KeepMemory(2 * int64(len(body))) // the parsed form lives until the response ends
 	sum := sha256.Sum256(body)
+	// A refusal is sent only after the form has been parsed, because the error document depends on its Version.
 	refusal := g.access.AuthenticateQuery(r, hex.EncodeToString(sum[:]))
 	if isShortQuery(r) { // the request now waits in the queue of its caller, and not behind strangers
 		leave, err := g.enter(r)

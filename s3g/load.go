@@ -38,9 +38,10 @@ func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues clie
 	if period < saturationPeriod {
 		return s.waits
 	}
+	// Stats.Saturated is the total time in which requests have waited. Half of the period counts as saturation.
 	saturated := func(before, after fairqueue.Stats) bool { return after.Saturated-before.Saturated >= period/2 }
-	s.waits = client.Waits{Memory: saturated(s.requests, requests) || saturated(s.queues.Uploads, queues.Uploads) ||
-		saturated(s.queues.InTransit, queues.InTransit)}
+	transfersWaited := saturated(s.queues.Uploads, queues.Uploads) || saturated(s.queues.InTransit, queues.InTransit)
+	s.waits = client.Waits{Memory: saturated(s.requests, requests) || transfersWaited}
 	addDatanodes := func(before, after map[string]fairqueue.Stats) {
 		for id := range after {
 			if saturated(before[id], after[id]) && !slices.Contains(s.waits.Datanodes, id) {
@@ -66,6 +67,7 @@ func timeRunnable() time.Duration {
 	waits := sample[0].Value.Float64Histogram()
 	seconds := 0.0
 	for i, count := range waits.Counts {
+		// Each wait counts with the lower bound of its bucket. That of the first bucket is minus infinity.
 		seconds += float64(count) * max(waits.Buckets[i], 0)
 	}
 	return time.Duration(sampling * seconds * float64(time.Second))
@@ -80,13 +82,14 @@ func (s *Server) waits() client.Waits {
 
 // refusals counts the refused requests of the current overload. The zero value is ready.
 type refusals struct {
-	total, earlier int
-	last           time.Time
+	total   int       // since the start
+	earlier int       // the part of total from before the current overload
+	last    time.Time // when total last grew
 }
 
 // update takes the number of refusals since the start, and returns the number since the last pause of refusalsShown.
 func (r *refusals) update(now time.Time, total int) int {
-	if now.Sub(r.last) > refusalsShown {
+	if now.Sub(r.last) > refusalsShown { // the overload is over, so its refusals no longer count
 		r.earlier = r.total
 	}
 	if total > r.total {

@@ -27,6 +27,9 @@ type metrics struct {
 	registry   *prometheus.Registry
 }
 
+// brokenConnection is the class of status of a request whose response was not completed.
+const brokenConnection = 0
+
 // opMetrics holds the metrics of one operation.
 type opMetrics struct {
 	byStatus [6]prometheus.Counter // 2xx at 2; 0: the connection was broken
@@ -91,7 +94,7 @@ func (m *metrics) add(op string) {
 	o := &opMetrics{seconds: m.seconds.WithLabelValues(op)}
 	for i := range o.byStatus {
 		class := string(rune('0'+i)) + "xx"
-		if i == 0 {
+		if i == brokenConnection {
 			class = "0"
 		}
 		o.byStatus[i] = m.requests.WithLabelValues(op, class)
@@ -99,17 +102,18 @@ func (m *metrics) add(op string) {
 	m.operations[op] = o
 }
 
-// count updates the metrics.
+// count adds a finished request to the metrics.
 func (g *gateway) count(o *request.Outcome) {
 	r := o.Request
 	w := o.Response
 	m := g.metrics.operations[r.Operation()]
 	class := min(w.Status/100, 5)
 	if w.Abort {
-		class = 0
+		class = brokenConnection
 	}
 	m.byStatus[class].Inc()
-	if class == 5 && o.Err != nil && errors.Is(request.Translate(r, o.Err), s3err.SlowDown) {
+	isServerError := class == 5 && o.Err != nil
+	if isServerError && errors.Is(request.Translate(r, o.Err), s3err.SlowDown) {
 		g.metrics.countShed(true)
 	}
 	m.seconds.Observe(o.Took.Seconds())

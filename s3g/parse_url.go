@@ -34,10 +34,9 @@ func (g *gateway) locate(r *request.Request) error {
 	for i := range g.endpoints {
 		e := &g.endpoints[i]
 		if found, err := e.Finds(r); found {
-			// Websites have no parameters.
 			r.Target.Level = e.Level
 			r.Endpoint = e
-			if err != nil || e.Level == request.Site {
+			if err != nil || e.Level == request.Site { // websites have no parameters
 				return err
 			}
 			return r.ReadQuery()
@@ -67,15 +66,24 @@ func (g *gateway) locate(r *request.Request) error {
 	if r.Target.Sub, err = g.selector(r.Query); err != nil {
 		return err
 	}
-	_, r.Target.Copy = r.Header["X-Amz-Copy-Source"]
-	r.Target.Copy = r.Target.Copy && r.Method == http.MethodPut && r.Target.Level == request.Object &&
-		(r.Target.Sub == "" || r.Target.Sub == "uploadId")
+	r.Target.Copy = isCopy(r)
 	return nil
+}
+
+// isCopy reports whether r is CopyObject or UploadPartCopy. Other operations ignore x-amz-copy-source.
+func isCopy(r *request.Request) bool {
+	if r.Method != http.MethodPut || r.Target.Level != request.Object {
+		return false
+	}
+	_, hasSource := r.Header["X-Amz-Copy-Source"]
+	writesObjectOrPart := r.Target.Sub == "" || r.Target.Sub == "uploadId"
+	return hasSource && writesObjectOrPart
 }
 
 // bucketPath returns the escaped path in path style, with the bucket from the host name if there
 // is one.
 func (g *gateway) bucketPath(r *http.Request) (string, error) {
+	// Most paths need not be escaped again: without a percent sign, a second decoding changes nothing.
 	path := r.URL.Path
 	if r.URL.RawPath != "" || strings.IndexByte(path, '%') >= 0 {
 		path = r.URL.EscapedPath()
@@ -112,14 +120,18 @@ func (g *gateway) selector(q url.Values) (string, error) {
 // on AWS, because web pages add parameters to bypass caches. A write must not ignore the name of
 // an operation that AWS adds in the future.
 func (row *row) checkParams(q url.Values, r *http.Request) error {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	isOtherAPI := row.level == request.Query || row.level == request.MinIOAdmin // one row for many operations
 	for name, values := range q {
 		switch {
 		case name == row.sub, slices.Contains(row.params, name), ignoredParam(name):
+			continue
 		case name == "versionId" && row.level != request.Object:
 			return s3err.Argument(name, values[0], "This operation does not accept a version-id.")
-		case r.Method == http.MethodGet, r.Method == http.MethodHead, row.level == request.Query,
-			row.level == request.MinIOAdmin:
+		case reads, isOtherAPI:
+			continue
 		case name == "versionId" && acceptsVersion(r):
+			continue
 		case name == "versionId":
 			return s3err.Argument(name, values[0], "This operation does not accept a version-id.")
 		default:

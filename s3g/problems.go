@@ -27,9 +27,10 @@ const (
 // reportProblems sends the problems of this gateway to om, which shows them in the status of the
 // cluster. It ignores errors: the next report may succeed.
 func (s *Server) reportProblems(ctx context.Context) {
-	s.found, s.expiring = s.problems(time.Now()), s.expiringKeys(ctx, time.Now())
+	s.found = s.problems(time.Now())
+	s.expiring = s.expiringKeys(ctx, time.Now())
 	found := slices.Concat(s.found, s.expiring)
-	if len(found) == 0 && !s.reported {
+	if len(found) == 0 && !s.reported { // an empty report only serves to withdraw an earlier one
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -42,8 +43,10 @@ func (s *Server) reportProblems(ctx context.Context) {
 // problemsChanged reports whether the last report is outdated, for example because a certificate was replaced. Looking
 // at the access keys takes a request to om, so they are only looked at while the report names some.
 func (s *Server) problemsChanged(ctx context.Context, now time.Time) bool {
-	return !reflect.DeepEqual(s.problems(now), s.found) ||
-		(s.expiring != nil && !reflect.DeepEqual(s.expiringKeys(ctx, now), s.expiring))
+	if !reflect.DeepEqual(s.problems(now), s.found) {
+		return true
+	}
+	return s.expiring != nil && !reflect.DeepEqual(s.expiringKeys(ctx, now), s.expiring)
 }
 
 // name returns the address of S3 with the name of this host.
@@ -56,7 +59,9 @@ func (s *Server) name() string {
 // ip tells apart gateways with the same name. It is "" if the gateway listens on all addresses, or on 127.0.0.1.
 func (s *Server) ip() string {
 	host, _, _ := net.SplitHostPort(cmp.Or(s.HTTPSAddr(), s.HTTPAddr()))
-	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() || host == "127.0.0.1" {
+	ip := net.ParseIP(host)
+	isSpecific := ip != nil && !ip.IsUnspecified()
+	if !isSpecific || host == "127.0.0.1" {
 		return ""
 	}
 	return host
@@ -77,9 +82,18 @@ func (s *Server) problems(now time.Time) (all []problems.Found) {
 	if losses := s.losses.Load(); losses != nil {
 		all = append(all, *losses...)
 	}
+	return append(all, s.openModeProblems()...)
+}
+
+// openModeProblems reports the addresses at which other machines can use S3 without authentication, unless the operator
+// has chosen that.
+func (s *Server) openModeProblems() (all []problems.Found) {
+	if s.cfg.Secure || s.cfg.ChosenMode {
+		return nil
+	}
 	for _, address := range [...]string{s.HTTPAddr(), s.HTTPSAddr()} {
 		host, _, err := net.SplitHostPort(address)
-		if ip := net.ParseIP(host); s.cfg.Secure || s.cfg.ChosenMode || err != nil || (ip != nil && ip.IsLoopback()) {
+		if err != nil || net.ParseIP(host).IsLoopback() { // no listener, or only a local one
 			continue
 		}
 		all = append(all, problems.Found{Kind: problems.OpenMode, Items: []string{"S3 at " + address}})

@@ -59,12 +59,21 @@ func (t *router) find(r *request.Request) (*row, error) {
 		return t.rows[m.Route], nil
 	}
 	sub := r.Target.Sub
-	for _, row := range t.rows {
-		if r.Target.Level == request.Object && row.level == request.Bucket && row.sub == sub && row.handle != nil {
-			return nil, s3err.InvalidRequest.Withf("There is no such thing as the ?%s sub-resource for a key", sub)
-		}
+	if r.Target.Level == request.Object && t.implementsForBuckets(sub) { // such as GET /bucket/key?policy
+		return nil, s3err.InvalidRequest.Withf("There is no such thing as the ?%s sub-resource for a key", sub)
 	}
 	return nil, request.NotImplemented(r.Method+" "+sub, sub)
+}
+
+// implementsForBuckets reports whether the query parameter sub selects an implemented operation on buckets.
+func (t *router) implementsForBuckets(sub string) bool {
+	for _, row := range t.rows {
+		selected := row.level == request.Bucket && row.sub == sub
+		if selected && row.handle != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // selectors returns the query parameters that select an operation, at any level.

@@ -71,13 +71,15 @@ var (
 	versionParam = []string{"versionId"}
 )
 
-// at returns rows for that level.
+// at sets the level of the rows, and returns them. A row without an action gets that of its bucket setting, or else
+// the one named after its operation.
 func at(l request.Level, rows []row) []row {
 	for i := range rows {
 		if l == request.Bucket && rows[i].action == "" {
 			rows[i].action = bucketsetting.OfQuery(rows[i].sub).Action(rows[i].method)
 		}
-		rows[i].level, rows[i].action = l, cmp.Or(rows[i].action, "s3:"+rows[i].op)
+		rows[i].level = l
+		rows[i].action = cmp.Or(rows[i].action, "s3:"+rows[i].op)
 	}
 	return rows
 }

@@ -35,8 +35,8 @@ func (g *gateway) controlResource(r *http.Request) (arn string, ok bool) {
 	if !strings.HasPrefix(r.URL.Path, request.ControlTags+"arn:") {
 		return "", false
 	}
-	if host := request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains); host != "" &&
-		!strings.EqualFold(host, r.Header.Get("X-Amz-Account-Id")) {
+	subdomain := request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains)
+	if subdomain != "" && !strings.EqualFold(subdomain, r.Header.Get("X-Amz-Account-Id")) {
 		return "", false
 	}
 	return strings.CutPrefix(r.URL.EscapedPath(), request.ControlTags)
@@ -48,9 +48,11 @@ func bucketOfARN(escaped string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	parts := strings.Split(arn, ":")
-	if len(parts) != 6 || parts[2] != "s3" || parts[3] != "" || parts[4] != "" || !request.PlausibleBucket(parts[5]) {
+	_, afterScheme, _ := strings.Cut(arn, ":")
+	_, afterPartition, _ := strings.Cut(afterScheme, ":")
+	bucket, ofS3 := strings.CutPrefix(afterPartition, "s3:::")
+	if !ofS3 || !request.PlausibleBucket(bucket) {
 		return "", s3err.InvalidRequest.Withf("The resource %q is not a bucket.", request.Text(arn))
 	}
-	return parts[5], nil
+	return bucket, nil
 }

@@ -65,7 +65,7 @@ func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) 
 	m := newMetrics(reg)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{cfg: cfg, log: log, store: store, cancel: cancel}
-	s.reported = true // perhaps by the previous process at this address
+	s.reported = true // om may still list problems of the previous process at this address
 	var err error
 	if s.gateway, err = newGateway(cfg, store, m, log); err != nil {
 		cancel()
@@ -130,6 +130,7 @@ func (s *Server) ConsoleAddr() string { return s.front.ConsoleAddr() }
 // AdminAddr returns the address of the admin pages, "" without a listener.
 func (s *Server) AdminAddr() string { return s.admin.Addr() }
 
+// adminMux returns the handler of the admin port: a start page, health checks, metrics and the configuration.
 func (s *Server) adminMux(reg *prometheus.Registry) http.Handler {
 	mux := daemon.DebugMux(daemon.DebugOptions{Ready: s.ready, Registry: reg, Conf: s.cfg.Conf, Pprof: s.cfg.Pprof,
 		Secure: s.cfg.Secure})
@@ -156,7 +157,8 @@ func (s *Server) consoleURL(host string) string {
 	scheme := "http"
 	address := s.HTTPAddr()
 	if s.HTTPSAddr() != "" {
-		scheme, address = "https", s.HTTPSAddr()
+		scheme = "https"
+		address = s.HTTPSAddr()
 	}
 	_, port, err := net.SplitHostPort(address)
 	if err != nil || !s.cfg.Console {
@@ -206,7 +208,7 @@ func (s *Server) watch(ctx context.Context) {
 			s.gateway.chartLoad()
 		case <-report:
 			s.reportProblems(ctx)
-		case <-repeat:
+		case <-repeat: // a new leader of om does not know the earlier reports
 			if s.reported || len(s.found)+len(s.expiring) > 0 {
 				s.reportProblems(ctx)
 			}
@@ -233,6 +235,7 @@ func (s *Server) Close() error {
 	if s.stopAnnouncing != nil {
 		s.stopAnnouncing()
 	}
+	// Endless responses end first, or draining would always take the whole DrainTimeout.
 	s.gateway.buckets.StopListening()
 	s.gateway.minIO.EndStreams()
 	err := s.front.Close()

@@ -8,8 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// watchLosses finds what the store has lost by the settings of this start: HTTPS, or access keys of root. It returns
-// when the operator has dealt with all of that.
+// watchLosses keeps s.losses up to date: what worked before this start and no longer does with the present settings,
+// namely HTTPS or access keys of root. It returns when the operator has dealt with all losses.
 func (s *Server) watchLosses(ctx context.Context) {
 	for {
 		if found, err := s.findLosses(ctx); err == nil { // otherwise om does not respond, and takes no report either
@@ -24,7 +24,8 @@ func (s *Server) watchLosses(ctx context.Context) {
 	}
 }
 
-// findLosses also records that this gateway has HTTPS, for later starts.
+// findLosses returns a problem if the store has had HTTPS and this gateway has none, and another if access keys of root
+// have ended. If this gateway has HTTPS, findLosses records that for later starts.
 func (s *Server) findLosses(ctx context.Context) (found []problems.Found, _ error) {
 	if err := s.ready(); err != nil {
 		return nil, err

@@ -11,22 +11,30 @@ import (
 // watchSignIn records the secrets with which the gateway has started, and watches the provider of single sign-on. It
 // has its own goroutine, because a provider can take long to respond.
 func (s *Server) watchSignIn(ctx context.Context) {
-	service, probe := s.gateway.access.IAM, time.Tick(probeEvery)
-	recorded := !s.cfg.Secure
-	agreed := false
-	failing := false
-	for s.cfg.Secure || s.cfg.SingleSignOn.ConfigURL != "" {
+	if !s.cfg.Secure && s.cfg.SingleSignOn.ConfigURL == "" {
+		return
+	}
+	service := s.gateway.access.IAM
+	probe := time.Tick(probeEvery)
+	recorded := !s.cfg.Secure // open mode has no secrets to record
+	agreed := false           // all gateways had the same root password at the last comparison
+	failing := false          // single sign-on failed at the last check
+	for {
 		if !recorded && s.ready() == nil {
 			recorded = service.RecordSecrets(ctx) == nil
 		}
 		service.CheckSignOn(ctx)
 		reason := service.SignOnTrouble()
-		if reason != "" && !failing && ctx.Err() == nil {
+		beginsToFail := reason != "" && !failing
+		if beginsToFail && ctx.Err() == nil {
 			s.log.Warn().Str("provider", s.cfg.SingleSignOn.ConfigURL).Str("reason", reason).Msg("single sign-on fails")
 		}
 		failing = reason != ""
-		if recorded && service.HasHadSeveralRootPasswords() && (!agreed || service.RootPasswordsDiffer(ctx)) {
-			agreed = s.compareRootPasswords(ctx)
+		if recorded && service.HasHadSeveralRootPasswords() {
+			// After a change, the former password works until the last gateway has the new one.
+			if !agreed || service.RootPasswordsDiffer(ctx) {
+				agreed = s.compareRootPasswords(ctx)
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -42,7 +50,13 @@ func (s *Server) compareRootPasswords(ctx context.Context) bool {
 	service := s.gateway.access.IAM
 	_, changed := service.RootPasswordChange()
 	agree, err := s.store.GatewaysShareRootPassword(ctx, changed)
-	return err == nil && service.RecordRootAgreement(ctx, agree) == nil && agree
+	if err != nil {
+		return false
+	}
+	if err := service.RecordRootAgreement(ctx, agree); err != nil {
+		return false // so that the caller tries again
+	}
+	return agree
 }
 
 func (s *Server) signOnProblems() []problems.Found {
