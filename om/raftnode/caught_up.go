@@ -31,7 +31,7 @@ func (c *leaderCommits) note(rpc raft.RPC) {
 }
 
 // CaughtUp returns nil if this follower has a vote, has every entry that was committed when it started, and is at most
-// promoteLag entries behind now. Then the group can do without another member.
+// promoteLag entries behind now. Then the group can do without another raft member.
 //
 // The log is checked before the vote, because a node that has lost its disk replays old memberships in
 // which it was a voter.

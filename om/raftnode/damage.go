@@ -32,7 +32,7 @@ func damage(err error) error {
 	case err == nil, errors.Is(err, ErrDamaged), errors.Is(err, table.ErrLocked), errors.Is(err, dirlock.ErrInUse),
 		errors.Is(err, errTooOld), errors.Is(err, errRetired):
 		return err
-	case errors.As(err, &errno) && errno != syscall.ENOENT, isEnvironmentError(err):
+	case errors.As(err, &errno) && errno != syscall.ENOENT, isEnvironmentError(err): // a missing file is damage
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -40,7 +40,10 @@ func damage(err error) error {
 
 // blameBadSector adds ErrDamaged to an I/O error if the state has a bad sector.
 func (n *Node) blameBadSector(err error) error {
-	if err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), syscall.EIO.Error()) {
+	if err == nil || errors.Is(err, ErrDamaged) {
+		return err
+	}
+	if !strings.Contains(err.Error(), syscall.EIO.Error()) { // the libraries keep only the text of errors
 		return err
 	}
 	for _, part := range stateParts {
@@ -55,7 +58,8 @@ func (n *Node) blameBadSector(err error) error {
 // access to a mapped file that was truncated raises SIGBUS, which would otherwise crash the process at
 // every start. Files that read has opened stay open then.
 func recoverFaults(read func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	previous := debug.SetPanicOnFault(true)
+	defer debug.SetPanicOnFault(previous)
 	defer func() {
 		if p := recover(); p != nil {
 			err = damage(fmt.Errorf("read the state: %v", p))
@@ -94,8 +98,8 @@ func freeBytes(dir string) (uint64, error) {
 	return disk.Bavail * uint64(disk.Bsize), err
 }
 
-// checkRoom returns an error if the disk is full.
-func checkRoom(dir string) error {
+// checkFreeSpace returns an error if the disk is full.
+func checkFreeSpace(dir string) error {
 	if free, err := freeBytes(dir); err != nil || free >= minFree {
 		return err
 	}
@@ -115,7 +119,7 @@ func QuarantineState(dir string, why error, now time.Time) (_ string, err error)
 		return "", err
 	}
 	defer func() { err = errors.Join(err, lock.Release()) }()
-	if err := checkRoom(dir); err != nil {
+	if err := checkFreeSpace(dir); err != nil {
 		return "", err
 	}
 	if old, err := DamagedDirs(dir); err != nil || len(old) >= maxDamaged {
@@ -131,8 +135,8 @@ func QuarantineState(dir string, why error, now time.Time) (_ string, err error)
 		return "", err
 	}
 	for _, part := range stateParts {
-		if err := os.Rename(filepath.Join(dir, part), filepath.Join(aside, part)); err != nil &&
-			!errors.Is(err, fs.ErrNotExist) {
+		err := os.Rename(filepath.Join(dir, part), filepath.Join(aside, part))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}
 	}

@@ -38,8 +38,9 @@ func readID(dir string) (string, error) {
 	} else if err != nil {
 		return "", err
 	}
-	text := string(stored[:max(len(stored)-len(checksumLine("")), 0)])
-	if string(stored) != text+checksumLine(text) {
+	checksumBytes := len(checksumLine(""))
+	text := string(stored[:max(len(stored)-checksumBytes, 0)])
+	if string(stored) != text+checksumLine(text) { // either an older format, or damage
 		return "", cmp.Or(dataformat.CheckDir(dir), errDamagedID)
 	}
 	return strings.TrimSpace(strings.TrimPrefix(text, formatLine())), nil

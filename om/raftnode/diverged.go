@@ -91,7 +91,7 @@ func (n *Node) refused() error {
 }
 
 // contradicts reports whether a request of the leader shows that its log contains entries that differ from
-// those this node has applied, or leaves that in doubt. If so, it answers the request with an error.
+// those this node has applied, or cannot be verified. If so, it answers the request with an error.
 //
 // Invariant: the node gives its state up only if a majority has accepted the leader's log without this node. Votes do
 // not show that: one machine of a test copy can win them, because a candidate names only its last entry. A leader that
@@ -99,7 +99,7 @@ func (n *Node) refused() error {
 func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 	why := t.node.compareLogs(rpc.Command)
 	if why == "" {
-		return t.doubts(rpc)
+		return t.rejectUnverifiedSnapshot(rpc)
 	}
 	if rpc.Reader != nil {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
@@ -115,16 +115,18 @@ func (t *peerTransport) contradicts(rpc raft.RPC) bool {
 	return true
 }
 
-// doubts reports whether a snapshot cannot be compared with the state that it would replace, and comes from a leader
-// without a majority. If so, it answers the request with an error. The leader sends the snapshot again.
-func (t *peerTransport) doubts(rpc raft.RPC) bool {
+// rejectUnverifiedSnapshot answers with an error if a snapshot cannot be compared with the state that it would replace,
+// and comes from a leader without a majority. It reports whether it has answered. The leader sends the snapshot again.
+func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 	req, isSnapshot := rpc.Command.(*raft.InstallSnapshotRequest)
 	if !isSnapshot || req.Term < t.node.raft.CurrentTerm() {
 		return false
 	}
 	applied := t.node.fsm.applied.get()
 	origin := originOf(req)
-	if !origin.Unconfirmed || applied == 0 || applied >= req.LastLogIndex || origin.Trimmed.termAt(applied) != 0 {
+	replacesState := 0 < applied && applied < req.LastLogIndex
+	isUnverified := origin.Unconfirmed && origin.Trimmed.termAt(applied) == 0
+	if !replacesState || !isUnverified {
 		return false
 	}
 	_, _ = io.Copy(io.Discard, rpc.Reader) // an error ends the connection
@@ -152,7 +154,8 @@ func (n *Node) Diverge(why string) {
 	n.cfg.Diverged(errors.Join(fmt.Errorf("%w (%s)", ErrDiverged, why), err))
 }
 
-// compareLogs returns the first difference that a request shows, "" if there is none.
+// compareLogs returns the first difference between the entries that a leader's request names and those that this node
+// has applied, or "". Requests of earlier terms are not compared, because raft rejects them anyway.
 func (n *Node) compareLogs(request any) (difference string) {
 	switch r := request.(type) {
 	case *raft.InstallSnapshotRequest:
@@ -166,8 +169,11 @@ func (n *Node) compareLogs(request any) (difference string) {
 			return ""
 		}
 		difference = n.compareEntry(r.PrevLogEntry, r.PrevLogTerm)
-		for i := 0; difference == "" && i < len(r.Entries) && r.Entries[i].Index <= n.fsm.applied.get(); i++ {
-			difference = n.compareEntry(r.Entries[i].Index, r.Entries[i].Term)
+		for _, entry := range r.Entries {
+			if difference != "" || entry.Index > n.fsm.applied.get() {
+				break
+			}
+			difference = n.compareEntry(entry.Index, entry.Term)
 		}
 	}
 	return difference
@@ -177,7 +183,8 @@ func (n *Node) compareLogs(request any) (difference string) {
 // The term 0 is unknown.
 func (n *Node) compareEntry(index, term uint64) (difference string) {
 	applied, own := n.fsm.position()
-	if index == 0 || term == 0 || index > applied {
+	isUnknown := index == 0 || term == 0
+	if isUnknown || index > applied {
 		return ""
 	}
 	if index < applied {

@@ -15,9 +15,13 @@ func (n *Node) Twin() (address string) {
 		return "" // the node is closed
 	}
 	inner, ok := n.trans.Transport.(raft.WithPreVote)
+	if !ok {
+		return ""
+	}
 	own := n.cfg.self().RaftAddress
 	for _, s := range members.Servers {
-		if !ok || string(s.ID) != n.cfg.ID || s.Address == "" || string(s.Address) == own {
+		hasOtherAddress := s.Address != "" && string(s.Address) != own
+		if string(s.ID) != n.cfg.ID || !hasOtherAddress {
 			continue
 		}
 		// The request has no sender and term 0, so it has no effect on the receiver.
@@ -26,6 +30,7 @@ func (n *Node) Twin() (address string) {
 		if inner.RequestPreVote(s.ID, s.Address, req, &resp) != nil || string(resp.ID) != n.cfg.ID {
 			continue
 		}
+		// The logged address may only be another name of this node, which then sends its own address.
 		if there := decodeSender(resp.Addr); there.raft != own && there.Identity == n.Identity() {
 			return string(s.Address)
 		}

@@ -84,8 +84,10 @@ func (n *Node) electionPromptLoop() {
 		if contact.Before(began) {
 			contact = began
 		}
-		n.trans.abstains.Store(time.Since(contact) < maxAbstain && n.cfg.Abstain != nil && n.cfg.Abstain())
-		if n.raft.State() != raft.Follower || contact.Equal(prompted) || time.Since(contact) < n.cfg.HeartbeatTimeout {
+		mayAbstain := n.cfg.Abstain != nil && time.Since(contact) < maxAbstain
+		n.trans.abstains.Store(mayAbstain && n.cfg.Abstain())
+		hasLostLeader := n.raft.State() == raft.Follower && time.Since(contact) >= n.cfg.HeartbeatTimeout
+		if !hasLostLeader || contact.Equal(prompted) {
 			continue
 		}
 		prompted = contact
@@ -98,12 +100,14 @@ func (n *Node) electionPromptLoop() {
 // promptInterval returns the time between two rounds of electionPromptLoop. The interval is long only if the heartbeat
 // timeout cannot pass within it, and no election on slow disks has to be watched.
 func (n *Node) promptInterval() time.Duration {
-	timeout, state := n.cfg.HeartbeatTimeout, n.raft.State()
-	led := state == raft.Leader || (state == raft.Follower && time.Since(n.raft.LastContact()) < timeout/2)
+	timeout := n.cfg.HeartbeatTimeout
+	state := n.raft.State()
+	hearsLeader := state == raft.Follower && time.Since(n.raft.LastContact()) < timeout/2
+	led := state == raft.Leader || hearsLeader
 	if led && !n.hasSlowDisks() {
 		return min(stallTick, timeout/3) // shares the wake-ups of stallLoop
 	}
-	return timeout / 16
+	return timeout / 16 // by default, a lost leader is noticed at most 50 ms late
 }
 
 // maxAbstain is how long a group may be without a leader before a node that abstains becomes a
@@ -116,7 +120,10 @@ var errAbstains = errors.New("this node leaves leadership to the others")
 // restart its timer if electionTimeout has changed. The caller holds campaign.mu.
 func (n *Node) resetTimers() {
 	rc := n.raft.ReloadableConfig()
-	rc.HeartbeatTimeout, rc.ElectionTimeout = n.cfg.HeartbeatTimeout, n.electionTimeout()
+	rc.HeartbeatTimeout = n.cfg.HeartbeatTimeout
+	rc.ElectionTimeout = n.electionTimeout()
+	// raft looks at its timers only when the heartbeat timeout gets shorter. So set the normal value, and then lower it
+	// by a millisecond, but not below the lease timeout, which raft would refuse.
 	lowered := rc
 	lowered.HeartbeatTimeout -= min(rc.HeartbeatTimeout-n.cfg.LeaseTimeout, time.Millisecond)
 	if err := errors.Join(n.raft.ReloadConfig(rc), n.raft.ReloadConfig(lowered)); err != nil {

@@ -31,7 +31,9 @@ var errEntry = errors.New("raftnode: malformed entry")
 
 // newEntry starts an entry of n requests with a feature level.
 func newEntry(level uint32, n, size int) []byte {
-	b := make([]byte, 0, size+n*64+8)
+	const headerBytes = 8
+	const stampBytes = 64 // what appendRequest adds to each request, rounded up
+	b := make([]byte, 0, headerBytes+size+n*stampBytes)
 	b = append(b, entryVersion+byte(level))
 	return binary.AppendUvarint(b, uint64(n))
 }
@@ -72,7 +74,7 @@ func splitEntry(release ompb.Release, b []byte) (level uint32, bodies [][]byte, 
 	if err != nil {
 		return 0, nil, err
 	}
-	if count > uint64(len(b)) {
+	if count > uint64(len(b)) { // each request takes a byte at least, and a wrong count must not exhaust the memory
 		return 0, nil, fmt.Errorf("%w: %d requests in %d bytes", errEntry, count, len(b))
 	}
 	bodies = make([][]byte, 0, count)

@@ -76,7 +76,7 @@ func openFSM(dir string, opts table.Options, release ompb.Release) (*fsm, error)
 func (f *fsm) loaded() error {
 	tx := f.db.View()
 	defer tx.Discard()
-	if b := tx.Meta(metaTime); len(b) >= 8 {
+	if b := tx.Meta(metaTime); len(b) >= 8 { // two times of 8 bytes each, or only one if they are equal
 		f.lastTime.Store(int64(binary.BigEndian.Uint64(b)))
 		f.earliest.Store(int64(binary.BigEndian.Uint64(b[len(b)-8:])))
 	}
@@ -142,8 +142,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		out, err := f.applyEntries(logs)
 		if err == nil {
 			return out
-		} else if !errors.Is(err, table.ErrCorrupt) && !errors.Is(err, errRetired) {
-			panic(err)
+		}
+		if !errors.Is(err, table.ErrCorrupt) && !errors.Is(err, errRetired) {
+			panic(err) // raft accepts no error here, and no entry may be skipped
 		}
 		f.halted.Store(true)
 		f.failed(err) // tells the operator what to do
@@ -177,8 +178,9 @@ func (f *fsm) applyEntries(logs []*raft.Log) ([]any, error) {
 			tx.Discard()
 			return nil, err
 		}
-		out[i], last = responses, l
-		if l.Index%sumInterval == 0 {
+		out[i] = responses
+		last = l
+		if l.Index%sumInterval == 0 { // all oms commit at these entries, so that they can compare their rows
 			if err := f.commit(tx, last); err != nil {
 				return nil, err
 			}
@@ -192,6 +194,7 @@ func (f *fsm) applyEntries(logs []*raft.Log) ([]any, error) {
 	return out, nil
 }
 
+// applyEntry applies the membership or the requests of one entry to tx, and returns a response for each request.
 func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) ([]*ompb.Response, error) {
 	if l.Type == raft.LogConfiguration {
 		row := binary.BigEndian.AppendUint64(nil, l.Index)
@@ -201,7 +204,7 @@ func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) ([]*ompb.Response, error) {
 	var out []*ompb.Response
 	err := eachRequest(tx, f.release, l.Data, func(req *ompb.Request) {
 		out = append(out, state.Apply(tx, l.Index, req))
-		f.recovered(req.GetResumeFromCopy().GetId())
+		f.recovered(req.GetResumeFromCopy().GetId()) // any other request gives 0, which changes nothing
 		f.lastTime.Store(req.TimeNs)
 		f.earliest.Store(cmp.Or(req.EarliestNs, req.TimeNs))
 	})
@@ -233,6 +236,7 @@ func (f *fsm) joined(tx *table.Txn) {
 	}
 }
 
+// commit commits the entries up to last, with their time (see metaTime), and then tells those who wait for them.
 func (f *fsm) commit(tx *table.Txn, last *raft.Log) error {
 	stamped := f.lastTime.Load()
 	earliest := f.earliest.Load()

@@ -34,7 +34,7 @@ func (n *Node) Group() (Group, error) {
 	}, nil
 }
 
-// Admit adds a node with an empty directory as a learner. A member with the same id is
+// Admit adds a node with an empty directory as a learner. A raft member with the same id is
 // removed first: it has lost its log, so its earlier votes and acknowledgements no longer
 // count. Errors: NotLeader, InvalidArgument, and Unavailable after no change or only the
 // removal; the call can then be repeated.

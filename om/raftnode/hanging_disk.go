@@ -32,22 +32,24 @@ func (n *Node) stallLoop() {
 		if synced := n.logs.votes.slowProgress.Load(); synced != nil {
 			n.noteProgress(*synced)
 		}
-		d := took // without progress
+		hanging := took // the time without progress
 		if took > 0 {
 			progress := lastProgress()
 			n.noteProgress(progress)
-			d = diskprogress.Silence(took, time.Since(progress))
+			hanging = diskprogress.Silence(took, time.Since(progress))
 		}
-		silent := d >= n.cfg.StallSilence && !n.alone()
-		if n.trans.muted.Swap(silent) && !silent {
+		isStalled := hanging >= n.cfg.StallSilence
+		silent := isStalled && !n.alone()
+		wasSilent := n.trans.muted.Swap(silent)
+		if wasSilent && !silent {
 			n.log.Warn().Msg("the write of the raft log has ended; this metadata server talks to its peers again")
 		}
-		if d >= n.cfg.StallSilence && !logged {
-			n.log.Error().Dur("for", d).Bool("silent", silent).Msg("a write of the raft log hangs")
+		if isStalled && !logged {
+			n.log.Error().Dur("for", hanging).Bool("silent", silent).Msg("a write of the raft log hangs")
 		}
-		logged = d >= n.cfg.StallSilence
-		if d >= n.cfg.StallLimit && silent {
-			n.cfg.Fatal(fmt.Errorf("a write of the raft log has been hanging for %s", d))
+		logged = isStalled
+		if hanging >= n.cfg.StallLimit && silent {
+			n.cfg.Fatal(fmt.Errorf("a write of the raft log has been hanging for %s", hanging))
 			return
 		}
 	}

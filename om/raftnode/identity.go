@@ -97,8 +97,10 @@ func (n *Node) rememberIdentity() {
 // noteIdentity writes the identity if it is known and not yet in the identityFile with a time.
 func (n *Node) noteIdentity() error {
 	noted, joinedNanos := readIdentityFile(n.cfg.Dir)
-	if i := n.Identity(); i.Cluster != "" && (i != noted || joinedNanos == 0) {
-		return NoteIdentity(n.cfg.Dir, i)
+	identity := n.Identity()
+	isNoted := identity == noted && joinedNanos != 0
+	if identity.Cluster != "" && !isNoted {
+		return NoteIdentity(n.cfg.Dir, identity)
 	}
 	return nil
 }
@@ -108,13 +110,15 @@ func (n *Node) noteIdentity() error {
 func (n *Node) keepIdentityNoted() func() {
 	var noted Identity
 	return func() {
-		if id := n.Identity(); id == noted {
+		identity := n.Identity()
+		if identity == noted {
 			return
-		} else if err := n.noteIdentity(); err != nil {
-			n.log.Warn().Err(err).Msg("could not write the cluster's id, will retry")
-		} else {
-			noted = id
 		}
+		if err := n.noteIdentity(); err != nil {
+			n.log.Warn().Err(err).Msg("could not write the cluster's id, will retry")
+			return
+		}
+		noted = identity
 	}
 }
 

@@ -71,22 +71,22 @@ func encodeRecord(logs []*raft.Log) (record []byte) {
 
 func decodeRecord(record []byte) (logs []*raft.Log, err error) {
 	for len(record) > 0 {
-		var v [4]uint64
-		for i := range v {
-			if v[i], record, err = uvarint(record); err != nil {
+		var index, term, kind, length uint64
+		for _, field := range [...]*uint64{&index, &term, &kind, &length} {
+			if *field, record, err = uvarint(record); err != nil {
 				return nil, err
 			}
 		}
-		if v[3] > uint64(len(record)) {
+		if length > uint64(len(record)) {
 			return nil, errEntry
 		}
-		logs = append(logs, &raft.Log{Index: v[0], Term: v[1], Type: raft.LogType(v[2]), Data: record[:v[3]]})
-		record = record[v[3]:]
+		logs = append(logs, &raft.Log{Index: index, Term: term, Type: raft.LogType(kind), Data: record[:length]})
+		record = record[length:]
 	}
 	return logs, nil
 }
 
-// noFile takes the place of the file of votes. A node that is always alone cannot vote for another.
+// noFile replaces the file of votes. A node that is always alone cannot vote for another.
 type noFile struct{}
 
 func (noFile) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
@@ -96,7 +96,8 @@ func (noFile) Close() error                           { return nil }
 // errAheadOfJournal leaves no note in the directory, because the right disks may be mounted at the next start.
 var errAheadOfJournal = errors.New("the metadata database is ahead of the journal")
 
-// openJournal brings the table to the end of the journal, and lets raft begin there with this node as the only member.
+// openJournal brings the table to the end of the journal, and lets raft begin there with this node as the only raft
+// member.
 func (n *Node) openJournal() (m storedState, err error) {
 	base, last, err := n.cfg.Journal.Bounds()
 	if err != nil {
@@ -118,6 +119,12 @@ func (n *Node) openJournal() (m storedState, err error) {
 	if err := n.dropRetiredRequests(base, appliedBefore); err != nil {
 		n.log.Error().Err(err).Msg("could not check the journal of an earlier version, will retry at the next start")
 	}
+	return n.beginMemoryLog(last, term)
+}
+
+// beginMemoryLog gives raft a log in memory that continues after the entry last. To raft, the journal so far looks like
+// a snapshot, and the first entry makes this node the only voter.
+func (n *Node) beginMemoryLog(last, term uint64) (m storedState, err error) {
 	n.baseDue = make(chan struct{}, 1)
 	log := journalLog{raft.NewInmemStore(), n.cfg.Journal, n.baseDue, &n.logBytes}
 	n.logs = newLogStore(log, &votes{file: noFile{}}, n.cfg.Fatal)
@@ -194,9 +201,9 @@ func journalEntries(journal Journal, index uint64) (found []*raft.Log, err error
 			return nil, err
 		}
 		for _, l := range logs {
-			if l.Index == index {
+			if l.Index == index { // the records may begin with earlier entries
 				found = append(found, l)
-				index = index + 1
+				index++
 			}
 		}
 	}

@@ -38,7 +38,8 @@ func (f *fsm) writeBase(ctx context.Context, journal Journal) error {
 		if _, _, err := f.db.Barrier(); err != nil {
 			return err
 		}
-		return journal.AddBasePart(w.index, w.parts, w.rest, true)
+		const isLast = true
+		return journal.AddBasePart(w.index, w.parts, w.rest, isLast)
 	})
 }
 
@@ -52,11 +53,14 @@ type baseWriter struct {
 }
 
 func (w *baseWriter) Write(p []byte) (int, error) {
-	for w.rest = append(w.rest, p...); len(w.rest) > basePartBytes; w.parts++ {
-		if err := w.journal.AddBasePart(w.index, w.parts, w.rest[:basePartBytes], false); err != nil {
+	const isLast = false
+	w.rest = append(w.rest, p...)
+	for len(w.rest) > basePartBytes {
+		if err := w.journal.AddBasePart(w.index, w.parts, w.rest[:basePartBytes], isLast); err != nil {
 			return 0, err
 		}
 		w.rest = w.rest[basePartBytes:]
+		w.parts++
 	}
 	return len(p), w.ctx.Err()
 }

@@ -63,7 +63,8 @@ func (n *Node) leadershipLoop() {
 func (n *Node) beginTerm() {
 	for n.raft.State() == raft.Leader && n.ctx.Err() == nil {
 		term := n.raft.CurrentTerm()
-		err := n.awaitUnlessClosed(n.raft.Apply(newEntry(n.fsm.level.Load(), 0, 0), enqueueTimeout))
+		emptyEntry := newEntry(n.fsm.level.Load(), 0, 0)
+		err := n.awaitUnlessClosed(n.raft.Apply(emptyEntry, enqueueTimeout))
 		if n.ctx.Err() != nil {
 			return
 		}
@@ -157,8 +158,8 @@ func (n *Node) Leader() string {
 	return n.rpcAddress(n.leaderID())
 }
 
-// leaderID returns the id of the leader, or "" if it is unknown. If a leader hands over leadership, a late message
-// makes raft take it for the leader again, until another one is elected.
+// leaderID returns the id of the leader, or "" if it is unknown. A candidate has no leader, whatever raft says: after a
+// transfer, a late message of the former leader makes raft name that leader again, until another one is elected.
 func (n *Node) leaderID() raft.ServerID {
 	if n.raft.State() == raft.Candidate {
 		return ""
@@ -171,10 +172,15 @@ func (n *Node) leaderID() raft.ServerID {
 // its main loop no longer waits for the disk.
 func (n *Node) missesLeader() bool {
 	contact := n.raft.LastContact()
-	return n.raft.State() == raft.Follower && !contact.IsZero() && time.Since(contact) > 2*n.cfg.HeartbeatTimeout &&
-		(n.logs.votes.writing.Load() || n.logs.stalled() > 0)
+	if n.raft.State() != raft.Follower || contact.IsZero() {
+		return false
+	}
+	isLeaderSilent := time.Since(contact) > 2*n.cfg.HeartbeatTimeout
+	waitsForDisk := n.logs.votes.writing.Load() || n.logs.stalled() > 0
+	return isLeaderSilent && waitsForDisk
 }
 
+// notLeader returns NotLeader, with the leader's rpc address as its Detail if that leader seems to be alive.
 func (n *Node) notLeader() error {
 	e := ozerr.New(ozerr.NotLeader, "%s is not the leader", n.cfg.ID)
 	if !n.missesLeader() {
@@ -210,7 +216,8 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 	limit := transferLimit
 	if n.hasSlowDisks() || isRecent(n.campaign.lateWrite.Load()) {
 		limit = slowTransferLimit
-		defer n.prolongTransfer()()
+		restore := n.prolongTransfer()
+		defer restore()
 	}
 	var f raft.Future
 	if id == "" {

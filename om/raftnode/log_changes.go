@@ -29,7 +29,7 @@ const (
 var ErrNoChanges = errors.New("the log does not continue this backup")
 
 // Changes returns the next applied entries after the one with this index and term, and index and term of the last of
-// them. It returns nothing if there are none. The log is then kept for the reader as for a member that catches up.
+// them. It returns nothing if there are none. The log is then kept for the reader as for a raft member that catches up.
 //
 // Two logs that have the same term at an index are equal up to there. So the changes fit the reader's backup, whichever
 // member it came from.
@@ -41,13 +41,19 @@ func (n *Node) Changes(reader string, index, term uint64) (changes []byte, last,
 // ChangesUpTo is like Changes, but stops at the given entry, which must have been applied.
 func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint64) (
 	changes []byte, last, lastTerm uint64, err error) {
+	// logs[0] is the reader's last entry, which is only compared. The changes are the entries after it.
 	logs := []*raft.Log{{Index: applied, Term: appliedTerm}}
 	if index < applied {
 		if logs, err = n.entries(index, applied); err != nil {
 			return nil, 0, 0, err
 		}
 	}
-	if len(logs) == 0 || logs[0].Index != index || logs[0].Term != term || (index < applied && len(logs) == 1) {
+	if len(logs) == 0 {
+		return nil, 0, 0, ErrNoChanges
+	}
+	continuesBackup := logs[0].Index == index && logs[0].Term == term
+	lacksNextEntry := index < applied && len(logs) == 1
+	if !continuesBackup || lacksNextEntry {
 		return nil, 0, 0, ErrNoChanges
 	}
 	n.trans.followers.keep(raft.ServerID("backup of "+reader), index, readerValid)
@@ -60,19 +66,16 @@ func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint
 // entries returns consecutive entries from first on. It stops after last, at one that the log lacks, or when those
 // after the first would not fit into a record.
 func (n *Node) entries(first, last uint64) (logs []*raft.Log, err error) {
-	for size := 0; first <= last; {
-		found := []*raft.Log{new(raft.Log)}
-		if n.cfg.Journal != nil {
-			found, err = journalEntries(n.cfg.Journal, first)
-		} else if err = n.logs.GetLog(first, found[0]); errors.Is(err, raft.ErrLogNotFound) {
-			return logs, nil
-		}
+	const headerBytes = 4 * binary.MaxVarintLen64 // of an entry in a record, at most; see encodeRecord
+	size := 0
+	for first <= last {
+		found, err := n.someEntries(first)
 		if err != nil || len(found) == 0 {
 			return logs, err
 		}
 		for _, l := range found {
-			if len(logs) > 0 {
-				size += len(l.Data) + 4*binary.MaxVarintLen64
+			if len(logs) > 0 { // the first entry is only compared, and not sent
+				size += headerBytes + len(l.Data)
 			}
 			if l.Index > last || size > maxChanges {
 				return logs, nil
@@ -84,6 +87,19 @@ func (n *Node) entries(first, last uint64) (logs []*raft.Log, err error) {
 	return logs, nil
 }
 
+// someEntries returns one or more consecutive entries from an index on, or nothing if the log lacks that entry.
+func (n *Node) someEntries(index uint64) ([]*raft.Log, error) {
+	if n.cfg.Journal != nil {
+		return journalEntries(n.cfg.Journal, index)
+	}
+	entry := new(raft.Log)
+	err := n.logs.GetLog(index, entry)
+	if errors.Is(err, raft.ErrLogNotFound) {
+		return nil, nil
+	}
+	return []*raft.Log{entry}, err
+}
+
 // Unpack creates a table in dir from a backup with its changes, and returns its position.
 func Unpack(dir string, backup io.Reader) (index, term uint64, err error) {
 	return UnpackInSteps(dir, backup, nil)
@@ -92,16 +108,16 @@ func Unpack(dir string, backup io.Reader) (index, term uint64, err error) {
 // UnpackInSteps is like Unpack. Unless step is nil, it also passes a view to step after the export and after each
 // record of changes. An error of step ends the work.
 func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (index, term uint64, err error) {
-	backup = &roomGuard{Reader: backup, dir: filepath.Dir(dir)}
+	backup = &spaceGuard{Reader: backup, dir: filepath.Dir(dir)}
 	in := bufio.NewReaderSize(backup, 1<<20) // large enough that Import uses it, and so reads nothing of the changes
 	if index, term, err = table.Import(dir, in, table.Options{}); err != nil {
 		return 0, 0, err
 	}
-	if _, err := in.Peek(1); err == io.EOF && step == nil {
+	if _, err := in.Peek(1); err == io.EOF && step == nil { // no changes follow, so the table need not be opened
 		return index, term, nil
 	}
 	f, err := openFSM(dir, table.Options{}, ompb.Release{})
-	if f == nil {
+	if f == nil { // an fsm that comes with an error is closed below
 		return 0, 0, err
 	}
 	for err == nil {
@@ -110,7 +126,10 @@ func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (i
 				break
 			}
 		}
-		err = recoverFaults(func() (err error) { index, err = f.replayChanges(in, index); return err })
+		err = recoverFaults(func() (err error) {
+			index, err = f.replayChanges(in, index)
+			return err
+		})
 	}
 	if err == io.EOF {
 		err = nil
@@ -134,7 +153,8 @@ func (f *fsm) replayChanges(in *bufio.Reader, index uint64) (uint64, error) {
 		return 0, err
 	}
 	for _, l := range logs {
-		if index++; l.Index != index {
+		index++
+		if l.Index != index {
 			return 0, fmt.Errorf("the changes lack entry %d", index)
 		}
 	}

@@ -54,9 +54,10 @@ func checkNotTruncated(path string, size uint32) (short bool, err error) {
 	if err != nil || len(bytes.TrimLeft(content, "\x00")) == 0 { // the allocation was interrupted
 		return true, err
 	}
+	// Follow the frames. If they reach the end of the file, further ones may have been cut off.
 	for at := segmentHeader; at+frameHeader <= len(content); {
 		switch content[at] {
-		case segment.FrameInvalid:
+		case segment.FrameInvalid: // the unused space begins here
 			return true, nil
 		case segment.FrameCommit:
 			at += frameHeader
@@ -93,7 +94,8 @@ func checkNoLaterWrite(path string, base uint64, tail *segment.Writer) error {
 		if rest[0] != segment.FrameEntry {
 			continue
 		}
-		if index, _ := binary.Uvarint(rest[frameHeader:]); index > next && isCompleteWrite(rest) {
+		index, _ := binary.Uvarint(rest[frameHeader:]) // an encoded entry begins with its index
+		if index > next && isCompleteWrite(rest) {
 			return fmt.Errorf("%w: entry %d in %s is unreadable, but entry %d follows",
 				ErrCorruptLog, next, path, index)
 		}
@@ -120,10 +122,11 @@ func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	if offset == 0 {
+	if offset == 0 { // the segment has no entry
 		return rest[:n], nil
 	}
-	return rest[min(n, frameSize(rest)):n], nil
+	endOfLastEntry := min(n, frameSize(rest))
+	return rest[endOfLastEntry:n], nil
 }
 
 // isCompleteWrite reports whether b begins with frames that end in a commit frame with their checksum.

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,13 +23,13 @@ const (
 	keptShare = 4
 	// For a member that answers, the log may grow to the size of the table, or to catchUpBytes if that is more.
 	catchUpBytes = 1 << 30
-	// roomShare: the log never takes more than a quarter of the space that would be free without it.
-	roomShare = 4
+	// freeShare: the log never takes more than a quarter of the space that would be free without it.
+	freeShare = 4
 	// answerValid is how long a member counts as answering after its last response.
 	answerValid = 10 * time.Second
 )
 
-// followers tracks the last log index of each responsive member, and of each backup that reads this node's log.
+// followers tracks the last log index of each responsive raft member, and of each backup that reads this node's log.
 type followers struct {
 	answers sync.Map // by raft.ServerID: answer
 }
@@ -38,7 +39,7 @@ type answer struct {
 	until time.Time
 }
 
-// note records the outcome of a message. A member answers heartbeats also while it installs a snapshot.
+// note records the outcome of a message. A raft member answers heartbeats also while it installs a snapshot.
 func (f *followers) note(id raft.ServerID, resp *raft.AppendEntriesResponse, err error) {
 	if err != nil {
 		f.answers.Delete(id)
@@ -52,7 +53,7 @@ func (f *followers) keep(id raft.ServerID, last uint64, valid time.Duration) {
 	f.answers.Store(id, answer{last: last, until: time.Now().Add(valid)})
 }
 
-// answering returns the last index of each member that answers.
+// answering returns the last index of each raft member that answers.
 func (f *followers) answering() map[raft.ServerID]uint64 {
 	ends := map[raft.ServerID]uint64{}
 	for id, value := range f.answers.Range {
@@ -65,7 +66,7 @@ func (f *followers) answering() map[raft.ServerID]uint64 {
 
 // trimLog deletes the entries that are no longer needed. raft's own trimming is disabled, because it
 // keeps a fixed number of entries. If more entries than that were written during the installation of a
-// snapshot, the member would need another snapshot, again and again.
+// snapshot, the raft member would need another snapshot, again and again.
 //
 // Invariant: only entries up to the checkpoint are deleted, and never the last one. An empty log would not show whether
 // an exported snapshot is too old.
@@ -75,8 +76,8 @@ func (n *Node) trimLog() error {
 	if err != nil || m.last <= trailing {
 		return err
 	}
-	keep := min(m.checkpoint, m.last-trailing) + 1
-	if n.cfg.Journal == nil { // otherwise the log is in memory, and nobody reads it
+	keep := min(m.checkpoint, m.last-trailing) + 1 // the index of the first entry that stays
+	if n.cfg.Journal == nil {                      // otherwise the log is in memory, and nobody reads it
 		wanted, err := n.oldestWanted()
 		if err != nil {
 			return err
@@ -99,12 +100,16 @@ func (n *Node) oldestWanted() (uint64, error) {
 	files, err1 := logFiles(filepath.Join(n.cfg.Dir, "log"))
 	free, err2 := freeBytes(n.cfg.Dir)
 	var tableBytes uint64
-	err3 := n.fsm.use(func(db *table.DB) error { tableBytes = db.Size(); return nil })
-	for _, f := range files {
+	err3 := n.fsm.use(func(db *table.DB) error {
+		tableBytes = db.Size()
+		return nil
+	})
+	for _, f := range files { // the space that would be free without the log
 		free += f.bytes
 	}
-	wanted := oldestWithin(files, min(tableBytes/keptShare, free/roomShare))
-	limit := oldestWithin(files, min(max(tableBytes, catchUpBytes), free/roomShare))
+	// The entries from wanted on are always kept. For a follower that answers, the log may reach back to limit.
+	wanted := oldestWithin(files, min(tableBytes/keptShare, free/freeShare))
+	limit := oldestWithin(files, min(max(tableBytes, catchUpBytes), free/freeShare))
 	for _, last := range n.trans.followers.answering() {
 		wanted = min(wanted, max(last, limit)) // raft reads the member's last entry too, for its term
 	}
@@ -122,26 +127,31 @@ func logFiles(dir string) (files []logFile, err error) {
 	}
 	for _, e := range entries {
 		index, _, _ := strings.Cut(e.Name(), "-")
-		if first, err := strconv.ParseUint(index, 10, 64); err == nil {
-			if info, err := e.Info(); err == nil {
-				files = append(files, logFile{first, uint64(info.Size())})
-			} else if !errors.Is(err, fs.ErrNotExist) {
-				return nil, err
-			}
+		first, err := strconv.ParseUint(index, 10, 64)
+		if err != nil {
+			continue // not a segment
 		}
+		info, err := e.Info()
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // raft-wal has just deleted it
+		}
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, logFile{first: first, bytes: uint64(info.Size())})
 	}
 	return files, nil
 }
 
 // oldestWithin returns the first index of the newest files that have at most this many bytes together.
 func oldestWithin(files []logFile, bytes uint64) uint64 {
-	oldest := ^uint64(0)
+	oldest := uint64(math.MaxUint64) // if not even the newest file fits
 	for _, f := range slices.Backward(files) {
 		if f.bytes > bytes {
 			break
 		}
 		oldest = f.first
-		bytes = bytes - f.bytes
+		bytes -= f.bytes
 	}
 	return oldest
 }

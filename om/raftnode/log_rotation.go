@@ -72,7 +72,8 @@ func checkNoLaterSegment(dir string, meta types.MetaStore) error {
 	}
 	baseIndexes, err := segment.NewFiler(dir, fs.New()).List()
 	for id, base := range baseIndexes {
-		if id > tail.ID || (id == tail.ID && base != tail.BaseIndex) {
+		isOtherTail := id == tail.ID && base != tail.BaseIndex
+		if id > tail.ID || isOtherTail {
 			return fmt.Errorf("%w: %s does not list the segment with entry %d", ErrDamaged, metadb.FileName, base)
 		}
 	}
@@ -83,19 +84,26 @@ func checkNoLaterSegment(dir string, meta types.MetaStore) error {
 // no seal, or a torn one.
 func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*types.SegmentInfo, error) {
 	sealed, indexStart, err := tail.Sealed()
-	if err != nil || !sealed || tail.LastIndex() == 0 {
+	if err != nil {
 		return nil, err
 	}
-	info.SealTime, info.MaxIndex, info.IndexStart = time.Now(), tail.LastIndex(), indexStart
+	if !sealed || tail.LastIndex() == 0 {
+		return nil, nil
+	}
+	info.SealTime = time.Now()
+	info.MaxIndex = tail.LastIndex()
+	info.IndexStart = indexStart
 	indexed, err := segment.NewFiler(dir, fs.New()).Open(info)
 	if err != nil {
 		return nil, err
 	}
 	defer indexed.Close()
+	// The seal is an index of the entries. It is intact if it leads to the same entries as the scan of the file.
 	for i := info.MinIndex; i <= info.MaxIndex; i++ {
 		want, err1 := tail.GetLog(i)
 		got, err2 := indexed.GetLog(i)
-		if err1 != nil || err2 != nil || !bytes.Equal(got.Bs, want.Bs) {
+		areBothRead := err1 == nil && err2 == nil
+		if !areBothRead || !bytes.Equal(got.Bs, want.Bs) {
 			return nil, nil
 		}
 	}

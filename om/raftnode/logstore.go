@@ -141,6 +141,7 @@ func (s *logStore) age() time.Duration { return time.Since(s.opened) }
 // StoreLogs appends entries and syncs them. An error is fatal, because the content of the disk
 // is unknown after it.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
+	// raft goes on using its entries, so the checksums are added to copies.
 	checked := make([]*raft.Log, len(logs))
 	copies := make([]raft.Log, len(logs))
 	for i, l := range logs {
@@ -148,7 +149,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		copies[i].Extensions = withChecksum(l)
 		checked[i] = &copies[i]
 	}
-	s.writing.Store(max(1, int64(s.age())))
+	s.writing.Store(max(1, int64(s.age()))) // 0 would mean that no write is in progress
 	err := s.writer.StoreLogs(checked)
 	s.writing.Store(0)
 	if err != nil {
@@ -173,7 +174,11 @@ func (s *logStore) verify(goOn func() bool) error {
 	}
 	for i := first; i <= last && goOn(); i++ {
 		var l raft.Log
-		if err := s.GetLog(i, &l); errors.Is(err, ErrCorruptLog) || (err != nil && isEnvironmentError(err)) {
+		err := s.GetLog(i, &l)
+		if err == nil {
+			continue
+		}
+		if errors.Is(err, ErrCorruptLog) || isEnvironmentError(err) {
 			return err
 		} // other errors: the record was removed in the meantime
 	}
@@ -193,7 +198,12 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 		return raft.ErrLogNotFound
 	}
 	err = s.read(index, l)
-	if err == nil || index >= s.covered.Load() || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed) {
+	if err == nil {
+		return nil
+	}
+	isStillNeeded := index >= s.covered.Load()
+	isGone := errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed)
+	if isStillNeeded || isGone {
 		return err
 	}
 	s.log.Warn().Err(err).Msg("deleting log records up to a bad one; the table already has their changes")
@@ -204,12 +214,14 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	return raft.ErrLogNotFound
 }
 
+// read reads a record and removes its checksum. Any failure that points to wrong bytes becomes ErrCorruptLog.
 func (s *logStore) read(index uint64, l *raft.Log) error {
 	err := recoverFaults(func() error { return s.wal.GetLog(index, l) }) // raft-wal panics on some garbage
 	switch {
-	case err == nil && cutChecksum(l) && l.Index == index:
-		return nil
 	case err == nil:
+		if cutChecksum(l) && l.Index == index {
+			return nil
+		}
 		return fmt.Errorf("%w: index %d", ErrCorruptLog, index)
 	case errors.Is(err, os.ErrClosed): // raft-wal has deleted the segment at the same time
 		return raft.ErrLogNotFound
@@ -217,6 +229,12 @@ func (s *logStore) read(index uint64, l *raft.Log) error {
 		return err
 	}
 	return fmt.Errorf("%w: index %d: %w", ErrCorruptLog, index, err)
+}
+
+// hasEntry reports whether the log has a readable entry with this index and term.
+func (s *logStore) hasEntry(index, term uint64) bool {
+	var entry raft.Log
+	return s.GetLog(index, &entry) == nil && entry.Term == term
 }
 
 // DeleteRange drops a prefix or a suffix of the log.

@@ -111,7 +111,7 @@ func Open(cfg Config) (*Node, error) {
 	ballast.Keep(cfg.Dir)
 	workers := inFlight
 	if len(cfg.Peers) == 1 {
-		workers = 1
+		workers = 1 // without a round trip to peers, a second entry has nothing to overlap with
 	}
 	n.proposer = &proposer{
 		workers: workers, apply: n.raft.Apply, last: n.fsm.lastTime.Load, level: &n.fsm.level, now: cfg.Clock,
@@ -174,9 +174,14 @@ func (n *Node) meetPeers(m storedState) error {
 	if err := errors.Join(n.noteIdentity(), n.refused()); err != nil || n.cfg.MeetPeers == nil {
 		return err
 	}
-	if led, err := n.cfg.MeetPeers(); err != nil || led || m.fresh() {
+	hasLeader, err := n.cfg.MeetPeers()
+	if err != nil {
 		return err
 	}
+	if hasLeader || m.fresh() {
+		return nil
+	}
+	// The group may be starting from older copies of its disks. A term of its own tells the histories apart.
 	return n.raiseTerm(m)
 }
 
@@ -184,12 +189,17 @@ func (n *Node) meetPeers(m storedState) error {
 // consistent. The caller closes them, also after an error.
 func (n *Node) openStores() (storedState, error) {
 	m, err := n.tryStores()
-	if err != nil && (errors.Is(err, ErrDamaged) || strings.Contains(err.Error(), syscall.ENOSPC.Error())) {
-		err = cmp.Or(checkRoom(n.cfg.Dir), err)
+	if err == nil {
+		return m, nil
+	}
+	// A full disk causes the same faults as damage, but must not make the node give up its state.
+	if errors.Is(err, ErrDamaged) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
+		err = cmp.Or(checkFreeSpace(n.cfg.Dir), err)
 	}
 	return m, err
 }
 
+// tryStores does the work of openStores, but may take a full disk for damage.
 func (n *Node) tryStores() (m storedState, err error) {
 	if n.lock, err = lockDir(n.cfg.Dir); err != nil {
 		return m, err
@@ -225,7 +235,9 @@ func (n *Node) tryStores() (m storedState, err error) {
 	if err != nil {
 		return m, damage(err)
 	}
-	n.fsm.snaps, n.snaps.fsm, n.fsm.changed = n.snaps, n.fsm, n.cfg.Changed
+	n.fsm.snaps = n.snaps
+	n.snaps.fsm = n.fsm
+	n.fsm.changed = n.cfg.Changed
 	if err := n.snaps.check(n.fsm.applied.get(), n.fsm.db.Newest()); err != nil {
 		return m, damage(err)
 	}
@@ -247,7 +259,8 @@ func (n *Node) startRaft() (err error) {
 			panic(p)
 		}
 	}()
-	if n.cache, err = raft.NewLogCache(128, n.logs); err != nil {
+	const cachedEntries = 128 // 64 MiB, if each has maxEntryBytes
+	if n.cache, err = raft.NewLogCache(cachedEntries, n.logs); err != nil {
 		return err
 	}
 	n.fsm.advanced = n.keepIdentityNoted()
@@ -273,7 +286,7 @@ func (n *Node) electAlone() error {
 	}
 	rc := n.raft.ReloadableConfig()
 	rc.HeartbeatTimeout -= rc.HeartbeatTimeout / 10
-	if rc.HeartbeatTimeout < n.cfg.LeaseTimeout {
+	if rc.HeartbeatTimeout < n.cfg.LeaseTimeout { // raft would refuse that, so the node waits for the timeout
 		return nil
 	}
 	return n.raft.ReloadConfig(rc)
@@ -310,7 +323,7 @@ func (n *Node) Close() error {
 // closeStores closes what open has opened, in reverse order, also after a failed open.
 func (n *Node) closeStores() error {
 	var errs []error
-	if n.raft == nil && n.trans != nil {
+	if n.raft == nil && n.trans != nil { // once raft has started, Close closes the transport
 		errs = append(errs, n.trans.Close())
 	}
 	if n.fsm != nil {
@@ -338,7 +351,8 @@ func (n *Node) Propose(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 		n.rehearse(req)
 		resp, err = n.proposer.propose(ctx, req)
 		if errors.Is(err, ozerr.NotLeader) {
-			resp, err = nil, n.notLeader()
+			resp = nil
+			err = n.notLeader() // adds the address of the leader
 		}
 	}
 	span.End(err)
@@ -376,7 +390,7 @@ type Role struct {
 	Voter       bool
 }
 
-// Roles lists the members.
+// Roles lists the raft members.
 func (n *Node) Roles() []Role {
 	leader := n.leaderID()
 	var out []Role

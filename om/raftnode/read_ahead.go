@@ -13,7 +13,10 @@ import (
 const aheadRequests = 16
 
 // The rows that a commit of a new key reads from badger, and that it writes.
-const usualReads, usualWrites = 3, 5
+const (
+	usualReads  = 3
+	usualWrites = 5
+)
 
 // eachRequest calls apply with the requests of an entry, in their order and on the caller's goroutine. While it applies
 // the first ones, other goroutines decode the rest and read their rows. A small entry starts no goroutine. After an
@@ -24,6 +27,7 @@ func eachRequest(tx *table.Txn, release ompb.Release, entry []byte, apply func(*
 		return err
 	}
 	tx.Expect(usualReads*len(bodies), usualWrites*len(bodies))
+	// The first group is needed at once, so this goroutine decodes it itself.
 	first := min(len(bodies), aheadRequests)
 	groups := []decoding{func() ([]*ompb.Request, error) { return decodeRequests(release, level, bodies[:first]) }}
 	for group := range slices.Chunk(bodies[first:], aheadRequests) {
@@ -60,5 +64,8 @@ func readAhead(tx *table.Txn, release ompb.Release, level uint32, bodies [][]byt
 			return err
 		})
 	})
-	return sync.OnceValues(func() ([]*ompb.Request, error) { wait(); return reqs, err })
+	return sync.OnceValues(func() ([]*ompb.Request, error) {
+		wait()
+		return reqs, err
+	})
 }

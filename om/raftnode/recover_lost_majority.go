@@ -55,10 +55,14 @@ func Inspect(dir string) (p Position, err error) {
 }
 
 // lastMembers returns the voters, and whether the group has removed this node. The node may not have learned that
-// the entry with these members is committed.
+// the entry with these raft members is committed.
 func (n *Node) lastMembers(m storedState) (voters []string, removed bool, err error) {
 	var members raft.Configuration
-	err = n.fsm.view(func(tx *table.Txn) error { members, _ = configuration(tx); return nil })
+	err = n.fsm.view(func(tx *table.Txn) error {
+		members, _ = configuration(tx)
+		return nil
+	})
+	// The entries that the table lacks may have a newer membership.
 	for i := max(m.applied+1, m.first); i <= m.last && err == nil; i++ {
 		var l raft.Log
 		if err = n.logs.GetLog(i, &l); err == nil && l.Type == raft.LogConfiguration {
@@ -71,7 +75,8 @@ func (n *Node) lastMembers(m storedState) (voters []string, removed bool, err er
 		}
 	}
 	isSelf := func(s raft.Server) bool { return string(s.ID) == n.cfg.ID }
-	return voters, len(members.Servers) > 0 && !slices.ContainsFunc(members.Servers, isSelf), err
+	removed = len(members.Servers) > 0 && !slices.ContainsFunc(members.Servers, isSelf)
+	return voters, removed, err
 }
 
 // Recover makes the stopped node in dir the only member of its group. All entries in its log become
@@ -123,7 +128,9 @@ func withStores(dir string, use func(*Node, storedState) error) (err error) {
 // offline returns the configuration of a node without peers.
 func offline(dir, id string) Config {
 	c := DefaultConfig()
-	c.ID, c.Dir, c.Peers = id, dir, []Peer{{ID: id}}
+	c.ID = id
+	c.Dir = dir
+	c.Peers = []Peer{{ID: id}}
 	c.ScrubPeriod = 0
 	c.Fatal = func(error) {} // the error is returned too
 	return c
@@ -138,12 +145,13 @@ func (n *Node) end(m storedState) (index, term uint64) {
 }
 
 // resume appends two entries to the log: a membership with only this node, and the request
-// that prepares the state. Their term is above any that earlier members can have reached, so
+// that prepares the state. Their term is above any that earlier raft members can have reached, so
 // the logs of those never count as newer than this one.
 func (n *Node) resume(m storedState, now time.Time) error {
 	last, _ := n.end(m)
 	n.rememberIdentity()
 	earlier := n.Identity().Recovery
+	// The id of a recovery is its time, but must exceed the ids of all known recoveries even if a clock is wrong.
 	n.fsm.recovered(max(uint64(now.UnixMicro()), earlier+1, n.supersededBy()+1))
 	if err := n.noteOrigin(earlier, last); err != nil {
 		return err

@@ -19,8 +19,9 @@ func (n *Node) noteOrigin(recovery, index uint64) error {
 	return atomicfile.ReplaceFile(filepath.Join(n.cfg.Dir, originFile), text, atomicfile.Sync)
 }
 
-// RecoveryLacks reports whether the last recovery has started from an older state than that at an index of an earlier
-// recovery. It reports false if the recovery was made in another directory.
+// RecoveryLacks reports whether this node was recovered from an older state than the given one, and so lacks some of
+// its changes. A state is named by the id of its last recovery and by a log index. The result is false if the recovery
+// was made in another directory.
 func (n *Node) RecoveryLacks(recovery, index uint64) bool {
 	own, lacks := OriginLacks(n.cfg.Dir, recovery, index)
 	return lacks && own == n.Identity().Recovery
@@ -33,5 +34,8 @@ func OriginLacks(dir string, recovery, index uint64) (own uint64, lacks bool) {
 	if _, err := fmt.Sscanf(string(text), originFormat, &own, &from, &last); err != nil {
 		return 0, false
 	}
-	return own, recovery > from || (recovery == from && index > last)
+	if recovery != from { // indexes of different recoveries cannot be compared
+		return own, recovery > from
+	}
+	return own, index > last
 }

@@ -17,7 +17,8 @@ const rehearsedCost = 16
 // and all requests would wait with it. The response is nil if there was no rehearsal.
 func (n *Node) rehearse(req *ompb.Request) (resp *ompb.Response) {
 	kind := req.Operation().GetKind()
-	if kind != ompb.Operation_INTERNAL && (kind != ompb.Operation_CHANGE || cost(req) < rehearsedCost) {
+	isLargeChange := kind == ompb.Operation_CHANGE && cost(req) >= rehearsedCost
+	if kind != ompb.Operation_INTERNAL && !isLargeChange {
 		return nil
 	}
 	req = proto.CloneOf(req)

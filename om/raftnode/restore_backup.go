@@ -93,7 +93,8 @@ func editTables(dir string, index, term uint64, edit func(*table.Txn) error) (ui
 	for again := true; again && err == nil; {
 		tx := db.Update()
 		err = edit(tx)
-		if again = errors.Is(err, ErrEditAgain); again || err == nil {
+		again = errors.Is(err, ErrEditAgain)
+		if again || err == nil {
 			index++
 			err = tx.Commit(index, term)
 		}

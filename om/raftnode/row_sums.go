@@ -33,7 +33,8 @@ func (r *recentSums) note(db *table.DB) {
 	if sum := rowSum(tx); tx.Err() == nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.list = append(r.list[max(len(r.list)+1-keptSums, 0):], sum)
+		surplus := max(len(r.list)+1-keptSums, 0)
+		r.list = append(r.list[surplus:], sum)
 	}
 }
 

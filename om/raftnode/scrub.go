@@ -28,17 +28,24 @@ func (n *Node) scrubLoop() {
 		return
 	}
 	var unverified bool
-	_ = n.fsm.use(func(db *table.DB) error { unverified = db.Unverified(); return nil }) // fails only after Close
+	_ = n.fsm.use(func(db *table.DB) error { // fails only after Close
+		unverified = db.Unverified()
+		return nil
+	})
 	if unverified && n.isFatal(n.scrub(startRest)) {
 		return
 	}
-	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) && !n.isFatal(n.scrub(scrubRest)) {
+	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) {
+		if n.isFatal(n.scrub(scrubRest)) {
+			return
+		}
 	}
 }
 
 // isFatal reports whether an error of scrub terminates the process.
 func (n *Node) isFatal(err error) bool {
-	return errors.Is(err, table.ErrCorrupt) || (errors.Is(err, ErrCorruptLog) && !n.hasOnlyCopy())
+	needsNewLog := errors.Is(err, ErrCorruptLog) && !n.hasOnlyCopy()
+	return errors.Is(err, table.ErrCorrupt) || needsNewLog
 }
 
 // hasOnlyCopy reports whether nothing could replace the state. Such an om keeps running as long as its
@@ -46,7 +53,10 @@ func (n *Node) isFatal(err error) bool {
 func (n *Node) hasOnlyCopy() bool { return n.cfg.Journal == nil && len(n.cfg.Peers) <= 1 }
 
 func (n *Node) rewrittenTables() (count uint64) {
-	_ = n.fsm.use(func(db *table.DB) error { count = db.Rewritten(); return nil }) // fails only after Close
+	_ = n.fsm.use(func(db *table.DB) error { // fails only after Close
+		count = db.Rewritten()
+		return nil
+	})
 	return count
 }
 
@@ -66,6 +76,7 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	add := func(severity ompb.Finding_Severity, text string) {
 		damage = append(damage, &ompb.Finding{Severity: severity, Text: text})
 	}
+	// Reading repairs some damage without an error, which only these two counters show.
 	dropped := n.logs.dropped.Load()
 	rewritten := n.rewrittenTables()
 	if err = n.scrub(startRest); err == nil {
@@ -79,8 +90,10 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 	if n.logs.dropped.Load() != dropped {
 		add(ompb.Finding_NOTE, "the log had a damaged entry, which the metadata database no longer needs")
 	}
-	switch err = n.blameBadSector(err); {
-	case n.hasOnlyCopy() && (errors.Is(err, ErrDamaged) || errors.Is(err, ErrCorruptLog)):
+	err = n.blameBadSector(err)
+	isDamaged := errors.Is(err, ErrDamaged) || errors.Is(err, ErrCorruptLog)
+	switch {
+	case isDamaged && n.hasOnlyCopy():
 		add(ompb.Finding_WARNING, "the next start may fail: "+err.Error())
 	case errors.Is(err, ErrDamaged):
 		n.cfg.Fatal(err)
@@ -109,10 +122,11 @@ func (n *Node) Scrub() (damage []*ompb.Finding, err error) {
 // Failed reports whether the table is damaged or closed, so that this om can answer nothing any more.
 func (n *Node) Failed() bool { return n.fsm.use((*table.DB).Err) != nil }
 
-// scrub makes one pass over the table and the log. It reports damage before it returns the error.
+// scrub makes one pass over the table and the log. It reports damage before it returns the error. rest is a
+// factor: the scrub pauses that many times as long as it has read.
 func (n *Node) scrub(rest time.Duration) (err error) {
 	began := time.Now()
-	pace := func() bool {
+	throttle := func() (goOn bool) {
 		if took := time.Since(began); took > 10*time.Millisecond {
 			ticks.Sleep(n.ctx, rest*min(took, time.Minute)) // the process may have been frozen
 			began = time.Now()
@@ -120,16 +134,22 @@ func (n *Node) scrub(rest time.Duration) (err error) {
 		return n.ctx.Err() == nil
 	}
 	var files []uint64
-	err = n.fsm.use(func(db *table.DB) error { files = db.Files(); return nil })
-	for ; len(files) > 0 && err == nil && pace(); files = files[1:] {
-		err = n.fsm.use(func(db *table.DB) error { return db.Verify(files[0]) })
+	err = n.fsm.use(func(db *table.DB) error {
+		files = db.Files()
+		return nil
+	})
+	for _, file := range files {
+		if err != nil || !throttle() {
+			break
+		}
+		err = n.fsm.use(func(db *table.DB) error { return db.Verify(file) })
 	}
 	if err == nil {
 		n.evictLog()
-		err = n.logs.verify(pace)
+		err = n.logs.verify(throttle)
 	}
 	if errors.Is(err, ErrCorruptLog) && n.Checkpoint() == nil { // the table may not need the bad entry any more
-		err = n.logs.verify(pace)
+		err = n.logs.verify(throttle)
 	}
 	switch {
 	case errors.Is(err, table.ErrCorrupt): // the table reports its own failure

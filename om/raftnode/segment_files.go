@@ -63,7 +63,7 @@ func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 	return s.wrap(file, filepath.Join(dir, name))
 }
 
-// createSparse creates a segment on a disk that has no room for all of it. Each write then allocates its own space.
+// createSparse creates a segment on a disk that has no space for all of it. Each write then allocates its own space.
 func (s *segmentFiles) createSparse(dir, name string, size uint64) (types.WritableFile, error) {
 	path := filepath.Join(dir, name)
 	err := ballast.Retry(path, func() error {
@@ -131,7 +131,9 @@ func (f *segmentFile) Sync() error {
 		return err
 	}
 	id, err := fileid.Lookup(f.path)
-	if lost := errors.Is(err, fs.ErrNotExist) || (err == nil && id != f.id); !lost {
+	wasDeleted := errors.Is(err, fs.ErrNotExist)
+	wasReplaced := err == nil && id != f.id
+	if !wasDeleted && !wasReplaced {
 		return nil
 	}
 	if present, err := f.files.checkList(filepath.Dir(f.path)); err != nil || !present {

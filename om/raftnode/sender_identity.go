@@ -24,7 +24,7 @@ func (s sender) encode() []byte {
 }
 
 func decodeSender(encoded []byte) (s sender) {
-	parts := append(strings.Split(string(encoded), " "), "", "", "")
+	parts := append(strings.Split(string(encoded), " "), "", "", "") // missing fields are empty
 	s.raft = parts[0]
 	s.Cluster = parts[1]
 	s.rpc = parts[2]
@@ -43,7 +43,7 @@ func (t *peerTransport) DecodePeer(encoded []byte) raft.ServerAddress {
 	return raft.ServerAddress(decodeSender(encoded).raft)
 }
 
-// contacts holds the other members as they describe themselves. While addresses are changed, only they know
+// contacts holds the other raft members as they describe themselves. While addresses are changed, only they know
 // their current ones.
 type contacts struct {
 	mu   sync.Mutex
@@ -55,7 +55,7 @@ type contact struct {
 	choice int // index of the address in use, see addresses
 }
 
-// get returns the contact of a member. The caller holds mu.
+// get returns the contact of a raft member. The caller holds mu.
 func (c *contacts) get(id raft.ServerID) *contact {
 	if c.byID == nil {
 		c.byID = map[raft.ServerID]*contact{}
@@ -71,7 +71,8 @@ func (c *contacts) get(id raft.ServerID) *contact {
 func (n *Node) meet(h raft.RPCHeader) error {
 	from := decodeSender(h.Addr)
 	own := n.Identity()
-	if own.Cluster != "" && from.Cluster != "" && from.Identity != own {
+	areBothNamed := own.Cluster != "" && from.Cluster != ""
+	if areBothNamed && from.Identity != own {
 		return fmt.Errorf("%s belongs to cluster %v, and %s to cluster %v", n.cfg.ID, own, h.ID, from.Identity)
 	}
 	if len(h.ID) == 0 || from.raft == "" {
@@ -81,12 +82,12 @@ func (n *Node) meet(h raft.RPCHeader) error {
 	defer n.contacts.mu.Unlock()
 	if c := n.contacts.get(raft.ServerID(h.ID)); c.sender != from {
 		c.sender = from
-		c.choice = 0
+		c.choice = 0 // try the new address first
 	}
 	return nil
 }
 
-// address returns where to reach a member.
+// address returns where to reach a raft member.
 func (n *Node) address(id raft.ServerID, logged raft.ServerAddress) raft.ServerAddress {
 	n.contacts.mu.Lock()
 	defer n.contacts.mu.Unlock()
@@ -95,7 +96,7 @@ func (n *Node) address(id raft.ServerID, logged raft.ServerAddress) raft.ServerA
 	return known[c.choice%len(known)]
 }
 
-// addresses returns where a member may be, the most likely first: the address that it has sent itself, the
+// addresses returns where a raft member may be, the most likely first: the address that it has sent itself, the
 // configured one, and the one in the log.
 func (n *Node) addresses(c *contact, id raft.ServerID, logged raft.ServerAddress) (known []raft.ServerAddress) {
 	for _, a := range []string{c.raft, n.cfg.peer(id).RaftAddress, string(logged)} {
@@ -109,7 +110,7 @@ func (n *Node) addresses(c *contact, id raft.ServerID, logged raft.ServerAddress
 	return known
 }
 
-// failed switches to a member's next address after a call to target has failed, unless that has already happened.
+// failed switches to a raft member's next address after a call to target has failed, unless that has already happened.
 func (n *Node) failed(id raft.ServerID, logged, target raft.ServerAddress) {
 	n.contacts.mu.Lock()
 	defer n.contacts.mu.Unlock()
@@ -119,22 +120,24 @@ func (n *Node) failed(id raft.ServerID, logged, target raft.ServerAddress) {
 	}
 }
 
-// rpcAddress returns where clients reach a member, "" if it is unknown.
+// rpcAddress returns where clients reach a raft member, "" if it is unknown.
 func (n *Node) rpcAddress(id raft.ServerID) string {
 	n.contacts.mu.Lock()
 	defer n.contacts.mu.Unlock()
 	return cmp.Or(n.contacts.get(id).rpc, n.cfg.peer(id).RPCAddress)
 }
 
-// RecordAddresses writes the current addresses of the members to the log if they have changed. A member that
+// RecordAddresses writes the current addresses of the raft members to the log if they have changed. A member that
 // starts with new settings finds the others there, which may still have their old addresses. Only the leader
 // does this.
 func (n *Node) RecordAddresses(ctx context.Context) error {
 	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
 		current := n.sentAddress(s.ID)
-		if current == "" || current == s.Address || s.Suffrage != raft.Voter {
+		hasMoved := current != "" && current != s.Address
+		if !hasMoved || s.Suffrage != raft.Voter {
 			continue
 		}
+		// For an existing voter, AddVoter only changes the address. The next call records the next voter.
 		return n.reconfigure(ctx, func(_ raft.Configuration, index uint64) error {
 			return n.raft.AddVoter(s.ID, current, index, enqueueTimeout).Error()
 		})
@@ -142,7 +145,7 @@ func (n *Node) RecordAddresses(ctx context.Context) error {
 	return nil
 }
 
-// sentAddress returns the address that a member has sent itself, "" if there was no message yet.
+// sentAddress returns the address that a raft member has sent itself, "" if there was no message yet.
 func (n *Node) sentAddress(id raft.ServerID) raft.ServerAddress {
 	if string(id) == n.cfg.ID {
 		return raft.ServerAddress(n.cfg.self().RaftAddress)

@@ -34,7 +34,7 @@ type campaign struct {
 	rival  time.Time  // when a member that has precedence last asked for a pre-vote
 }
 
-// hasSlowDisks reports whether this node, or a member whose vote it has asked for, has recently been slow.
+// hasSlowDisks reports whether this node, or a raft member whose vote it has asked for, has recently been slow.
 func (n *Node) hasSlowDisks() bool {
 	return time.Since(n.SlowProgress()) <= slowDiskFor || isRecent(n.campaign.lateVote.Load())
 }
@@ -60,7 +60,9 @@ func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
 	if n.campaign.suspended.Load() {
 		return false
 	}
-	if string(req.ID) < n.cfg.ID && req.Term > n.raft.CurrentTerm() && req.LastLogIndex == n.raft.LastIndex() {
+	hasPrecedence := string(req.ID) < n.cfg.ID
+	isEqualRival := req.Term > n.raft.CurrentTerm() && req.LastLogIndex == n.raft.LastIndex()
+	if hasPrecedence && isEqualRival {
 		n.campaign.rival = time.Now()
 	}
 	return true
@@ -92,20 +94,24 @@ func (n *Node) suspendLocked() {
 // election timeout, so a later attempt of this node succeeds.
 func (n *Node) beforeOwnVote(asked time.Time) (stands bool) {
 	n.campaign.mu.Lock()
-	stands = !n.hasSlowDisks() || n.campaign.rival.Before(asked.Add(-n.cfg.ElectionTimeout/4))
+	// The pre-votes have crossed if the rival has asked after this node, or shortly before.
+	crossingBegins := asked.Add(-n.cfg.ElectionTimeout / 4)
+	stands = !n.hasSlowDisks() || n.campaign.rival.Before(crossingBegins)
 	if stands {
 		n.suspendLocked()
 	}
 	n.campaign.mu.Unlock()
 	if n.campaign.suspended.Load() {
-		ticks.Sleep(n.ctx, campaignGrace/10)
+		ticks.Sleep(n.ctx, campaignGrace/10) // the head start
 	}
 	return stands
 }
 
-// watchCampaign restarts the election timeout when the node no longer waits for a vote.
+// watchCampaign keeps the election timeout suspended while a candidate waits for a vote, and restarts it afterwards.
 func (n *Node) watchCampaign() {
-	if n.raft.State() == raft.Candidate && (n.logs.votes.writing.Load() || n.campaign.awaited.Load() > 0) {
+	isCandidate := n.raft.State() == raft.Candidate
+	waitsForVote := n.logs.votes.writing.Load() || n.campaign.awaited.Load() > 0
+	if isCandidate && waitsForVote {
 		n.suspendElectionTimeout()
 	}
 	n.campaign.mu.Lock()
@@ -140,10 +146,10 @@ func (n *Node) prolongTransfer() (restore func()) {
 	return func() { count(-1) }
 }
 
-// awaitVote asks a member for its vote. A member that is asked again repeats its vote without another write.
+// awaitVote asks a raft member for its vote. A member that is asked again repeats its vote without another write.
 func (n *Node) awaitVote(id raft.ServerID, ask func() error) error {
 	c := &n.campaign
-	if _, silent := c.silent.Load(id); silent {
+	if _, silent := c.silent.Load(id); silent { // a peer that has missed the pre-vote must not prolong the election
 		return ask()
 	}
 	c.awaited.Add(1)
@@ -154,7 +160,10 @@ func (n *Node) awaitVote(id raft.ServerID, ask func() error) error {
 		if now := time.Now(); now.Sub(began) > n.cfg.ElectionTimeout {
 			c.lateVote.Store(&now)
 		}
-		if err == nil || time.Since(began) < responseTimeout || !c.suspended.Load() || attempt == voteAttempts {
+		// On a slow disk, the vote may take longer than the transport waits.
+		hasTimedOut := err != nil && time.Since(began) >= responseTimeout
+		mayRetry := c.suspended.Load() && attempt < voteAttempts
+		if !hasTimedOut || !mayRetry {
 			return err
 		}
 	}

@@ -14,7 +14,10 @@ const filesPerDisk = 256
 func (c *Config) largestFile() int64 {
 	var disk unix.Statfs_t
 	if unix.Statfs(c.Dir, &disk) != nil || disk.Blocks == 0 {
-		return math.MaxInt32
+		return math.MaxInt32 // no limit, because the size of the disk is unknown
 	}
-	return max(int64(disk.Blocks)*int64(disk.Bsize)/filesPerDisk>>20, 1) << 20
+	const mib = 1 << 20
+	capacity := int64(disk.Blocks) * int64(disk.Bsize)
+	wholeMiB := capacity / filesPerDisk / mib
+	return max(wholeMiB, 1) * mib
 }

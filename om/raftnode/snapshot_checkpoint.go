@@ -77,13 +77,19 @@ func (n *Node) activity() activity {
 // last one. The entries are counted from the stored checkpoint, so it does not matter when they were applied.
 func (n *Node) isCheckpointDue(last, now activity) bool {
 	entries := now.applied - min(n.snaps.index(), now.applied)
-	if entries == 0 {
+	requests := now.requests - last.requests
+	switch {
+	case entries == 0:
 		return false
+	case entries >= n.cfg.CheckpointEntries:
+		return true
+	case n.cfg.CheckpointRequests > 0 && requests >= n.cfg.CheckpointRequests:
+		return true
+	case now.logBytes-last.logBytes >= n.cfg.Memory.Log(): // with a Journal, the log is in memory
+		return true
 	}
-	return entries >= n.cfg.CheckpointEntries ||
-		(n.cfg.CheckpointRequests > 0 && now.requests-last.requests >= n.cfg.CheckpointRequests) ||
-		now.logBytes-last.logBytes >= n.cfg.Memory.Log() ||
-		(now.at.Sub(last.at) >= n.cfg.CheckpointPeriod && !n.livesOnBallast())
+	// Time alone is no reason to use up the last space of a full disk.
+	return now.at.Sub(last.at) >= n.cfg.CheckpointPeriod && !n.livesOnBallast()
 }
 
 // livesOnBallast reports whether the disk is so full that the files of a checkpoint may need ballast.
@@ -130,7 +136,10 @@ func (b *barrier) Persist(s raft.SnapshotSink) error {
 }
 
 func (f *fsm) barrier() (index uint64, err error) {
-	err = f.use(func(db *table.DB) (err error) { index, _, err = db.Barrier(); return err })
+	err = f.use(func(db *table.DB) (err error) {
+		index, _, err = db.Barrier()
+		return err
+	})
 	return index, err
 }
 

@@ -111,14 +111,13 @@ func (f *fsm) swap(next string) {
 
 // needed reports whether a received snapshot contains entries that this node does not have. raft
 // must not see any other snapshot, because it would delete the log after it, with acknowledged
-// entries. Leaders send none, but a goroutine for a removed member may still send one to the
+// entries. Leaders send none, but a goroutine for a removed raft member may still send one to the
 // node that replaced it.
 func (s *snapshots) needed(index, term uint64) bool {
 	if index <= s.fsm.applied.get() {
 		return false
 	}
-	var l raft.Log
-	return s.logs.GetLog(index, &l) != nil || l.Term != term
+	return !s.logs.hasEntry(index, term)
 }
 
 // beginInstall compares the metadata of a received snapshot with the index and term of its content. Then it durably
@@ -135,7 +134,7 @@ func (s *snapshots) beginInstall(index, term uint64) error {
 			"raftnode: the snapshot's metadata says entry %d of term %d, but its content is of entry %d of term %d",
 			m.Index, m.Term, index, term)
 	}
-	m.Size = 0
+	m.Size = 0 // a checkpoint has no content
 	return writeCheckpoint(filepath.Join(s.dir, installingFile), &checkpoint{Meta: m, TableIndex: index})
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// Open returns the received snapshot with this id. For any other id it returns an unexported one.
+// Open returns the received snapshot with this id. For any other id it returns a placeholder, see unexported.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,8 +27,9 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return &u.meta, u, nil
 }
 
-// unexported is a snapshot that has no content yet. raft does not tell Open which member the snapshot is for, and keeps
-// asking on behalf of a member that is down. So the transport calls export, once it knows that the member answers.
+// unexported is a snapshot that has no content yet. raft does not tell Open which raft member the snapshot is for, and
+// keeps asking on behalf of a member that is down. So the transport calls export, once it knows that the member
+// answers.
 type unexported struct {
 	io.ReadCloser
 	store *snapshots
@@ -80,8 +81,9 @@ func (s *snapshots) freshSpool() error {
 // export writes the current table to the spool file.
 func (s *snapshots) export() (*snapshotFile, error) {
 	path := filepath.Join(s.dir, spoolFile)
+	// Remove the old file instead of truncating it, so that a transfer in progress keeps its content.
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err // an open reader keeps the old file's content
+		return nil, err
 	}
 	file, err := os.Create(path)
 	if err != nil {
@@ -117,9 +119,10 @@ type sparing struct {
 }
 
 func (w *sparing) Write(p []byte) (int, error) {
-	if w.written += len(p); w.written > minFree/4 { // small exports get a chance on any disk
+	w.written += len(p)
+	if w.written > minFree/4 { // small exports get a chance on any disk
 		if free, err := freeBytes(w.file.Name()); err != nil || free < minFree {
-			return 0, cmp.Or(err, errors.New("the disk has no room for a copy of the table"))
+			return 0, cmp.Or(err, errors.New("the disk has no space for a copy of the table"))
 		}
 	}
 	return w.file.Write(p)

@@ -22,13 +22,17 @@ func (m storedState) empty() bool { return m == storedState{} }
 // fresh reports whether the state contains at most the first log entry and there never was an
 // election.
 func (m storedState) fresh() bool {
-	return m.term <= 1 && m.last <= 1 && m.checkpoint == 0 && m.applied == 0
+	isOnlyBootstrapped := m.term <= 1 && m.last <= 1
+	return isOnlyBootstrapped && !m.hasApplied()
 }
+
+func (m storedState) hasApplied() bool { return m.checkpoint > 0 || m.applied > 0 }
 
 // checkComplete returns ErrDamaged if a part of the state is missing.
 func (m storedState) checkComplete() error {
+	hasEntries := m.last > 0 || m.hasApplied()
 	switch {
-	case m.term == 0 && (m.last > 0 || m.checkpoint > 0 || m.applied > 0):
+	case m.term == 0 && hasEntries:
 		return fmt.Errorf(
 			"%w: the votes are missing, but the log ends at entry %d, the checkpoint is at %d and the table at %d",
 			ErrDamaged, m.last, m.checkpoint, m.applied)
@@ -51,7 +55,8 @@ func (n *Node) readState() (m storedState, err error) {
 	if m.term, err = n.logs.term(); err != nil {
 		return m, err
 	}
-	m.checkpoint, m.applied = n.snaps.index(), n.fsm.applied.get()
+	m.checkpoint = n.snaps.index()
+	m.applied = n.fsm.applied.get()
 	return m, nil
 }
 
@@ -91,9 +96,11 @@ func (s *snapshots) check(applied, newest uint64) error {
 	if err != nil {
 		return err
 	}
-	end := max(last, s.logs.purged)
+	end := max(last, s.logs.purged) // an empty log still knows where it ended
 	reached = max(reached, newest)
-	if reached > max(end, m.Meta.Index) || (end < m.Meta.Index && m.LogReaches) {
+	lacksAppliedEntry := reached > max(end, m.Meta.Index)
+	lacksCheckpointEntry := m.LogReaches && end < m.Meta.Index // only a received snapshot may be ahead of the log
+	if lacksAppliedEntry || lacksCheckpointEntry {
 		return fmt.Errorf("%w: the end of the log was lost: the log ends at entry %d, but entry %d was already applied",
 			ErrCorruptLog, end, max(reached, m.Meta.Index))
 	}
@@ -105,7 +112,8 @@ func (s *snapshots) check(applied, newest uint64) error {
 func (s *snapshots) dropReplacedLog(checkpoint raft.SnapshotMeta, last uint64) error {
 	var l raft.Log
 	conflicts := s.logs.GetLog(checkpoint.Index, &l) == nil && l.Term != checkpoint.Term
-	if last == 0 || (last >= checkpoint.Index && !conflicts) {
+	continuesCheckpoint := last >= checkpoint.Index && !conflicts
+	if last == 0 || continuesCheckpoint {
 		return nil
 	}
 	first, err := s.logs.FirstIndex()

@@ -32,14 +32,14 @@ func (s *termStore) SetUint64(key []byte, value uint64) error {
 	defer s.storing.Unlock()
 	switch {
 	case string(key) == voteTermKey:
-		s.voteTerm = value
+		s.voteTerm = value // Set writes it together with the candidate
 		return nil
 	case string(key) != currentTermKey:
 		return s.votes.SetUint64(key, value)
 	case value != 0 && value == s.durable:
 		return nil
 	}
-	s.durable = 0
+	s.durable = 0 // after a failed write, the file may have either term
 	err := s.votes.SetUint64(key, value)
 	if err == nil {
 		s.durable = value

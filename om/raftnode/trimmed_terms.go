@@ -63,9 +63,8 @@ func (n *Node) recordTerms(first, last uint64) error {
 
 // termsWith returns the recorded terms and those of the log from first to last, or nil if the log cannot tell.
 func (n *Node) termsWith(first, last uint64) (termSpans, error) {
-	var entry raft.Log
 	applied, term := n.fsm.position()
-	if applied < last || n.logs.GetLog(applied, &entry) != nil || entry.Term != term {
+	if applied < last || !n.logs.hasEntry(applied, term) {
 		return nil, nil // a snapshot is replacing this log, whose end may not be committed
 	}
 	spans := n.snaps.trimmedTerms()
@@ -95,13 +94,15 @@ func (s *snapshots) noteOffer(request any) {
 // adoptTerms records the offered terms if they include the last entry of the snapshot that has just been installed.
 func (s *snapshots) adoptTerms(index, term uint64) {
 	offered := s.offeredTerms.Load()
-	if offered == nil || len(*offered) == 0 || offered.termAt(index) != term {
+	hasOffer := offered != nil && len(*offered) > 0
+	if !hasOffer || offered.termAt(index) != term {
 		return
 	}
 	earlier := slices.DeleteFunc(s.trimmedTerms(), func(own termSpan) bool { return own.First >= (*offered)[0].First })
 	_ = s.writeTerms(append(earlier, *offered...)) // a lost record must not fail the installation
 }
 
+// writeTerms durably stores the newest maxTrimmedTerms of the spans.
 func (s *snapshots) writeTerms(spans termSpans) error {
 	text, err := json.Marshal(spans[max(0, len(spans)-maxTrimmedTerms):])
 	if err != nil {
@@ -119,6 +120,7 @@ func (n *Node) spanFrom(first, last uint64) (_ termSpan, err error) {
 		return entry.Term
 	}
 	term := termAt(first)
+	// Terms never decrease along the log, so a binary search counts the further entries of this term.
 	further := sort.Search(int(last-first), func(i int) bool { return termAt(first+1+uint64(i)) != term })
 	return termSpan{Term: term, First: first, Last: first + uint64(further)}, err
 }

@@ -22,25 +22,30 @@ import (
 // notice damage there, because it has their content in memory, or has them open. It returns ErrDamaged, or
 // an error of the environment. The node changes its files meanwhile, so only a persistent error counts.
 func (n *Node) verifyStart() (err error) {
-	for pause := 10 * time.Millisecond; pause < time.Second; pause *= 3 {
-		if err = n.fsm.use((*table.DB).VerifyStart); err == nil && n.cfg.Journal == nil {
+	for pause := 10 * time.Millisecond; pause < time.Second; pause *= 3 { // five attempts in about a second
+		err = n.fsm.use((*table.DB).VerifyStart)
+		if err == nil && n.cfg.Journal == nil {
 			err = cmp.Or(n.snaps.verifyCheckpoint(), n.logs.verifySegments(filepath.Join(n.cfg.Dir, "log")))
 		}
 		if err == nil || !ticks.Sleep(n.ctx, pause) {
-			return n.ctx.Err()
+			return n.ctx.Err() // nil unless the node is closing
 		}
 	}
 	return damage(err)
 }
 
+// verifyCheckpoint returns an error unless the file has the checkpoint that is in memory, or a newer one.
 func (s *snapshots) verifyCheckpoint() error {
 	want := s.index()
 	path := filepath.Join(s.dir, checkpointFile)
 	stored, err := readCheckpoint(path)
-	if err == nil && want > 0 && (stored == nil || stored.Meta.Index < want) {
+	if err != nil || want == 0 {
+		return err
+	}
+	if stored == nil || stored.Meta.Index < want {
 		return fmt.Errorf("%s is missing or outdated", path)
 	}
-	return err
+	return nil
 }
 
 // verifySegments checks that the files of the log can be opened, and that they reach its last entry.
@@ -52,7 +57,10 @@ func (s *logStore) verifySegments(dir string) error {
 	segments, err := storedSegments(dir)
 	var last uint64
 	for ; err == nil && len(segments) > 0; segments = segments[1:] {
-		err = recoverFaults(func() (err error) { last, err = endOfSegment(dir, segments[0]); return err })
+		err = recoverFaults(func() (err error) {
+			last, err = endOfSegment(dir, segments[0])
+			return err
+		})
 	}
 	if err == nil && last < want {
 		err = fmt.Errorf("its files end at entry %d instead of %d", last, want)
@@ -79,7 +87,10 @@ func storedSegments(dir string) ([]types.SegmentInfo, error) {
 	}
 	var meta metadb.BoltMetaDB
 	var state types.PersistentState
-	err = recoverFaults(func() (err error) { state, err = meta.Load(scratch); return err })
+	err = recoverFaults(func() (err error) {
+		state, err = meta.Load(scratch)
+		return err
+	})
 	return state.Segments, errors.Join(err, meta.Close())
 }
 
@@ -100,5 +111,5 @@ func endOfSegment(dir string, info types.SegmentInfo) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return max(tail.LastIndex(), info.BaseIndex-1), tail.Close()
+	return max(tail.LastIndex(), info.BaseIndex-1), tail.Close() // an empty segment ends before its first index
 }

@@ -54,6 +54,10 @@ type ballot struct {
 const (
 	votesFile = "votes"
 	voteCopy  = 4096 // bytes of a copy, padded with zeros
+
+	// A copy begins with the checksum of all that follows. These are the offsets of the other fields.
+	voteLengthOffset = 4
+	voteBodyOffset   = 8
 )
 
 // openVotes opens the file in dir, or creates it.
@@ -111,7 +115,9 @@ func recoverVotes(path string, file io.ReaderAt) (ballot, error) {
 	switch {
 	case firstErr != nil && secondErr != nil:
 		return ballot{}, noVote(path, firstErr, secondErr)
-	case firstErr != nil || (secondErr == nil && second.Writes > first.Writes):
+	case firstErr != nil:
+		now = second
+	case secondErr == nil && second.Writes > first.Writes:
 		now = second
 	}
 	if !bytes.Equal(both[:voteCopy], both[voteCopy:]) { // even with equal Writes: one may be from a failed write
@@ -138,13 +144,13 @@ func (b ballot) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(body) > voteCopy-8 {
+	if len(body) > voteCopy-voteBodyOffset {
 		return nil, fmt.Errorf("raftnode: vote of %d bytes is too large", len(body))
 	}
 	out := make([]byte, voteCopy)
-	binary.LittleEndian.PutUint32(out[4:], uint32(len(body)))
-	copy(out[8:], body)
-	binary.LittleEndian.PutUint32(out, crc32c.Sum(out[4:]))
+	binary.LittleEndian.PutUint32(out[voteLengthOffset:], uint32(len(body)))
+	copy(out[voteBodyOffset:], body)
+	binary.LittleEndian.PutUint32(out, crc32c.Sum(out[voteLengthOffset:]))
 	return out, nil
 }
 
@@ -156,11 +162,12 @@ func readBallot(file io.ReaderAt, at int64, encoded []byte) (b ballot, err error
 	if _, err := file.ReadAt(encoded, at); err != nil && !errors.Is(err, io.EOF) {
 		return b, err
 	}
-	length := binary.LittleEndian.Uint32(encoded[4:])
-	if crc32c.Sum(encoded[4:]) != binary.LittleEndian.Uint32(encoded) || length > voteCopy-8 {
+	length := binary.LittleEndian.Uint32(encoded[voteLengthOffset:])
+	storedSum := binary.LittleEndian.Uint32(encoded)
+	if crc32c.Sum(encoded[voteLengthOffset:]) != storedSum || length > voteCopy-voteBodyOffset {
 		return b, errBallot
 	}
-	if err := json.Unmarshal(encoded[8:8+length], &b); err != nil {
+	if err := json.Unmarshal(encoded[voteBodyOffset:][:length], &b); err != nil {
 		return b, fmt.Errorf("%w: %w", errBallot, err)
 	}
 	return b, nil

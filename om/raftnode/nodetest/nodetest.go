@@ -19,7 +19,9 @@ func OpenWithClock(t testing.TB, clock func() truetime.Reading) *raftnode.Node {
 	t.Helper()
 	c := raftnode.DefaultConfig()
 	c.Clock = clock
-	c.ID, c.Dir, c.Bootstrap = "om1", t.TempDir(), true
+	c.ID = "om1"
+	c.Dir = t.TempDir()
+	c.Bootstrap = true
 	c.Peers = []raftnode.Peer{{ID: c.ID}}
 	c.SegmentBytes = 4 << 20
 	c.MemTableSize = 4 << 20
