@@ -24,7 +24,7 @@ const (
 	waitNotice  = 10 * time.Second       // between two log lines about waiting
 )
 
-// decideBootstrap decides how an om with an empty directory becomes a member. It can belong to a new
+// decideBootstrap decides how an om with an empty directory becomes a raft member. It can belong to a new
 // group, or to a running group in which it lost its state or replaces another om. Only the peers know
 // which. A wrong guess loses data: an om that lost its state and starts a new group votes against
 // entries that it once acknowledged. So it waits until the peers' responses are conclusive. DESIGN.md
@@ -44,12 +44,12 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 			m.log.Info().Msg("all peers are empty too: starting a new group")
 			return true, nil
 		case why == "":
-			if err := m.askToJoin(leader); err == nil {
+			err := m.askToJoin(leader)
+			if err == nil {
 				return false, nil
-			} else {
-				why = fmt.Sprintf("the leader %s did not add this metadata server to the group: %v", leader, err)
 			}
-		case followed(responses, m.cfg.ID):
+			why = fmt.Sprintf("the leader %s did not add this metadata server to the group: %v", leader, err)
+		case followed(responses, m.cfg.ID): // an empty om cannot lead, so another process may have its id
 			if err := m.checkUnique(); err != nil {
 				return false, err
 			}
@@ -71,7 +71,8 @@ func (m *Member) verdict(responses map[string]peerResponse) (leader, why string)
 	for _, p := range m.cfg.Peers {
 		a, asked := responses[p.ID]
 		switch {
-		case !asked: // this om
+		case !asked:
+			continue // this om
 		case a.err == nil && m.otherKey(a.info):
 			return "", keyMismatch(p.ID)
 		case errors.As(a.err, new(*foreignError)):
@@ -171,6 +172,9 @@ type peerResponse struct {
 	info *ompb.GroupInfo
 	err  error
 }
+
+// hasState reports whether the peer has answered, and is not empty.
+func (r peerResponse) hasState() bool { return r.err == nil && !r.info.Fresh }
 
 // askPeers sends GetGroup to all other oms at once. The response of an om of another cluster is a
 // foreignError.

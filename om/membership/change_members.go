@@ -45,7 +45,8 @@ func (m *Member) Scrub(ctx context.Context, id string) ([]*ompb.Finding, error) 
 // hasState reports whether the om with this id answers and is not empty.
 func (m *Member) hasState(ctx context.Context, id string) bool {
 	info, err := m.askGroup(ctx, id)
-	return err == nil && info.GetId() == id && !info.GetFresh()
+	answers := err == nil && info.GetId() == id
+	return answers && !info.GetFresh()
 }
 
 // Info answers GetGroup.
@@ -67,16 +68,20 @@ func (m *Member) Info() (*ompb.Response, error) {
 		return nil, err
 	}
 	m.Clocks.report(info)
-	info.Disk, info.Replaced = m.diskTrouble(), raftnode.DescribeDamaged(m.cfg.Dir)
-	info.Place, info.Joined = m.place, m.joined()
-	info.CaughtUp = m.peers != nil && g.Leader != "" && m.node.CaughtUp() == nil && m.Incomplete() == nil
+	info.Disk = m.diskTrouble()
+	info.Replaced = raftnode.DescribeDamaged(m.cfg.Dir)
+	info.Place = m.location
+	info.Joined = m.joined()
+	if m.peers != nil && g.Leader != "" {
+		info.CaughtUp = m.node.CaughtUp() == nil && m.Incomplete() == nil
+	}
 	for _, r := range g.Members {
 		info.Members = append(info.Members, RoleOf(r))
 	}
 	return &ompb.Response{Result: &ompb.Response_Group{Group: info}}, nil
 }
 
-// RoleOf returns a member as the responses of om describe it.
+// RoleOf returns a raft member as the responses of om describe it.
 func RoleOf(r raftnode.Role) *ompb.Role {
 	return &ompb.Role{Id: r.ID, Address: r.RPCAddress, Role: RoleName(r), RaftAddress: r.RaftAddress}
 }
@@ -113,7 +118,8 @@ func (m *Member) Change(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Respon
 	var err error
 	switch op.Action {
 	case ompb.ChangeGroup_TRANSFER:
-		if op.Id == "" && m.peers != nil && m.Leads() {
+		mayChooseSuccessor := op.Id == "" && m.peers != nil
+		if mayChooseSuccessor && m.Leads() {
 			err = m.transfer(ctx, anyClock)
 		} else {
 			err = m.node.Transfer(ctx, op.Id)
@@ -159,7 +165,12 @@ func (m *Member) transfer(ctx context.Context, isFit func(*ompb.GroupInfo) bool)
 	responses := m.askPeers(ctx)
 	var fit []string
 	for _, r := range m.node.Roles() {
-		if a, asked := responses[r.ID]; asked && a.err == nil && r.Voter && a.info.Leader == m.cfg.ID && isFit(a.info) {
+		response, asked := responses[r.ID]
+		if !asked || response.err != nil {
+			continue
+		}
+		isOwnFollower := r.Voter && response.info.Leader == m.cfg.ID
+		if isOwnFollower && isFit(response.info) {
 			fit = append(fit, r.ID)
 		}
 	}
@@ -216,7 +227,7 @@ func (m *Member) canSpare(ctx context.Context, id string) error {
 // watchMembership compares keys with the leader, and asks for a vote when this om is a learner that has
 // caught up.
 func (m *Member) watchMembership() {
-	compared := m.cfg.SecretKey == nil
+	compared := m.cfg.SecretKey == nil // in open mode, there is no key to compare
 	for range ticks.Every(m.ctx, memberTick) {
 		if !compared {
 			var err error
@@ -240,7 +251,7 @@ func (m *Member) watchMembership() {
 	}
 }
 
-// recordAddresses keeps the addresses of the members in the log up to date.
+// recordAddresses keeps the addresses of the raft members in the log up to date.
 func (m *Member) recordAddresses() {
 	ctx, cancel := context.WithTimeout(m.ctx, promoteTimeout)
 	defer cancel()
@@ -249,7 +260,7 @@ func (m *Member) recordAddresses() {
 	}
 }
 
-// learns reports whether this om is a member without a vote.
+// learns reports whether this om is a raft member without a vote.
 func (m *Member) learns() bool {
 	for _, r := range m.node.Roles() {
 		if r.ID == m.cfg.ID {
@@ -278,7 +289,7 @@ func (m *Member) askForVote() error {
 	return err
 }
 
-// RoleName returns the name of a member's role.
+// RoleName returns the name of a raft member's role.
 func RoleName(r raftnode.Role) string {
 	switch {
 	case r.Leader:

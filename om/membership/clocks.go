@@ -62,13 +62,17 @@ func (c *Clocks) Lag() time.Duration { return time.Since(c.Now().Earliest) }
 
 // report adds this om's clock to a response to a peer.
 func (c *Clocks) report(info *ompb.GroupInfo) {
-	info.TimeNs, info.ClockWrong, info.Clock, info.BootId = c.wall().UnixNano(), c.overruled(), c.Trouble(), c.bootID
+	info.TimeNs = c.wall().UnixNano()
+	info.ClockWrong = c.overruled()
+	info.Clock = c.Trouble()
+	info.BootId = c.bootID
 }
 
 // elsewhere reports whether a server with this boot id runs on another machine. It does not if that is
 // unknown.
 func (c *Clocks) elsewhere(bootID string) bool {
-	return bootID != "" && c.bootID != "" && bootID != c.bootID
+	areBothKnown := bootID != "" && c.bootID != ""
+	return areBothKnown && bootID != c.bootID
 }
 
 // peer takes another om's report of its clock.
@@ -112,9 +116,11 @@ func (m *Member) watchClocks() {
 		if len(m.node.Roles()) == 1 { // for example after a recovery
 			m.Clocks.Alone()
 		}
-		ask := m.peers != nil && (round%clockRounds == 0 || m.Clocks.Status().Blind)
+		isDue := round%clockRounds == 0 || m.Clocks.Status().Blind
+		ask := m.peers != nil && isDue
 		if ask {
 			responses := m.askPeers(m.ctx) // they include the time
+			// The other regular comparisons with the peers use the same responses.
 			m.noteForeign(responses)
 			m.noteDirectories(responses)
 			m.compareRows(responses)
@@ -122,7 +128,8 @@ func (m *Member) watchClocks() {
 		m.Clocks.Passed(m.node.Earliest())
 		now, before := m.Clocks.check()
 		m.logClock(now, before)
-		if ask && now.Offset != 0 && m.Leads() {
+		leadsWithWrongClock := now.Offset != 0 && m.Leads()
+		if ask && leadsWithWrongClock {
 			m.leaveLead()
 		}
 		select {
@@ -140,11 +147,17 @@ func (m *Member) logClock(now, before truetime.Status) {
 			Msg("the machine was off for long, or its clock is wrong: check the date; without another machine that " +
 				"confirms it, nothing more expires for an hour, and then each hour confirms a day")
 	}
+	if now.Good() == before.Good() {
+		return
+	}
+	// A starting om is blind until it has heard of other clocks. Neither that nor its normal end is worth a line.
 	switch {
-	case now.Good() == before.Good(), now.Good() && before.Blind:
+	case now.Good() && before.Blind:
+		return
 	case now.Good():
 		m.log.Info().Msg("the clock of this metadata server is good")
-	case now.Blind: // the start of an om
+	case now.Blind:
+		return
 	case now.Offset != 0:
 		m.log.Error().Stringer("clock", now).Msg("the clock of this metadata server is wrong: " +
 			"until it is right, this metadata server leaves leadership to others and deletes nothing by date; " +

@@ -11,7 +11,9 @@ import (
 func difference(own, theirs []*ompb.RowSum) string {
 	for _, a := range own {
 		for _, b := range theirs {
-			if a.Index == b.Index && a.Term == b.Term && (a.Rows != b.Rows || a.Hash != b.Hash) {
+			isSameEntry := a.Index == b.Index && a.Term == b.Term
+			hasSameRows := a.Rows == b.Rows && a.Hash == b.Hash
+			if isSameEntry && !hasSameRows {
 				return fmt.Sprintf("after entry %d it has %d rows with the sum %016x, not %d with %016x",
 					a.Index, b.Rows, b.Hash, a.Rows, a.Hash)
 			}
@@ -22,15 +24,17 @@ func difference(own, theirs []*ompb.RowSum) string {
 
 // outvoted returns the difference to a sum that more than half of the oms share, "" if there is none.
 func outvoted(own []*ompb.RowSum, responses map[string]peerResponse, oms int) string {
-	votes := map[[4]uint64]map[string]bool{}
+	type rowSum struct{ index, term, rows, hash uint64 }
+	votes := map[rowSum]map[string]bool{} // the ids of the oms that report each sum
 	for id, a := range responses {
 		for _, sum := range a.info.GetSums() {
-			name := [4]uint64{sum.Index, sum.Term, sum.Rows, sum.Hash}
+			name := rowSum{sum.Index, sum.Term, sum.Rows, sum.Hash}
 			if votes[name] == nil {
 				votes[name] = map[string]bool{}
 			}
 			votes[name][id] = true
-			if how := difference([]*ompb.RowSum{sum}, own); how != "" && 2*len(votes[name]) > oms {
+			hasMajority := 2*len(votes[name]) > oms
+			if how := difference([]*ompb.RowSum{sum}, own); how != "" && hasMajority {
 				return how
 			}
 		}

@@ -41,7 +41,7 @@ func (m *Member) identity() raftnode.Identity {
 // dismissForeign replaces the responses of foreign oms with errors.
 func (m *Member) dismissForeign(responses map[string]peerResponse) {
 	own := m.identity()
-	if own.Cluster == "" {
+	if own.Cluster == "" { // an empty om first chooses the cluster that it will join
 		for id, a := range responses {
 			if a.info.GetUnadopted() { // it may be the copy from a drill
 				responses[id] = peerResponse{err: errors.New("its metadata waits for " + ompb.AdoptCommand)}
@@ -95,7 +95,9 @@ func (m *Member) Superseded(datanode string, later raftnode.Identity) error {
 
 // checkSender refuses a request of an om that belongs to another cluster. theirs is "" if it has none.
 func (m *Member) checkSender(id, theirs string) error {
-	if own := m.identity().Cluster; theirs != "" && own != "" && theirs != own {
+	own := m.identity().Cluster
+	areBothKnown := theirs != "" && own != ""
+	if areBothKnown && theirs != own {
 		return ozerr.New(ozerr.InvalidArgument, "%s belongs to cluster %s, and %s to cluster %s",
 			id, theirs, m.cfg.ID, own)
 	}
@@ -116,7 +118,8 @@ func (m *Member) meetPeers() (led bool, err error) {
 // Between two recoveries of one cluster the number of oms decides nothing, because the datanodes do.
 func (m *Member) outnumbered(responses map[string]peerResponse) error {
 	identity := m.identity()
-	own, foreign := 1, map[string][]string{} // ids by cluster
+	own := 1                         // oms of this om's cluster, including itself
+	foreign := map[string][]string{} // ids by cluster
 	for _, a := range responses {
 		var s *foreignError
 		switch {

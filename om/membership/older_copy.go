@@ -96,16 +96,20 @@ func (p *progress) acknowledged() (index uint64, known bool) {
 	for _, i := range p.oms {
 		index = max(index, i)
 	}
-	return index, p.known.Load() && !p.unchecked.Load() && !p.replaced.Load()
+	if !p.known.Load() {
+		return index, false
+	}
+	hasLatestDirectory := !p.unchecked.Load() && !p.replaced.Load()
+	return index, hasLatestDirectory
 }
 
 // learnProgress asks the other oms until this one has all acknowledged changes and knows a leader.
 func (m *Member) learnProgress() {
 	began := time.Now()
 	noticed := time.Now()
-	records := map[string]*ompb.GroupInfo{} // see wasReplaced
+	records := map[string]*ompb.GroupInfo{} // the answers that say which directory this om has used last
 	for m.ctx.Err() == nil {
-		answered := 1
+		answered := 1 // this om
 		for id, a := range m.askPeers(m.ctx) {
 			if a.err != nil {
 				continue
@@ -116,6 +120,7 @@ func (m *Member) learnProgress() {
 				records[id] = a.info
 			}
 		}
+		// An outdated directory is harmless once it has caught up.
 		m.progress.replaced.Store(wasReplaced(m.cfg.ID, m.joined(), records) && m.node.CaughtUp() != nil)
 		if len(records) > 0 || m.Voters() == 1 {
 			m.progress.unchecked.Store(false)

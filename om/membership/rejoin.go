@@ -59,10 +59,11 @@ func (m *Member) open() (*raftnode.Node, error) {
 	return raftnode.Open(m.raftConfig())
 }
 
-// adviseAfterFailure adds to the error of a failed table what the only om needs, unless it has a journal. All other oms
-// replace damaged tables by themselves at their next start.
+// adviseAfterFailure adds the steps of a restore to the error of a corrupt table. An om with peers or a journal needs
+// no advice, because it replaces damaged tables by itself at its next start.
 func (m *Member) adviseAfterFailure(err error) error {
-	if m.peers != nil || m.cfg.Raft.Journal != nil || !errors.Is(err, table.ErrCorrupt) {
+	hasOtherCopy := m.peers != nil || m.cfg.Raft.Journal != nil
+	if hasOtherCopy || !errors.Is(err, table.ErrCorrupt) {
 		return err
 	}
 	return fmt.Errorf("%w; check the disk and start again, which verifies the metadata; if it is damaged, %s",
@@ -84,7 +85,8 @@ func (m *Member) findLeader() (leader, why string) {
 	for {
 		responses := m.askPeers(ctx)
 		for id, a := range responses {
-			if a.err == nil && !a.info.Fresh && a.info.Leader == id && !m.otherKey(a.info) {
+			leads := a.hasState() && a.info.Leader == id
+			if leads && !m.otherKey(a.info) {
 				return id, ""
 			}
 		}

@@ -27,7 +27,10 @@ const joinedFile = raftnode.PeersJoinedFile
 // peersJoined returns the content of the joinedFile. The map is empty if the file is missing or damaged.
 func (m *Member) peersJoined() (joined map[string]int64) {
 	text, err := os.ReadFile(filepath.Join(m.cfg.Dir, joinedFile))
-	if err != nil || json.Unmarshal(text, &joined) != nil || joined == nil {
+	if err == nil {
+		err = json.Unmarshal(text, &joined)
+	}
+	if err != nil || joined == nil {
 		return map[string]int64{}
 	}
 	return joined
@@ -59,7 +62,13 @@ func (m *Member) noteDirectories(responses map[string]peerResponse) {
 	}
 	for id, a := range responses {
 		at := a.info.GetJoined()[id]
-		if a.err == nil && at > 0 && (noted[id] == 0 || learns[id] || a.info.CaughtUp || a.info.Leader == id) {
+		if a.err != nil || at <= 0 {
+			continue
+		}
+		// A voter that lags may be running on an outdated directory, which must not replace the record.
+		isJoining := noted[id] == 0 || learns[id]
+		isUpToDate := a.info.CaughtUp || a.info.Leader == id
+		if isJoining || isUpToDate {
 			joined[id] = at
 		}
 	}
@@ -80,21 +89,30 @@ func (m *Member) noteDirectories(responses map[string]peerResponse) {
 //
 // The records of a learner or of a replaced directory may be outdated, so the third om can overrule them.
 func wasReplaced(id string, own map[string]int64, peers map[string]*ompb.GroupInfo) bool {
-	isOverruled := func(peer *ompb.GroupInfo) bool {
-		votes := slices.ContainsFunc(peer.Members, func(r *ompb.Role) bool {
-			return r.Id == peer.Id && r.Role != "LEARNER"
-		})
-		present := peer.Joined[peer.Id]
-		for _, third := range peers {
-			isReplaced := own[peer.Id] != present && third.Joined[peer.Id] != present
-			if third.Joined[id] == own[id] && (isReplaced || !votes) {
-				return true
-			}
-		}
+	if own[id] <= 0 { // the directory has never joined
 		return false
 	}
 	for _, peer := range peers {
-		if own[id] > 0 && peer.Joined[id] != own[id] && !isOverruled(peer) {
+		knowsOtherDirectory := peer.Joined[id] != own[id]
+		if knowsOtherDirectory && !isOverruled(peer, id, own, peers) {
+			return true
+		}
+	}
+	return false
+}
+
+// isOverruled reports whether a third om confirms the directory of the om id, while the peer that contradicts it is a
+// learner, or runs on a replaced directory itself. The other arguments are those of wasReplaced.
+func isOverruled(peer *ompb.GroupInfo, id string, own map[string]int64, peers map[string]*ompb.GroupInfo) bool {
+	peerVotes := slices.ContainsFunc(peer.Members, func(r *ompb.Role) bool {
+		return r.Id == peer.Id && r.Role != "LEARNER"
+	})
+	peerDirectory := peer.Joined[peer.Id] // a directory is identified by the time at which it joined
+	for _, third := range peers {
+		peerWasReplaced := own[peer.Id] != peerDirectory && third.Joined[peer.Id] != peerDirectory
+		peerMayBeOutdated := peerWasReplaced || !peerVotes
+		thirdConfirms := third.Joined[id] == own[id]
+		if thirdConfirms && peerMayBeOutdated {
 			return true
 		}
 	}
@@ -111,7 +129,9 @@ func (m *Member) checkRecorded(ctx context.Context) error {
 	own := m.joined()
 	for _, r := range m.node.Roles() {
 		theirs := responses[r.ID].info.GetJoined()
-		if r.Voter && r.ID != m.cfg.ID && (theirs[m.cfg.ID] != own[m.cfg.ID] || own[r.ID] == 0) {
+		isOtherVoter := r.Voter && r.ID != m.cfg.ID
+		isMutuallyRecorded := theirs[m.cfg.ID] == own[m.cfg.ID] && own[r.ID] != 0
+		if isOtherVoter && !isMutuallyRecorded {
 			return fmt.Errorf("%s has not recorded the directory of this metadata server yet", r.ID)
 		}
 	}

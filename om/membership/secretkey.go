@@ -16,11 +16,12 @@ import (
 // decrypt neither secrets nor the keys of block tokens. So it refuses to start, or stops as soon as it
 // finds out.
 
-// otherKey reports whether this om or another one could not decrypt what the other of the two encrypts.
+// otherKey reports whether a peer's key of S3 secrets is incompatible with the key of this om.
 func (m *Member) otherKey(info *ompb.GroupInfo) bool {
 	if len(info.GetSecretKey()) == 0 || bytes.Equal(info.SecretKey, m.cfg.SecretKey) {
 		return false
 	}
+	// While the key is being changed, the two may encrypt with different keys, if each can decrypt with the other's.
 	return !hasKey(m.cfg.FurtherSecretKeys, info.SecretKey) || !hasKey(info.FurtherSecretKeys, m.cfg.SecretKey)
 }
 
@@ -42,7 +43,7 @@ func (m *Member) checkKeys() error {
 		return nil
 	}
 	for id, a := range m.askPeers(m.ctx) {
-		if a.err == nil && !a.info.Fresh && m.otherKey(a.info) {
+		if a.hasState() && m.otherKey(a.info) {
 			return fmt.Errorf("%w: %s", ErrOtherSecretKey, keyMismatch(id))
 		}
 	}
@@ -52,7 +53,8 @@ func (m *Member) checkKeys() error {
 // compareKeys compares keys with the leader. done is false if there is no other leader now.
 func (m *Member) compareKeys() (done bool, err error) {
 	g, err := m.node.Group()
-	if err != nil || g.Leader == "" || g.Leader == m.cfg.ID {
+	anotherLeads := g.Leader != "" && g.Leader != m.cfg.ID
+	if err != nil || !anotherLeads {
 		return false, nil
 	}
 	info, err := m.askGroup(m.ctx, g.Leader)
@@ -62,8 +64,8 @@ func (m *Member) compareKeys() (done bool, err error) {
 	return err == nil, nil
 }
 
-// CheckSameFirstKey returns an error unless every member answers, and encrypts with the same key as this om. Only then
-// may the operator remove the other keys after a reseal.
+// CheckSameFirstKey returns an error unless every raft member answers, and encrypts with the same key as this om. Only
+// then may the operator remove the other keys after a reseal.
 func (m *Member) CheckSameFirstKey(ctx context.Context) error {
 	if m.cfg.SecretKey == nil {
 		return nil
@@ -73,6 +75,7 @@ func (m *Member) CheckSameFirstKey(ctx context.Context) error {
 		a, asked := responses[r.ID]
 		switch {
 		case r.ID == m.cfg.ID:
+			continue
 		case !asked || a.err != nil:
 			return ozerr.New(ozerr.InvalidRequest, "%s does not answer, so its secret.key is unknown: "+
 				"keep the old keys, and repeat this command when all metadata servers run", r.ID)

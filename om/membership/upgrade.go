@@ -10,7 +10,7 @@ import (
 // supportedLevel returns the highest feature level that this om supports.
 func (m *Member) supportedLevel() uint32 { return m.cfg.Raft.Release.Level() }
 
-// finalize raises the feature level to that of this version. Every member must support it, so
+// finalize raises the feature level to that of this version. Every raft member must support it, so
 // all of them must answer.
 func (m *Member) finalize(ctx context.Context) error {
 	if err := m.node.ReadIndex(ctx); err != nil { // NotLeader names the leader
@@ -21,6 +21,7 @@ func (m *Member) finalize(ctx context.Context) error {
 		a, asked := responses[r.ID]
 		switch {
 		case r.ID == m.cfg.ID:
+			continue
 		case !asked || a.err != nil:
 			return ozerr.New(ozerr.Unavailable, "%s does not answer, so its version is unknown", r.ID)
 		case a.info.FeatureLevel < m.supportedLevel():

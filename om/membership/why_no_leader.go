@@ -51,6 +51,7 @@ func (m *Member) Outage() error {
 	return nil
 }
 
+// explainOutage asks the other oms, and returns the most likely reason why there is no leader, with the remedy.
 func (m *Member) explainOutage() string {
 	if err := m.Incomplete(); err != nil && m.identity().Cluster == "" { // datanodes remember what empty oms have lost
 		return err.Error()
@@ -100,7 +101,11 @@ func (m *Member) explainOutage() string {
 func (m *Member) ExplainNoLeader(err error) error {
 	var e *ozerr.Error
 	why := m.noLeader.Load()
-	if why == nil || !errors.As(err, &e) || e.Code != ozerr.NotLeader || e.Detail != "" {
+	if why == nil || !errors.As(err, &e) {
+		return err
+	}
+	namesLeader := e.Detail != ""
+	if e.Code != ozerr.NotLeader || namesLeader {
 		return err
 	}
 	return ozerr.New(ozerr.NotLeader, "the metadata servers have no leader: %s", *why)
