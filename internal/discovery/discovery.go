@@ -118,9 +118,11 @@ func read(name string) (s Store, ok bool) {
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || info.Mode() != 0o600 || !trusted(info, name) {
+	isPrivate := err == nil && info.Mode() == 0o600
+	if !isPrivate || !trusted(info, name) {
 		return s, false // another user may have written it to mislead this one
 	}
+	// A running store holds the lock of its file, so this attempt must fail.
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
 		if err == nil {
 			_ = os.Remove(name) // its process has died; the next caller tries again
@@ -145,7 +147,7 @@ func (s *Store) chooseKey() {
 		}
 		allAnswered = allAnswered && answered
 	}
-	s.KeyLost = allAnswered
+	s.KeyLost = allAnswered // a disk that hangs may still have the key
 }
 
 // holdsKey reports whether the key with the checksum can be read from a file within a second. Its disk may hang.
@@ -168,7 +170,8 @@ func holdsKey(path, checksum string) (holds, answered bool) {
 func trusted(file fs.FileInfo, name string) bool {
 	owner := func(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
 	home, err := os.Stat(filepath.Dir(filepath.Dir(name)))
-	return owner(file) == os.Geteuid() || (err == nil && owner(file) == owner(home))
+	isOfHomeOwner := err == nil && owner(file) == owner(home)
+	return owner(file) == os.Geteuid() || isOfHomeOwner
 }
 
 // EncryptionKeysFile returns EncryptionKeys, or the same file on another disk of the store if only that can be read.

@@ -101,9 +101,12 @@ func runLocal(ctx context.Context, s *cli.Session, o standalone.Options, flags *
 		fmt.Fprintln(s.Err, "Warning:", warning)
 	}
 	if dirs := cli.ExpandFolders(o.DataDir); len(dirs) > 1 {
-		o.DataDirs, o.Host.LaunchOM = dirs, OMProcess(s)
+		o.DataDirs = dirs
+		o.Host.LaunchOM = OMProcess(s)
 	}
-	o.Conf, o.Log, o.Announce = c, daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(c)), s.Running
+	o.Conf = c
+	o.Log = daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(c))
+	o.Announce = s.Running
 	return daemon.Serve(ctx, "ozone", c, o.Log,
 		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
 			o.Traces = traces
@@ -133,7 +136,8 @@ func (s service) Close() error {
 
 // configure adds the defaults of the command, and sets the keys for which flags are given.
 func configure(c *conf.Config, flags *pflag.FlagSet) error {
-	const s3, om = "ozone.s3g.http-address", cli.OMAddressKey
+	const s3 = "ozone.s3g.http-address"
+	const om = cli.OMAddressKey
 	byDefault := func(flag string) string { return flags.Lookup(flag).DefValue }
 	if err := c.SetDefaults(map[string]string{
 		s3:               net.JoinHostPort(byDefault("host"), byDefault("s3g-port")),

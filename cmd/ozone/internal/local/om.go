@@ -32,7 +32,8 @@ func OMProcess(s *cli.Session) standalone.OMLauncher {
 			self, _ = os.Executable() // an empty path fails at the start
 		}
 		cmd := exec.Command(self, "local", "om")
-		cmd.Args[0], cmd.Env = os.Args[0], s.Vars
+		cmd.Args[0] = os.Args[0] // the list of processes shows the program's name
+		cmd.Env = s.Vars
 		return cmd
 	})
 }
