@@ -154,11 +154,11 @@ func useSmallDisks(t *testing.T, o *Options) {
 // fillWithOtherFile leaves 2 MiB free on a member of the store. The file has the folder's path and the suffix ".other".
 func (m *machine) fillWithOtherFile(member int) {
 	var st syscall.Statfs_t
-	path := m.disks().members()[member].Path
+	path := m.disks().memberDisks()[member].Path
 	m.must(syscall.Statfs(path, &st))
 	m.must(os.WriteFile(path+".other", make([]byte, st.Bavail*uint64(st.Bsize)-2<<20), 0o600))
 	testenv.Eventually(m.t, "the disk is known to be full", func() bool {
-		return m.disks().members()[member].Free < 3<<20
+		return m.disks().memberDisks()[member].Free < 3<<20
 	})
 }
 
@@ -170,7 +170,7 @@ func TestAdviceWithoutRoomForTheJournal(t *testing.T) {
 		useSmallDisks(t, o)
 	})
 	m.await("store:ok store:ok store:ok store:ok")
-	members := m.disks().members()
+	members := m.disks().memberDisks()
 	spare := slices.IndexFunc(members, func(d disks.Info) bool { return !d.Journal })
 	m.fillWithOtherFile(spare)
 	m.unplug(members[(spare+1)%len(members)].Path)

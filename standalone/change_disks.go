@@ -19,13 +19,15 @@ import (
 
 // changeDisks answers ChangeDisks.
 func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error {
-	if (op.Add != "" && !filepath.IsAbs(op.Add)) || op.Add+op.Remove == "" {
+	isRelative := op.Add != "" && !filepath.IsAbs(op.Add)
+	namesNoDisk := op.Add == "" && op.Remove == ""
+	if isRelative || namesNoDisk {
 		return ozerr.New(ozerr.InvalidArgument, "name the folder of a disk with its absolute path")
 	}
-	if err := s.membersMu.LockContext(ctx); err != nil {
+	if err := s.disksMu.LockContext(ctx); err != nil {
 		return ozerr.Ended(ctx, "waiting for another change of the disks")
 	}
-	defer s.membersMu.Unlock()
+	defer s.disksMu.Unlock()
 	if err := s.welcomeBack(ctx); err != nil { // if this ran after a removal, it would undo the removal
 		return err
 	}
@@ -36,7 +38,7 @@ func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error
 	if op.Remove == "" {
 		return s.addDisk(ctx, add, op.Force)
 	}
-	old, err := s.findMember(op.Remove)
+	old, err := s.findDisk(op.Remove)
 	if err != nil {
 		return err
 	}
@@ -44,16 +46,19 @@ func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error
 		return err
 	}
 	if add != "" {
-		if err := s.addDisk(ctx, add, op.Force); err != nil || add == old.Path {
+		if err := s.addDisk(ctx, add, op.Force); err != nil {
 			return err
+		}
+		if add == old.Path { // a disk at the same path has replaced the old one already
+			return nil
 		}
 	}
 	return s.removeDisk(ctx, old)
 }
 
-// findMember returns the disk that an operator has named by its id or its folder.
-func (s *diskStore) findMember(name string) (disks.Info, error) {
-	found := slices.DeleteFunc(s.members(),
+// findDisk returns the disk that an operator has named by its id or its folder.
+func (s *diskStore) findDisk(name string) (disks.Info, error) {
+	found := slices.DeleteFunc(s.memberDisks(),
 		func(d disks.Info) bool { return d.ID != name && d.Path != filepath.Clean(name) })
 	switch len(found) {
 	case 0:
@@ -74,16 +79,17 @@ func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, replacem
 		return err
 	}
 	name := old.Path
-	if sharesPath(old, s.members()) {
+	if sharesPath(old, s.memberDisks()) {
 		name = old.ID
 	}
 	var staying []string
-	for _, d := range s.members() {
+	for _, d := range s.memberDisks() {
 		if d.Path == replacement && d.Trouble == nil {
 			return ozerr.New(ozerr.InvalidRequest, "%s is in use and works; name the folder of the new disk. "+
 				"If the new disk has joined the store already, run: ozone admin disk remove %s", replacement, name)
 		}
-		if d.ID != old.ID && d.Path != replacement && !leaving(d, nodes) {
+		isReplaced := d.ID == old.ID || d.Path == replacement
+		if !isReplaced && !leaving(d, nodes) {
 			staying = append(staying, d.Path)
 		}
 	}
@@ -114,18 +120,19 @@ func errLastNamed(old string, staying []string, replacement string) error {
 		old, strings.Join(others, " "), then)
 }
 
-func (s *diskStore) members() []disks.Info {
+// memberDisks returns the disks of the store, including lost ones, but no unused folders.
+func (s *diskStore) memberDisks() []disks.Info {
 	return slices.DeleteFunc(s.set.Status().Disks, func(d disks.Info) bool { return d.ID == "" })
 }
 
-// sharesPath reports whether another member was last seen at the path of d.
+// sharesPath reports whether another disk was last seen at the path of d.
 func sharesPath(d disks.Info, all []disks.Info) bool {
 	return slices.ContainsFunc(all, func(o disks.Info) bool { return o.Path == d.Path && o.ID != d.ID })
 }
 
 // welcomeBack puts the datanodes of former disks that have returned back into service.
 func (s *diskStore) welcomeBack(ctx context.Context) error {
-	for _, d := range s.members() {
+	for _, d := range s.memberDisks() {
 		if !d.Returned {
 			continue
 		}
@@ -155,7 +162,7 @@ func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error 
 		return err
 	}
 	s.startDatanodes()
-	for _, d := range s.members() {
+	for _, d := range s.memberDisks() {
 		for _, n := range nodesOf(d, nodes) {
 			if d.Path == path && n.OpState != string(ompb.InService) {
 				if err := s.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}); err != nil {
@@ -167,6 +174,8 @@ func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error 
 	return nil
 }
 
+// removeDisk removes a disk at once if it is lost or has no datanode. Otherwise it only begins to move the data away,
+// and removeEmptied does the rest.
 func (s *diskStore) removeDisk(ctx context.Context, old disks.Info) error {
 	nodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
@@ -198,21 +207,22 @@ func leaving(d disks.Info, nodes []client.NodeInfo) bool {
 
 // machineLeaves reports whether a whole machine is being decommissioned. Such a machine keeps its disks, because it may
 // be recommissioned.
-func machineLeaves(members []disks.Info, nodes []client.NodeInfo) bool {
-	return !slices.ContainsFunc(members, func(d disks.Info) bool { return !leaving(d, nodes) })
+func machineLeaves(memberDisks []disks.Info, nodes []client.NodeInfo) bool {
+	return !slices.ContainsFunc(memberDisks, func(d disks.Info) bool { return !leaving(d, nodes) })
 }
 
 // removeEmptied removes the disks whose datanodes are decommissioned.
 func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo, owner diskOwner) {
 	needed := func(n client.NodeInfo) bool { return n.OpState != string(ompb.Decommissioned) }
-	members := s.members()
-	if machineLeaves(members, nodes) {
+	memberDisks := s.memberDisks()
+	if machineLeaves(memberDisks, nodes) {
 		return
 	}
-	for _, d := range members {
+	for _, d := range memberDisks {
 		isEmptied := leaving(d, nodes) && !slices.ContainsFunc(nodesOf(d, nodes), needed)
 		if isEmptied && owner.vacate(d.Path) {
-			s.c.opts.Log.Warn().AnErr("error", s.set.Remove(ctx, d.ID)).Str("folder", d.Path).
+			err := s.set.Remove(ctx, d.ID)
+			s.c.opts.Log.Warn().AnErr("error", err).Str("folder", d.Path).
 				Msg("the store no longer needs the data of this disk, and removes it")
 		}
 	}
@@ -223,17 +233,18 @@ func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo, 
 func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo, owner diskOwner) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	members := s.members()
-	if slices.ContainsFunc(members, func(d disks.Info) bool { return d.Nodes == nil }) { // any node may be on it
-		return
+	memberDisks := s.memberDisks()
+	if slices.ContainsFunc(memberDisks, func(d disks.Info) bool { return d.Nodes == nil }) {
+		return // the datanodes of a disk are not recorded yet, so any datanode may be on that disk
 	}
 	for _, n := range nodes {
 		if !owner.mayRetire(n) {
 			continue
 		}
 		_, runs := s.c.nodes.byID.Load(n.ID)
-		runs = runs && !onlyReads(n)
-		if runs || slices.ContainsFunc(members, func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) }) {
+		isWritable := runs && !onlyReads(n)
+		hasThisNode := func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) }
+		if isWritable || slices.ContainsFunc(memberDisks, hasThisNode) {
 			continue
 		}
 		var err error

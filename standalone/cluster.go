@@ -5,7 +5,7 @@
 //
 //	oneFolder      all servers in this process, connected by Go calls
 //	severalDisks   a datanode on each labelled disk, and om as a child process with a journal on those disks
-//	member         a datanode on each labelled disk, and on three machines of the cluster an om as a child process
+//	clusterMember  a datanode on each labelled disk, and on three machines of the cluster an om as a child process
 //
 // Each step registers how it is undone, and Close goes through the steps backwards. DESIGN.md explains the order.
 //
@@ -86,6 +86,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		if err := c.chooseLayout(); err != nil {
 			return nil, err
 		}
+		// Look before the start, so that a mount which appears during a failing start leads to another attempt.
 		late := disks.MissingMounts(c.Folders(), o.Host.Fstab)
 		err := c.start(ctx)
 		if err == nil {
@@ -106,7 +107,7 @@ func newCluster(o Options) *Cluster {
 func (c *Cluster) chooseLayout() (err error) {
 	switch {
 	case c.opts.Machine != nil:
-		c.layout, err = newMember(c)
+		c.layout, err = newClusterMember(c)
 	case len(c.opts.DataDirs) > 0:
 		c.layout, err = newSeveralDisks(c)
 	default:

@@ -25,7 +25,8 @@ func (c *Cluster) noteCopy(dir string) error {
 	_, err := os.Stat(note)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err == nil {
+	}
+	if err == nil {
 		c.copyNotes.Store(note, true)
 	}
 	return err
@@ -49,7 +50,8 @@ func (c *Cluster) isolateCopy(cfg *gateway.Config) {
 	cfg.WithoutReplication = true
 	c.background(func(ctx context.Context) {
 		for ; ctx.Err() == nil; ticks.Sleep(ctx, noticeInterval) { // errors are left to the next round
-			if targets, _ := c.client.ListTargets(ctx, client.BucketRef{}); hasBackup || len(targets) > 0 {
+			targets, _ := c.client.ListTargets(ctx, client.BucketRef{})
+			if hasBackup || len(targets) > 0 { // otherwise the isolation has turned nothing off
 				_ = c.client.ReportProblems(ctx, "copy in "+notes[0], []problems.Found{found})
 			}
 		}

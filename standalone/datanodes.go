@@ -20,7 +20,8 @@ import (
 
 // datanodeConfig returns the configuration of datanode number i of a folder, counted from 1.
 func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (datanode.Config, error) {
-	own["hdds.datanode.dir"], own["hdds.datanode.http-address"] = filepath.Join(dir, datanodeName(i)), ""
+	own["hdds.datanode.dir"] = filepath.Join(dir, datanodeName(i))
+	own["hdds.datanode.http-address"] = "" // the gateway shows the datanode's metrics
 	settings, err := c.settings(dir, own)
 	if err != nil {
 		return datanode.Config{}, err

@@ -27,7 +27,8 @@ const (
 	slowStop = 8 * time.Second
 )
 
-// diskStore keeps a datanode running on each labelled disk of this machine. Both severalDisks and member build on it.
+// diskStore keeps a datanode running on each labelled disk of this machine. Both severalDisks and clusterMember build
+// on it.
 type diskStore struct {
 	c       *Cluster
 	set     *disks.Set
@@ -36,10 +37,10 @@ type diskStore struct {
 	// adapt makes the last changes to the configuration of a datanode.
 	adapt func(*datanode.Config)
 
-	membersMu ticks.Mutex             // held while datanodes or members change; guards the rest
-	running   map[string]*diskServers // by path
-	numbers   []string                // paths in the order of their first use, which names their datanodes
-	offered   []*disks.Disk           // the read-only disks that tendReadOnly has seen
+	disksMu ticks.Mutex             // held while datanodes or disks change; guards the rest
+	running map[string]*diskServers // by path
+	numbers []string                // paths in the order of their first use, which names their datanodes
+	offered []*disks.Disk           // the read-only disks that tendReadOnly has seen
 }
 
 // diskServers are the datanodes of one disk. A disk has one datanode, unless its folder used to be a
@@ -68,11 +69,11 @@ func (s *diskStore) openSet(ctx context.Context, o disks.Options) (err error) {
 		return err
 	}
 	s.c.locks = append(s.c.locks, s.set.Close)
-	roomiest := s.set.Roomiest("")
-	if roomiest == nil {
+	disk := s.set.MostFreeSpace("")
+	if disk == nil {
 		return ozerr.New(ozerr.Unavailable, "all disks have failed during the start")
 	}
-	s.c.opts.DataDir = roomiest.Path
+	s.c.opts.DataDir = disk.Path
 	s.reserve = s.c.opts.Conf.Size("hdds.datanode.volume.min.free.space")
 	s.running = map[string]*diskServers{}
 	return nil
@@ -105,17 +106,17 @@ func (s *diskStore) gatewayConfig() (gateway.Config, error) {
 
 // awaitDatanodes waits until om has heard from the datanodes, except those that are much slower than the first.
 func (s *diskStore) awaitDatanodes(ctx context.Context) error {
-	var first time.Time
-	for starting := true; starting && (first.IsZero() || time.Since(first) < slowStart); {
+	var firstReady time.Time
+	for {
 		if !ticks.Sleep(ctx, 2*time.Millisecond) {
 			return ctx.Err()
 		}
-		if first.IsZero() && s.c.Datanodes() > 0 {
-			first = time.Now()
+		if firstReady.IsZero() && s.c.Datanodes() > 0 {
+			firstReady = time.Now()
 		}
-		starting = false
-		for _, r := range s.running {
-			starting = starting || !isClosed(r.started)
+		hasWaitedEnough := !firstReady.IsZero() && time.Since(firstReady) >= slowStart
+		if hasWaitedEnough || !s.isAnyDatanodeStarting() {
+			break
 		}
 	}
 	if s.c.Datanodes() == 0 {
@@ -123,6 +124,15 @@ func (s *diskStore) awaitDatanodes(ctx context.Context) error {
 			strings.Join(troubles(s.set.Status().Disks), "; "))
 	}
 	return s.c.waitDatanodes(ctx)
+}
+
+func (s *diskStore) isAnyDatanodeStarting() bool {
+	for _, servers := range s.running {
+		if !isClosed(servers.started) {
+			return true
+		}
+	}
+	return false
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -149,7 +159,8 @@ func (s *diskStore) startDatanodes() {
 	slices.SortFunc(inUse, func(a, b *disks.Disk) int { return strings.Compare(a.Path, b.Path) })
 	for _, d := range inUse {
 		if s.running[d.Path] == nil {
-			s.startOn(d, false)
+			const readOnly = false
+			s.startOn(d, readOnly)
 		}
 	}
 }
@@ -164,12 +175,14 @@ func (s *diskStore) startOn(d *disks.Disk, readOnly bool) {
 	r := &diskServers{disk: d, readOnly: readOnly, stop: stop, lose: lose,
 		started: make(chan struct{}), closed: make(chan struct{})}
 	s.running[d.Path] = r
-	go s.runDatanodes(ctx, working, r, datanodeName(slices.Index(s.numbers, d.Path)+1)) // see stopDatanodes
+	name := datanodeName(slices.Index(s.numbers, d.Path) + 1)
+	go s.runDatanodes(ctx, working, r, name) // see stopDatanodes
 }
 
 // runDatanodes runs the datanodes of a disk until the context working is done or, if the disk is read-only,
 // until ctx is done. If a datanode fails, the disk is marked as failed.
 func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, name string) {
+	// The deferred calls run backwards: report the start, wait until all datanodes have stopped, and report that.
 	defer close(r.closed)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -187,7 +200,7 @@ func (s *diskStore) runDatanodes(ctx, working context.Context, r *diskServers, n
 				r.disk.Fail(err)
 			case <-working.Done():
 			}
-			s.serveReads(ctx, r.disk, d)
+			s.serveReads(ctx, r.disk, d) // returns at once unless the disk is read-only
 			if err := s.c.closeDatanode(d); err != nil && r.disk.Ended() == nil {
 				s.c.opts.Log.Error().Err(err).Str("folder", r.disk.Path).Msg("could not close the datanode")
 			}
@@ -213,12 +226,12 @@ func (s *diskStore) openDatanode(r *diskServers, i int, name string) (*datanode.
 	cfg.ReadOnly = r.readOnly
 	cfg.Watches = map[string]*diskprogress.Watch{cfg.Dirs[0]: &r.disk.Watch}
 	s.adapt(&cfg)
-	return s.c.openDatanode(cfg, name+strings.Repeat("+", i-1))
+	return s.c.openDatanode(cfg, name+strings.Repeat("+", i-1)) // the second datanode of disk 3 is "datanode-3+"
 }
 
 // stopDatanodes stops all datanodes, and waits for those whose disks answer.
 func (s *diskStore) stopDatanodes() error {
-	s.membersMu.Lock() // never unlocked, because no change of the disks may start another datanode
+	s.disksMu.Lock() // never unlocked, because no change of the disks may start another datanode
 	for _, r := range s.running {
 		r.stop()
 	}

@@ -22,7 +22,7 @@ func TestOKToPullADisk(t *testing.T) {
 		m.must(err)
 		return answer.OK
 	}
-	others := m.disks().members()
+	others := m.disks().memberDisks()
 	others = slices.DeleteFunc(others, func(d disks.Info) bool { return d.Path == filepath.Dir(m.tables()) })
 	testenv.Eventually(t, "one disk may be pulled", func() bool { return allowed(others[0].ID) })
 	if allowed(others[0].Path) {
@@ -43,7 +43,7 @@ func TestOKToPullADisk(t *testing.T) {
 
 // mayPull reports whether ok-to-stop allows a disk to be pulled.
 func (m *machine) mayPull(n int) bool {
-	members := m.disks().members()
+	members := m.disks().memberDisks()
 	at := slices.IndexFunc(members, func(d disks.Info) bool { return d.Path == m.disk(n) })
 	answer, err := m.client.OKToStop(m.t.Context(), members[at].ID)
 	return err == nil && answer.OK

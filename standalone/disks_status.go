@@ -112,15 +112,17 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 		CapacityBytes: d.Capacity, FreeBytes: d.Free}
 	switch {
 	case d.ID == "":
-		disk.State, disk.Reason = client.DiskUnused, d.Trouble.Error()
+		disk.State = client.DiskUnused
+		disk.Reason = d.Trouble.Error()
 	case d.Trouble != nil:
-		disk.State, disk.Reason = client.DiskLost, reason(d.Trouble)
+		disk.State = client.DiskLost
+		disk.Reason = reason(d.Trouble)
 	case leaving(d, nodes):
 		disk.State = client.DiskLeaving
 	}
 	for _, n := range nodesOf(d, nodes) {
 		if d.Trouble == nil && n.Capacity > 0 {
-			disk.UsedBytes = disk.UsedBytes + n.Used
+			disk.UsedBytes += n.Used
 			disk.FreeBytes = n.Remaining
 		}
 	}
@@ -130,13 +132,15 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 // refilling returns the paths of the replaced or removed disks whose data om has not rebuilt yet. A path is
 // listed even before om notices that the old datanode is dead.
 func refilling(now disks.Status, nodes []client.NodeInfo) (paths []string) {
-	needed := map[string]bool{} // by the id of a disk: data of one of its predecessors
+	// If A was replaced by B, and B by C, the data of A are reported under the path of C. Former has A before B.
+	needed := map[string]bool{} // by the id of a disk: a predecessor has data that are not rebuilt yet
 	for _, f := range now.Former {
-		switch {
-		case !needed[f.ID] && !isNeeded(f, nodes):
-		case f.Successor != "":
+		if !needed[f.ID] && !isNeeded(f, nodes) {
+			continue
+		}
+		if f.Successor != "" {
 			needed[f.Successor] = true
-		default:
+		} else {
 			paths = append(paths, f.Path)
 		}
 	}
@@ -154,13 +158,13 @@ type omCondition struct {
 	displaced bool  // om works outside the folder that the user has chosen with Options.TablesDir
 }
 
-// itemsByState describes the disks for the items of problems.
+// itemsByState describes the disks for the items of problems. list describes now.Disks, in the same order.
 func itemsByState(now disks.Status, list []*ompb.StoreDisk) map[string][]string {
 	items := map[string][]string{}
 	for i, d := range list {
 		if d.Reason == "" {
 			items[d.State] = append(items[d.State], d.Path)
-		} else if sharesPath(now.Disks[i], now.Disks) {
+		} else if sharesPath(now.Disks[i], now.Disks) { // the path would be ambiguous in the advised command
 			items[d.State] = append(items[d.State], fmt.Sprintf("%s (use this id as OLD), last seen at %s: %s",
 				d.Id, d.Path, d.Reason))
 		} else if !now.Disks[i].Removed() {
@@ -209,9 +213,11 @@ func (s *diskStore) problems(now disks.Status, list []*ompb.StoreDisk, filling [
 // adviceForReadOnlyMirror says how to swap a read-only disk of two, which cannot be unmounted while the server reads
 // it. The other disk starts alone only if the store has gone on writing with it.
 func adviceForReadOnlyMirror(now disks.Status) string {
-	members := slices.DeleteFunc(slices.Clone(now.Disks), func(d disks.Info) bool { return d.ID == "" })
+	memberDisks := slices.DeleteFunc(slices.Clone(now.Disks), func(d disks.Info) bool { return d.ID == "" })
 	isReadOnly := func(d disks.Info) bool { return errors.Is(d.Trouble, syscall.EROFS) }
-	if len(members) != 2 || now.Bearable != 1 || now.Stuck != nil || !slices.ContainsFunc(members, isReadOnly) {
+	isMirror := len(memberDisks) == 2 && now.Bearable == 1
+	writesToOtherDisk := now.Stuck == nil && slices.ContainsFunc(memberDisks, isReadOnly)
+	if !isMirror || !writesToOtherDisk {
 		return ""
 	}
 	return "A read-only disk cannot be unmounted while the server reads it. Without a free drive bay, wait " +
@@ -222,8 +228,8 @@ func adviceForReadOnlyMirror(now disks.Status) string {
 // adviceForFullDisks returns "" unless all disks are full. An om that does not answer cannot report that itself.
 func (s *diskStore) adviceForFullDisks(now disks.Status) string {
 	working := slices.DeleteFunc(slices.Clone(now.Disks), func(d disks.Info) bool { return d.Trouble != nil })
-	hasRoom := func(d disks.Info) bool { return d.Free >= s.c.omReserve(d.Capacity) }
-	if len(working) > 0 && !slices.ContainsFunc(working, hasRoom) {
+	hasSpace := func(d disks.Info) bool { return d.Free >= s.c.omReserve(d.Capacity) }
+	if len(working) > 0 && !slices.ContainsFunc(working, hasSpace) {
 		return "Free space on the disks, which are all full, but delete no files of the store. " +
 			"The metadata server then starts by itself."
 	}

@@ -21,17 +21,21 @@ func (c *Cluster) gatewayConfig(keyFolders ...string) (gateway.Config, error) {
 	if err != nil {
 		return cfg, err
 	}
-	if !c.sseKeyConfigured() { // the check of the store verifies its own key files, and the disks may sleep until then
+	if !c.sseKeyConfigured() {
+		// The gateway must not watch the store's own key file, because that would keep a disk from sleeping. The check
+		// of the store verifies that file instead.
 		cfg.ClusterKeysFile = ""
 	}
 	host := c.opts.Host
 	cfg.Network = host.Network
 	cfg.Hostname = host.Name
 	cfg.BootID = host.BootID
-	cfg.Transport, cfg.Backup.Transport = host.Transport, host.Transport
+	cfg.Transport = host.Transport
+	cfg.Backup.Transport = host.Transport
 	cfg.Memory = c.memory.Budget.Gateway()
 	cfg.Process = c.memory
-	cfg.Traces, cfg.Metrics = c.opts.Traces, c.metrics()
+	cfg.Traces = c.opts.Traces
+	cfg.Metrics = c.metrics()
 	return cfg, c.checkConfiguredSSEKeys(cfg.ClusterKeys)
 }
 

@@ -43,7 +43,7 @@ type journalOM struct {
 	mu             sync.Mutex
 	address, pages string // "" while no om is ready
 	conns          map[net.Conn]bool
-	place          tablesPlace
+	tables         tablesLocation
 }
 
 // startJournalOM starts om and waits until it is ready, or has failed with both its existing and rebuilt tables.
@@ -74,21 +74,26 @@ func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, key []byte)
 // keepRunning restarts om whenever it exits, until ctx is done. After the first failure, om reuses its
 // tables if their disk works. After further failures, the tables are rebuilt, on another disk if possible.
 func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
-	var place tablesPlace
+	var tables tablesLocation
 	var wasReady atomic.Bool
-	report := sync.OnceFunc(func() { wasReady.Store(true); started <- nil })
-	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
+	report := sync.OnceFunc(func() {
+		wasReady.Store(true)
+		started <- nil
+	})
+	failures := 0 // in a row
+	var pause time.Duration
+	for ticks.Sleep(ctx, pause) {
 		began := time.Now()
-		err := error(nil)
-		if place, err = p.choosePlace(ctx, place, failures); err == nil {
-			err = p.run(ctx, place, report)
+		var err error
+		if tables, err = p.chooseLocation(ctx, tables, failures); err == nil {
+			err = p.run(ctx, tables, report)
 		}
 		if time.Since(began) > longestPause && wasReady.Load() {
 			failures = 0
 		}
 		failures++
 		if errors.Is(err, errTablesFull) || errors.Is(err, errDiskLeaves) {
-			failures = max(failures, 2) // no second try in the same place
+			failures = max(failures, 2) // skip the second try with the same tables
 		}
 		final := errors.Is(err, ErrMetadataRefused)
 		if final {
@@ -96,27 +101,28 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 				`newer metadata. If they are lost for good, see "Too many disks are lost" in docs/guides/disks.md`, err)
 			p.c.fail(err)
 		}
+		isHopeless := final || failures > 2 // two tries with the same tables, and one with rebuilt ones
 		switch {
 		case ctx.Err() != nil:
 			return
-		case !wasReady.Load() && (final || failures > 2):
+		case !wasReady.Load() && isHopeless:
 			started <- err
 			return
 		case final:
 			return
 		case errors.Is(err, errDiskLeaves): // the operator has asked for that
-			p.log.Info().Str("folder", place.dir).Msg(err.Error())
+			p.log.Info().Str("folder", tables.dir).Msg(err.Error())
 			pause = 0
 		default:
 			p.restarts.add(err)
-			pause = pauseAfterFailure(p.log, err, place.dir, failures)
+			pause = pauseAfterFailure(p.log, err, tables.dir, failures)
 		}
 	}
 }
 
 // run runs one om until it exits, its disk fails, or ctx is done. It calls report when om is ready.
-func (p *journalOM) run(ctx context.Context, place tablesPlace, report func()) error {
-	settings, err := p.settings(place)
+func (p *journalOM) run(ctx context.Context, tables tablesLocation, report func()) error {
+	settings, err := p.settings(tables)
 	if err != nil {
 		return err
 	}
@@ -124,19 +130,22 @@ func (p *journalOM) run(ctx context.Context, place tablesPlace, report func()) e
 	if err != nil {
 		return err
 	}
-	disconnect := p.connect(process.Links(), place, report)
+	disconnect := p.connect(process.Links(), tables, report)
 	defer disconnect()
-	return superviseOM(ctx, process, func(ctx context.Context) error { return p.watchDisk(ctx, place) })
+	return superviseOM(ctx, process, func(ctx context.Context) error { return p.watchDisk(ctx, tables) })
 }
 
-func (p *journalOM) settings(place tablesPlace) (*conf.Config, error) {
-	keys := p.set.Roomiest("")
+// settings returns the settings of an om with its tables at a location. om reads its key files from the same disk,
+// unless the tables are in Options.TablesDir, which has no keys.
+func (p *journalOM) settings(tables tablesLocation) (*conf.Config, error) {
+	keys := p.set.MostFreeSpace("")
 	if keys == nil {
 		return nil, errNoDisk
-	} else if place.disk.ID() != "" {
-		keys = place.disk
 	}
-	settings, err := p.c.omSettings(place.dir, keys.Path, map[string]string{
+	if tables.disk.ID() != "" {
+		keys = tables.disk
+	}
+	settings, err := p.c.omSettings(tables.dir, keys.Path, map[string]string{
 		"ozone.om.s3.secret.key.file": filepath.Join(keys.Path, disks.SecretKey),
 		"mini.om.encoding.default":    p.c.scheme(),
 		"mini.log.level":              "error",
@@ -150,20 +159,20 @@ func (p *journalOM) settings(place tablesPlace) (*conf.Config, error) {
 
 // connect serves the journal on the links of an om. After disconnect is called, that om receives no requests and
 // cannot write.
-func (p *journalOM) connect(links []net.Conn, place tablesPlace, report func()) (disconnect func()) {
+func (p *journalOM) connect(links []net.Conn, tables tablesLocation, report func()) (disconnect func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
 	disconnect = func() {
 		cancel()
 		serving.Wait()
-		p.switchTo("", "", place)
+		p.switchTo("", "", tables)
 	}
 	ready := func(address, pages string) error {
-		if err := p.set.SetTables(ctx, filepath.Base(place.dir)); err != nil {
+		if err := p.set.SetTables(ctx, filepath.Base(tables.dir)); err != nil {
 			return err
 		}
-		p.switchTo(address, pages, place)
-		p.dropOldTables(place)
+		p.switchTo(address, pages, tables)
+		p.dropOldTables(tables)
 		report()
 		return nil
 	}
@@ -176,12 +185,12 @@ func (p *journalOM) connect(links []net.Conn, place tablesPlace, report func()) 
 
 // switchTo sends all further requests to the om at an address. It closes the connections to the previous
 // om, which may hang without closing them itself.
-func (p *journalOM) switchTo(address, pages string, place tablesPlace) {
+func (p *journalOM) switchTo(address, pages string, tables tablesLocation) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.address = address
 	p.pages = pages
-	p.place = place
+	p.tables = tables
 	p.answered.Store(int64(time.Since(p.began)))
 	for conn := range p.conns {
 		_ = conn.Close()
@@ -192,6 +201,7 @@ func (p *journalOM) switchTo(address, pages string, place tablesPlace) {
 var errStarting = errors.New(
 	"the metadata server is starting, and may have to build its database from the journal first")
 
+// dial connects to whichever om runs now, and remembers the connection so that switchTo can close it.
 func (p *journalOM) dial(ctx context.Context, _ string) (net.Conn, error) {
 	p.mu.Lock()
 	address := p.address
@@ -233,7 +243,7 @@ func (p *journalOM) trouble() error {
 		return errStarting
 	case quiet > silence:
 		return fmt.Errorf("the metadata server, whose database is in %s, "+
-			"has not answered for %s", p.place.dir, quiet.Round(time.Second))
+			"has not answered for %s", p.tables.dir, quiet.Round(time.Second))
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func (f *oneFolder) updateKeyCopies(inUse *sse.Keyring) {
 	}
 }
 
-// updateKeyCopy leaves no copy of a key that the operator has moved elsewhere.
+// updateKeyCopy makes spare a copy of the key file at path, or deletes it if the operator has moved the key elsewhere.
 //
 // Only master keys need more care: om refuses a wrong secret key, and no data depends on the admin key.
 func (f *oneFolder) updateKeyCopy(path, spare string, inUse *sse.Keyring) error {
@@ -90,5 +90,8 @@ func (f *oneFolder) updateMasterKeyCopy(path string, inUse *sse.Keyring) error {
 // isMovedAway reports whether a key file is gone, or has been replaced by a symbolic link or a pipe.
 func isMovedAway(path string) bool {
 	info, err := os.Lstat(path)
-	return errors.Is(err, fs.ErrNotExist) || (err == nil && !info.Mode().IsRegular())
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return !info.Mode().IsRegular()
 }

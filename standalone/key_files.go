@@ -43,7 +43,8 @@ func fromAnyFolder[T any](folders []string, read func(dir string) (T, error)) (n
 // checkSSEKey returns an error if the store once had cluster keys for SSE-S3 but has none now. The function
 // has reports whether a file exists in the store.
 func (c *Cluster) checkSSEKey(has func(name string) bool) error {
-	if !has(disks.SSEKeyNeeded) || c.sseKeyConfigured() || has(disks.SSEKey) {
+	hasKeys := c.sseKeyConfigured() || has(disks.SSEKey)
+	if hasKeys || !has(disks.SSEKeyNeeded) {
 		return nil
 	}
 	var notes []string
@@ -78,11 +79,14 @@ func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
 
 // completeKeys adds the key files that a store on several disks needs and does not have yet.
 func (c *Cluster) completeKeys(keys map[string][]byte) error {
-	has := func(name string) bool { _, ok := keys[name]; return ok }
+	has := func(name string) bool {
+		_, ok := keys[name]
+		return ok
+	}
 	if err := c.checkSSEKey(has); err != nil {
 		return err
 	}
-	keys[disks.SSEKeyNeeded] = nil
+	keys[disks.SSEKeyNeeded] = nil // an empty file, by which later starts notice a lost key
 	if !has(disks.SSEKey) && !c.sseKeyConfigured() {
 		keys[disks.SSEKey] = sse.NewKeyFile()
 	}

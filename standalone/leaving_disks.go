@@ -11,13 +11,14 @@ import (
 // isNeeded reports whether a former disk has data that om has not rebuilt yet.
 func isNeeded(f disks.Former, nodes []client.NodeInfo) bool {
 	return slices.ContainsFunc(nodes, func(n client.NodeInfo) bool {
-		return slices.Contains(f.Nodes, n.ID) && n.OpState != string(ompb.Decommissioned) && !n.Replaced
+		isRebuilt := n.OpState == string(ompb.Decommissioned) || n.Replaced
+		return slices.Contains(f.Nodes, n.ID) && !isRebuilt
 	})
 }
 
 // withNeededDisks shows former disks as leaving until their data are rebuilt, because a user pulls a disk that is
-// unused or not listed. Such a disk is no member, so it has no id. list describes now.Disks, in the same order. nodes
-// is empty if om does not answer.
+// unused or not listed. Such a disk has left the store, so it has no id. list describes now.Disks, in the same order.
+// nodes is empty if om does not answer.
 func withNeededDisks(list []*ompb.StoreDisk, now disks.Status, nodes []client.NodeInfo) []*ompb.StoreDisk {
 	const notRebuilt = "its data are not rebuilt yet; keep the disk"
 	needed := slices.DeleteFunc(slices.Clone(now.Former), func(f disks.Former) bool { return !isNeeded(f, nodes) })
@@ -25,10 +26,13 @@ func withNeededDisks(list []*ompb.StoreDisk, now disks.Status, nodes []client.No
 		isHere := func(f disks.Former) bool { return f.Path == d.Path || slices.Contains(f.Nodes, d.FoundNode) }
 		switch {
 		case d.ID != "":
+			continue // the disk is still part of the store
 		case slices.ContainsFunc(needed, isHere):
-			list[i].State, list[i].Reason = client.DiskLeaving, notRebuilt
+			list[i].State = client.DiskLeaving
+			list[i].Reason = notRebuilt
 		case len(nodes) == 0 && d.Removed():
-			list[i].State, list[i].Reason = client.DiskLeaving, "keep the disk while the metadata is not available"
+			list[i].State = client.DiskLeaving
+			list[i].Reason = "keep the disk while the metadata is not available"
 		}
 	}
 	for _, f := range needed {

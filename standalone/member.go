@@ -24,18 +24,18 @@ import (
 
 // Machine describes one machine of a cluster.
 type Machine struct {
-	Line     machines.Line
+	Topology machines.Topology
 	Self     machines.Machine
 	AdminKey []byte
 	// DefaultFolders are where the package and the images keep a single server. No empty store is founded beside one.
 	DefaultFolders []string
 }
 
-// member is the layout of one machine of a cluster: a datanode on each disk, and on three machines an om.
-type member struct {
+// clusterMember is the layout of one machine of a cluster: a datanode on each disk, and on three machines an om.
+type clusterMember struct {
 	Machine
 	diskStore
-	given *conf.Config // the settings of the user, without those that follow from the line
+	given *conf.Config // the settings of the user, without those that follow from the topology
 
 	greeter machines.Greeter
 	role    *machines.Role
@@ -49,8 +49,8 @@ type member struct {
 	ports   []string // the directories of datanodes, in the order of their ports
 }
 
-func newMember(c *Cluster) (_ *member, err error) {
-	m := &member{Machine: *c.opts.Machine, given: c.opts.Conf.Clone()}
+func newClusterMember(c *Cluster) (_ *clusterMember, err error) {
+	m := &clusterMember{Machine: *c.opts.Machine, given: c.opts.Conf.Clone()}
 	m.c = c
 	m.adapt = m.adaptDatanode
 	c.opts.DataDirs = m.Self.Folders
@@ -63,7 +63,7 @@ func newMember(c *Cluster) (_ *member, err error) {
 
 // startStore finds or founds the cluster, starts the servers, and waits until the cluster works, however long that
 // takes.
-func (m *member) startStore(ctx context.Context) error {
+func (m *clusterMember) startStore(ctx context.Context) error {
 	m.c.divideMemory(memory.Budget.OM)
 	onDisks, err := disks.Survey(ctx, m.diskOptions())
 	if err != nil {
@@ -76,7 +76,8 @@ func (m *member) startStore(ctx context.Context) error {
 	if decision.Role != nil && onDisks.RunsAlone != "" {
 		return disks.ErrGrownApart(onDisks.RunsAlone, "the other machines")
 	}
-	if m.role = decision.Role; m.role == nil {
+	m.role = decision.Role
+	if m.role == nil {
 		if m.role, err = m.foundCluster(ctx, onDisks); err != nil {
 			return err
 		}
@@ -89,12 +90,13 @@ func (m *member) startStore(ctx context.Context) error {
 	}
 	m.startServers()
 	withdraw := m.c.announce(m.AdminKey, "") // the commands for a recovery work while the start waits
-	err = m.join(ctx, onDisks.Role == nil, decision.NameChecked)
+	isNew := onDisks.Role == nil
+	err = m.join(ctx, isNew, decision.NameChecked)
 	return errors.Join(err, withdraw())
 }
 
 // startServers starts the om and the datanodes. None of them waits for the other machines.
-func (m *member) startServers() {
+func (m *clusterMember) startServers() {
 	c := m.c
 	c.background(m.set.Run)
 	if m.om.id != "" {
@@ -104,7 +106,7 @@ func (m *member) startServers() {
 	c.onClose(m.leave)
 }
 
-func (m *member) startGateway() error {
+func (m *clusterMember) startGateway() error {
 	cfg, err := m.gatewayConfig()
 	if err != nil {
 		return err
@@ -115,7 +117,7 @@ func (m *member) startGateway() error {
 	isOwn := func(address string) bool { return address == m.Self.Address(machines.OMPort) }
 	peers := gateway.Peers{
 		Client: m.c.client, OMs: ombackup.AsSources(m.leader.OMs()),
-		OMAddresses: slices.DeleteFunc(m.role.OMAddresses(m.Line), isOwn),
+		OMAddresses: slices.DeleteFunc(m.role.OMAddresses(m.Topology), isOwn),
 	}
 	if err := m.c.openGateway(cfg, peers); err != nil {
 		return err
@@ -124,18 +126,19 @@ func (m *member) startGateway() error {
 	return nil
 }
 
-func (m *member) diskOptions() disks.Options {
+func (m *clusterMember) diskOptions() disks.Options {
 	o := m.diskStore.diskOptions()
 	o.Role = m.role
 	o.DefaultFolders = m.DefaultFolders
 	return o
 }
 
-func (m *member) notice(why string) { m.c.opts.Log.Warn().Msg("waiting: " + why) }
+func (m *clusterMember) notice(why string) { m.c.opts.Log.Warn().Msg("waiting: " + why) }
 
 // openDisks records the role and the keys on the disks. Only then can other machines join through this one.
-func (m *member) openDisks(ctx context.Context, found disks.Findings, offered map[string][]byte) error {
-	c, o := m.c, m.diskOptions()
+func (m *clusterMember) openDisks(ctx context.Context, found disks.Findings, offered map[string][]byte) error {
+	c := m.c
+	o := m.diskOptions()
 	o.Keys = func(keys map[string][]byte) error { return m.completeKeys(keys, offered) }
 	if err := m.openSet(ctx, o); err != nil {
 		return err
@@ -147,10 +150,10 @@ func (m *member) openDisks(ctx context.Context, found disks.Findings, offered ma
 }
 
 // connect makes the client of the cluster. The client dials the other machines when it needs them.
-func (m *member) connect() (err error) {
+func (m *clusterMember) connect() (err error) {
 	c := m.c
 	network := rpc.ClientOptions{Key: m.AdminKey, Dial: c.opts.Host.Network.Dial}
-	m.leader, err = omclient.New(m.role.OMAddresses(m.Line), omclient.Options{RPC: network, Log: c.log("client")})
+	m.leader, err = omclient.New(m.role.OMAddresses(m.Topology), omclient.Options{RPC: network, Log: c.log("client")})
 	if err != nil {
 		return err
 	}
@@ -160,7 +163,7 @@ func (m *member) connect() (err error) {
 	c.onClose(remote.Close)
 	c.nodes.elsewhere = remote
 	m.om = &memberOM{m: m, id: m.role.OMOn(m.Self.Host), log: c.log("om")}
-	c.om = metadata{Submitter: m.leader, heartbeats: datanode.OMsOf(m.leader), group: m.role.Settings(m.Line),
+	c.om = metadata{Submitter: m.leader, heartbeats: datanode.OMsOf(m.leader), group: m.role.Settings(m.Topology),
 		address: m.Self.Address(machines.GreetingPort), pages: m.om.pagesAddress,
 		metrics: prometheus.GathererFunc(m.metricsOfOMs)}
 	cfg := client.DefaultConfig()

@@ -15,7 +15,7 @@ import (
 )
 
 // submit answers "ozone admin disk" for the disks of this machine, and passes other requests on to the leader.
-func (m *member) submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+func (m *clusterMember) submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !m.started.Load() {
 		return nil, ozerr.New(ozerr.Unavailable, "%s waits for its cluster; its log says why", m.Self.Host)
 	}
@@ -32,15 +32,15 @@ func (m *member) submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	return resp, err
 }
 
-func (m *member) describeDisks(now disks.Status, nodes []client.NodeInfo) (list []*ompb.StoreDisk) {
+func (m *clusterMember) describeDisks(now disks.Status, nodes []client.NodeInfo) (list []*ompb.StoreDisk) {
 	for _, d := range now.Disks {
-		d.Journal = d.Trouble == nil && d.Path == m.om.folder()
+		d.Journal = d.Trouble == nil && d.Path == m.om.folder() // in a cluster, this marks the disk with the metadata
 		list = append(list, describeDisk(d, nodes))
 	}
 	return list
 }
 
-func (m *member) beginRound(ctx context.Context, nodes []client.NodeInfo) bool {
+func (m *clusterMember) beginRound(ctx context.Context, nodes []client.NodeInfo) bool {
 	if !m.keepsName(ctx, nodes) {
 		return false
 	}
@@ -48,18 +48,18 @@ func (m *member) beginRound(ctx context.Context, nodes []client.NodeInfo) bool {
 	return true
 }
 
-func (m *member) vacate(path string) bool { return m.om.vacate(path) }
+func (m *clusterMember) vacate(path string) bool { return m.om.vacate(path) }
 
 // reportDisks adds the problems of this machine's disks to the status of the cluster. The disks of a machine that is
 // being decommissioned need no attention, and om reports the data that still have to move. But a machine with
 // an om cannot be removed, so its decommissioning is a problem itself.
-func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
+func (m *clusterMember) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	now := m.set.Status()
 	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: m.servingProblems()}
 	switch {
-	case !machineLeaves(m.members(), nodes):
+	case !machineLeaves(m.memberDisks(), nodes):
 		om := omCondition{displaced: m.om.displaced()}
 		for _, found := range m.problems(now, m.describeDisks(now, nodes), refilling(now, nodes), om) {
 			report.Problems = append(report.Problems, m.onThisMachine(found).Problem())
@@ -71,7 +71,7 @@ func (m *member) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 }
 
 // onThisMachine adds the name of this machine to a problem of its disks.
-func (m *member) onThisMachine(found problems.Found) problems.Found {
+func (m *clusterMember) onThisMachine(found problems.Found) problems.Found {
 	found.First = "On the machine with the folder: " + found.First
 	found.Hosts = []string{m.Self.Host}
 	found.Items = slices.Clone(found.Items)
@@ -83,23 +83,28 @@ func (m *member) onThisMachine(found problems.Found) problems.Found {
 
 // mayRetire reports whether this machine decides about a datanode that is on none of its disks: the datanode of a disk
 // that was removed here, or a dead one of the machine that this one has replaced.
-func (m *member) mayRetire(n client.NodeInfo) bool {
-	return m.wasRemoved(n) || (n.Host == m.Self.Host && n.Health == "DEAD")
+func (m *clusterMember) mayRetire(n client.NodeInfo) bool {
+	isOfPredecessor := n.Host == m.Self.Host && n.Health == "DEAD"
+	return m.wasRemoved(n) || isOfPredecessor
 }
 
 // isOfNamesake reports whether a datanode is in service under the name of this machine, but was never on its disks.
-func (m *member) isOfNamesake(n client.NodeInfo) bool {
+func (m *clusterMember) isOfNamesake(n client.NodeInfo) bool {
 	_, runs := m.c.nodes.byID.Load(n.ID)
-	return n.Host == m.Self.Host && n.OpState == string(ompb.InService) && !runs && !m.owns(n) && !m.wasRemoved(n)
+	servesUnderOwnName := n.Host == m.Self.Host && n.OpState == string(ompb.InService)
+	if runs || !servesUnderOwnName {
+		return false
+	}
+	return !m.owns(n) && !m.wasRemoved(n)
 }
 
-func (m *member) owns(n client.NodeInfo) bool {
-	return slices.ContainsFunc(m.members(), func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) })
+func (m *clusterMember) owns(n client.NodeInfo) bool {
+	return slices.ContainsFunc(m.memberDisks(), func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) })
 }
 
 // keepsName reports whether this machine may still manage the datanodes with its name. A machine that was replaced
 // while it was cut off or suspended notices that here, and stops.
-func (m *member) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
+func (m *clusterMember) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
 	if !slices.ContainsFunc(nodes, m.isOfNamesake) {
 		return true
 	}
@@ -112,7 +117,7 @@ func (m *member) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
 
 // reclaimDatanodes puts the datanodes of this machine back into service if a replacement has retired them. That happens
 // if the machine has run with other disks in the meantime, for example because its own were not mounted.
-func (m *member) reclaimDatanodes(ctx context.Context) error {
+func (m *clusterMember) reclaimDatanodes(ctx context.Context) error {
 	nodes, err := m.c.client.ListNodes(ctx)
 	if err != nil || !slices.ContainsFunc(nodes, m.isOfNamesake) {
 		return err

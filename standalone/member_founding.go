@@ -14,12 +14,12 @@ import (
 )
 
 // foundCluster makes this machine the first of a new cluster, and returns its role. The cluster begins with the store
-// that the disks already have, or else with a new store in the first folder. That store runs alone for a moment,
+// that the disks already have, or else with a new store in the first folder. That store briefly runs alone,
 // without a gateway, which verifies or creates its keys and its metadata.
 //
 // Invariant: until the labels have the role, the store can start with its old command line, and the founding begins
 // anew.
-func (m *member) foundCluster(ctx context.Context, onDisks disks.Findings) (role *machines.Role, err error) {
+func (m *clusterMember) foundCluster(ctx context.Context, onDisks disks.Findings) (role *machines.Role, err error) {
 	if len(onDisks.Absent) > 0 { // a start would change the labels, or take a single folder for the whole store
 		return nil, errLacksDisk(onDisks.Absent[0])
 	}
@@ -40,8 +40,8 @@ func (m *member) foundCluster(ctx context.Context, onDisks disks.Findings) (role
 }
 
 // foundInFolder runs the store in one folder. Its om has a raft log already, as an om in a cluster needs.
-func (m *member) foundInFolder(ctx context.Context, alone *Cluster, folder string) (_ *machines.Role, err error) {
-	alone.opts.DataDir = folder
+func (m *clusterMember) foundInFolder(ctx context.Context, alone *Cluster, dir string) (_ *machines.Role, err error) {
+	alone.opts.DataDir = dir
 	if err := alone.opts.Conf.Set(replicationKey, "1", conf.SourceDefault); err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (m *member) foundInFolder(ctx context.Context, alone *Cluster, folder strin
 
 // foundOnDisks runs the store on several disks, replaces its journal by a raft log, and writes the role to the labels.
 // The disks stay locked throughout.
-func (m *member) foundOnDisks(ctx context.Context, alone *Cluster, folders []string) (*machines.Role, error) {
+func (m *clusterMember) foundOnDisks(ctx context.Context, alone *Cluster, folders []string) (*machines.Role, error) {
 	alone.opts.DataDirs = folders
 	alone.opts.TablesDir = m.c.opts.TablesDir
 	store, err := newSeveralDisks(alone)
@@ -61,14 +61,15 @@ func (m *member) foundOnDisks(ctx context.Context, alone *Cluster, folders []str
 		return nil, err
 	}
 	alone.layout = store
-	// The labels lead to the disks that were added by a command, but forget such a disk once a start has named it.
-	isOutsideOfLine := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
-	alone.opts.DataDirs = slices.DeleteFunc(alone.opts.DataDirs, isOutsideOfLine)
+	// Leave out the disks that "ozone admin disk add" has added. The labels lead to them, but would no longer do so
+	// after a start that has named them.
+	isAddedDisk := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
+	alone.opts.DataDirs = slices.DeleteFunc(alone.opts.DataDirs, isAddedDisk)
 	role, err := m.runAlone(ctx, alone)
 	if err != nil {
 		return nil, err
 	}
-	if lost := troubles(store.members()); len(lost) > 0 {
+	if lost := troubles(store.memberDisks()); len(lost) > 0 {
 		return nil, errLacksDisk(lost[0])
 	}
 	if err := alone.stopServers(); err != nil {
@@ -82,7 +83,7 @@ func (m *member) foundOnDisks(ctx context.Context, alone *Cluster, folders []str
 
 // runAlone starts a store, checks that a gateway would accept its keys, and returns the role that follows from the ids
 // of the store and its om.
-func (m *member) runAlone(ctx context.Context, alone *Cluster) (*machines.Role, error) {
+func (m *clusterMember) runAlone(ctx context.Context, alone *Cluster) (*machines.Role, error) {
 	if err := alone.layout.startStore(ctx); err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (m *member) runAlone(ctx context.Context, alone *Cluster) (*machines.Role, 
 		return nil, err
 	}
 	roles := resp.GetRoles()
-	return machines.FounderRole(m.Line, roles.ClusterId, machines.OM{ID: roles.Roles[0].Id, Host: m.Self.Host}), nil
+	return machines.FounderRole(m.Topology, roles.ClusterId, machines.OM{ID: roles.Roles[0].Id, Host: m.Self.Host}), nil
 }
 
 // convertJournalToRaftLog turns the tables and the journal of a stopped store into the directory of an om in a cluster,
@@ -107,7 +108,8 @@ func (s *severalDisks) convertJournalToRaftLog(ctx context.Context) error {
 			return err
 		}
 	}
-	tables, budget := s.om.place, s.c.memory.Budget.OM()
+	tables := s.om.tables
+	budget := s.c.memory.Budget.OM()
 	if err := raftnode.LeaveJournal(s.set.Journal(ctx), tables.dir, omDir(tables.disk), budget); err != nil {
 		return err
 	}
@@ -117,5 +119,5 @@ func (s *severalDisks) convertJournalToRaftLog(ctx context.Context) error {
 
 func errLacksDisk(which string) error {
 	return ozerr.New(ozerr.Unavailable, "a server becomes a cluster only with all its disks, but lacks %s. Mount that "+
-		"disk and have it in the line, or start the server as before, and replace or remove the disk", which)
+		"disk and have it on the command line, or start the server as before, and replace or remove the disk", which)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // meet opens the port for greetings and commands, and waits for the decision how this machine starts.
-func (m *member) meet(ctx context.Context, found disks.Findings) (machines.Decision, error) {
+func (m *clusterMember) meet(ctx context.Context, found disks.Findings) (machines.Decision, error) {
 	listener, err := m.c.opts.Host.Network.Listen(m.Self.Listener(machines.GreetingPort))
 	if err != nil {
 		return machines.Decision{}, err
@@ -29,14 +29,15 @@ func (m *member) meet(ctx context.Context, found disks.Findings) (machines.Decis
 	return m.greeter.Meet(ctx, m.notice)
 }
 
-func (m *member) publish(found disks.Findings, keys map[string][]byte) {
-	own := machines.Greeting{Host: m.Self.Host, Line: m.Line, Cluster: found.Cluster, Role: found.Role, Keys: keys,
-		MarkedNew: found.MarkedNew, Nearby: found.Nearby, HasOwnDisks: found.HasOwnDisks,
+// publish sets the greeting that the other machines get. keys is nil until the disks have recorded the role.
+func (m *clusterMember) publish(found disks.Findings, keys map[string][]byte) {
+	own := machines.Greeting{Host: m.Self.Host, Topology: m.Topology, Cluster: found.Cluster, Role: found.Role,
+		Keys: keys, MarkedNew: found.MarkedNew, Nearby: found.Nearby, HasOwnDisks: found.HasOwnDisks,
 		HTTPS: m.given.String("mini.s3g.tls.cert.file") != ""}
 	if len(found.WithData) > 0 {
 		own.Data = found.WithData[0]
 	}
-	if m.given.IsSet(rootPasswordKey) {
+	if m.given.IsSet(rootPasswordKey) { // the machines compare their credentials without sending them
 		hash := hmac.New(sha256.New, m.AdminKey)
 		hash.Write([]byte(m.given.String("mini.s3g.root.access.key") + "\x00" + m.given.String(rootPasswordKey)))
 		own.Credentials = hex.EncodeToString(hash.Sum(nil))
@@ -47,7 +48,7 @@ func (m *member) publish(found disks.Findings, keys map[string][]byte) {
 
 // masterKeys returns the fingerprints of the configured keys, or else of those in the text of the store's key file. It
 // returns nil for unusable keys, with which the gateway does not start.
-func (m *member) masterKeys(text []byte) []string {
+func (m *clusterMember) masterKeys(text []byte) []string {
 	if m.c.sseKeyConfigured() {
 		keys, _ := s3g.ClusterKeysFromConf(m.given)
 		return keys.Fingerprints()
@@ -57,7 +58,7 @@ func (m *member) masterKeys(text []byte) []string {
 }
 
 // completeKeys adds the key files that this machine lacks from those of another machine. Only the founder makes keys.
-func (m *member) completeKeys(keys, offered map[string][]byte) error {
+func (m *clusterMember) completeKeys(keys, offered map[string][]byte) error {
 	settings := m.c.opts.Conf
 	if settings.String("ozone.admin.key.file") == "" {
 		keys[disks.AdminKey] = []byte(hex.EncodeToString(m.AdminKey) + "\n")
@@ -70,7 +71,8 @@ func (m *member) completeKeys(keys, offered map[string][]byte) error {
 		if isConfigured[name] || keys[name] != nil {
 			continue
 		}
-		if keys[name] = offered[name]; keys[name] == nil {
+		keys[name] = offered[name]
+		if keys[name] == nil {
 			return ozerr.New(ozerr.InvalidRequest, "the disks have no usable %s, and no running machine has that "+
 				"file. Start the other machines. If their settings have the key, give this machine the same", name)
 		}

@@ -31,7 +31,7 @@ func InCluster(cfg om.Config) om.Config {
 // memberOM keeps the om of a machine in a cluster running, in a process of its own. Its metadata is
 // never copied between disks: on another disk, the om begins with an empty directory and rejoins its group.
 type memberOM struct {
-	m   *member
+	m   *clusterMember
 	id  string // "" if this machine has no om
 	log zerolog.Logger
 
@@ -50,10 +50,13 @@ func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
 func (p *memberOM) keepRunning(ctx context.Context) {
 	p.preferred = p.m.c.metadataFolder(p.m.set)
 	p.m.c.awaitMetadataFolder(ctx)
-	var next *disks.Disk
-	for failures, pause := 0, time.Duration(0); ticks.Sleep(ctx, pause); {
+	var next *disks.Disk // set if the last om was stopped in order to move there, which is no failure
+	var pause time.Duration
+	failures := 0 // in a row
+	for ticks.Sleep(ctx, pause) {
 		began := time.Now()
 		err := errNoDisk
+		// Prefer the target of a move, then the disk with the newest metadata, then an empty directory.
 		if disk := cmp.Or(next, p.lastJoined(ctx), p.forNewDirectory(ctx, "")); disk != nil {
 			next, err = p.run(ctx, disk)
 		}
@@ -93,14 +96,16 @@ func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (next *disks.Disk,
 func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
 	c := p.m.c
 	keys := disk
-	if disk == p.preferred.disk {
-		if keys = p.m.set.Roomiest(""); keys == nil {
+	if disk == p.preferred.disk { // Options.TablesDir has no key files
+		if keys = p.m.set.MostFreeSpace(""); keys == nil {
 			return nil, errNoDisk
 		}
 	}
-	own := p.m.role.Settings(p.m.Line)
-	own["ozone.om.db.dirs"], own["ozone.om.s3.secret.key.file"] = omDir(disk), filepath.Join(keys.Path, disks.SecretKey)
-	own["mini.om.encoding.default"], own["mini.log.level"] = c.scheme(), "error"
+	own := p.m.role.Settings(p.m.Topology)
+	own["ozone.om.db.dirs"] = omDir(disk)
+	own["ozone.om.s3.secret.key.file"] = filepath.Join(keys.Path, disks.SecretKey)
+	own["mini.om.encoding.default"] = c.scheme()
+	own["mini.log.level"] = "error"
 	settings, err := c.settings(keys.Path, own)
 	if err != nil {
 		return nil, err
@@ -121,11 +126,13 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 		}
 		target := p.target(ctx, disk)
 		usable := p.usable(ctx)
-		if target == disk && slices.Equal(tidied, usable) {
+		if target == disk && slices.Equal(tidied, usable) { // no move is due, and no disk has come or gone
 			continue
 		}
 		if !p.m.allOMsKeepUp(ctx) {
-			if last := p.lastJoined(ctx); last != nil && last != disk && time.Since(began) > joinWait {
+			last := p.lastJoined(ctx)
+			isMetadataElsewhere := last != nil && last != disk
+			if isMetadataElsewhere && time.Since(began) > joinWait {
 				return last, nil // the disk with the metadata was mounted late, or a move has found no leader
 			}
 			continue
@@ -134,7 +141,8 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 			p.log.Warn().Err(err).Msg("could not delete outdated metadata")
 		}
 		tidied = usable
-		if target != disk && p.joinedAt(ctx, target).IsZero() && p.hasTurn(time.Now()) {
+		hasEmptyTarget := target != disk && p.joinedAt(ctx, target).IsZero()
+		if hasEmptyTarget && p.hasTurn(time.Now()) {
 			return target, nil
 		}
 	}
@@ -146,7 +154,9 @@ func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, er
 func (p *memberOM) hasTurn(now time.Time) bool {
 	const turn = 3 * watchInterval
 	elapsed := time.Duration(now.UnixNano())
-	return p.m.role.OMs[int(elapsed/turn)%machines.OMs].ID == p.id && elapsed%turn < turn/2
+	whoseTurn := p.m.role.OMs[int(elapsed/turn)%machines.OMs]
+	isFirstHalf := elapsed%turn < turn/2
+	return whoseTurn.ID == p.id && isFirstHalf
 }
 
 // usable returns the disks on which the om can have its directory.
@@ -160,13 +170,14 @@ func (p *memberOM) usable(ctx context.Context) []*disks.Disk {
 
 // forNewDirectory returns the best disk for an empty directory, if possible not the one at the path avoid, or nil.
 func (p *memberOM) forNewDirectory(ctx context.Context, avoid string) *disks.Disk {
-	return cmp.Or(p.preferred.usable(ctx), p.m.set.Roomiest(avoid))
+	return cmp.Or(p.preferred.usable(ctx), p.m.set.MostFreeSpace(avoid))
 }
 
 // target returns the disk to which the om should move, or its present disk.
 func (p *memberOM) target(ctx context.Context, disk *disks.Disk) *disks.Disk {
 	other := p.forNewDirectory(ctx, disk.Path)
-	if other != nil && (other == p.preferred.disk || disk == p.leaving.Load()) {
+	shouldMove := other == p.preferred.disk || disk == p.leaving.Load()
+	if other != nil && shouldMove {
 		return other
 	}
 	return disk
@@ -184,9 +195,15 @@ func (p *memberOM) lastJoined(ctx context.Context) (last *disks.Disk) {
 	return last
 }
 
+// joinedAt returns when the om's directory on a disk joined the group. The time is zero if it never has, or if the disk
+// does not answer.
 func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 	var at time.Time
-	if p.m.set.Do(ctx, d, func() error { at = raftnode.JoinedAt(omDir(d)); return nil }) != nil {
+	err := p.m.set.Do(ctx, d, func() error {
+		at = raftnode.JoinedAt(omDir(d))
+		return nil
+	})
+	if err != nil {
 		return time.Time{}
 	}
 	return at
@@ -197,7 +214,10 @@ func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.Disk) error {
 	set := p.m.set
 	own := raftnode.Identity{}
-	err := set.Do(ctx, current, func() error { own = raftnode.NotedIdentity(omDir(current)); return nil })
+	err := set.Do(ctx, current, func() error {
+		own = raftnode.NotedIdentity(omDir(current))
+		return nil
+	})
 	if err != nil {
 		return err
 	}
@@ -207,7 +227,11 @@ func (p *memberOM) tidy(ctx context.Context, current *disks.Disk, all []*disks.D
 			errs = append(errs, set.EraseJournal(ctx, d))
 		}
 		errs = append(errs, set.Do(ctx, d, func() error {
-			if d.Path == current.Path || own.Cluster == "" || raftnode.NotedIdentity(omDir(d)) != own {
+			if d.Path == current.Path {
+				return nil
+			}
+			hasSameIdentity := own.Cluster != "" && raftnode.NotedIdentity(omDir(d)) == own
+			if !hasSameIdentity {
 				return nil
 			}
 			return raftnode.DiscardState(omDir(d))
@@ -234,9 +258,11 @@ func (p *memberOM) folder() string {
 	return ""
 }
 
+// displaced reports whether the om works outside the folder that the user has chosen with Options.TablesDir.
 func (p *memberOM) displaced() bool {
 	wanted := p.m.c.opts.TablesDir
-	return wanted != "" && p.folder() != "" && p.folder() != wanted
+	isElsewhere := p.folder() != "" && p.folder() != wanted
+	return wanted != "" && isElsewhere
 }
 
 func (p *memberOM) pagesAddress() string {

@@ -10,16 +10,16 @@ import (
 )
 
 // setDefaults derives the settings that all servers of this machine share.
-func (m *member) setDefaults() error {
+func (m *clusterMember) setDefaults() error {
 	c := m.c
 	c.ip = "127.0.0.1"
 	if key := "hdds.datanode.hostname"; m.given.IsSet(key) && m.given.String(key) != m.Self.Host {
-		return ozerr.New(ozerr.InvalidArgument, "%s: remove %s, because the line names the machines of a cluster",
+		return ozerr.New(ozerr.InvalidArgument, "%s: remove %s, because host names come from the command line",
 			m.given.Source(key), key)
 	}
-	// The Debian package sets the address, at which local commands find a machine of a cluster too.
+	// No warning for localhost:9862: the Debian package sets that address, and local commands still work with it.
 	if m.given.IsSet(omAddressKey) && m.given.Dial(omAddressKey) != "localhost:9862" {
-		c.opts.Log.Warn().Msgf("%s: %s has no effect, because the line has the addresses of a cluster",
+		c.opts.Log.Warn().Msgf("%s: %s has no effect, because the command line has the addresses of a cluster",
 			m.given.Source(omAddressKey), omAddressKey)
 	}
 	return c.opts.Conf.SetDefaults(map[string]string{
@@ -32,14 +32,14 @@ func (m *member) setDefaults() error {
 	})
 }
 
-func (m *member) adaptDatanode(cfg *datanode.Config) {
+func (m *clusterMember) adaptDatanode(cfg *datanode.Config) {
 	cfg.Address = m.datanodeAddress(cfg.Dirs[0])
 	cfg.Cluster = m.leader
 }
 
 // datanodeAddress returns the address on which the datanode in a directory listens. The ports are consecutive, for the
 // sake of firewalls.
-func (m *member) datanodeAddress(dir string) string {
+func (m *clusterMember) datanodeAddress(dir string) string {
 	m.portsMu.Lock()
 	defer m.portsMu.Unlock()
 	if m.ports == nil { // after a restart, other machines find each disk at its port

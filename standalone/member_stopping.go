@@ -27,7 +27,7 @@ type stopCheck struct {
 }
 
 // mayStop reports whether om confirms that the cluster can do without this machine.
-func (m *member) mayStop() bool {
+func (m *clusterMember) mayStop() bool {
 	last := &m.lastStopCheck
 	last.mu.Lock()
 	defer last.mu.Unlock()
@@ -35,19 +35,20 @@ func (m *member) mayStop() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), stopCheckTimeout)
 		defer cancel()
 		resp, err := m.c.om.Submit(ctx, ompb.New(&ompb.CheckStop{Names: []string{m.Self.Host}}))
-		last.at, last.ok = time.Now(), err == nil && resp.GetStopAnswer().GetOk()
+		last.at = time.Now()
+		last.ok = err == nil && resp.GetStopAnswer().GetOk()
 	}
 	return last.ok
 }
 
 // beginFinishing is the first step of a stop. It asks other stopping machines to wait for this machine's gateway.
-func (m *member) beginFinishing() error {
+func (m *clusterMember) beginFinishing() error {
 	m.greeter.SetFinishing(true)
 	return nil
 }
 
 // leave runs after the gateway has stopped, and before om stops.
-func (m *member) leave() error {
+func (m *clusterMember) leave() error {
 	err := m.c.client.Close()
 	m.letOthersFinish()
 	m.drainDatanodes()
@@ -56,7 +57,7 @@ func (m *member) leave() error {
 
 // letOthersFinish waits for other stopping machines. If all machines are stopped at once, the other gateways need this
 // machine's om and datanodes for their last requests and for the final restore point.
-func (m *member) letOthersFinish() {
+func (m *clusterMember) letOthersFinish() {
 	m.greeter.SetFinishing(false)
 	ctx, cancel := context.WithTimeout(context.Background(), finishWait)
 	defer cancel()
@@ -64,7 +65,7 @@ func (m *member) letOthersFinish() {
 }
 
 // drainDatanodes lets the uploads of other machines move away.
-func (m *member) drainDatanodes() {
+func (m *clusterMember) drainDatanodes() {
 	var draining sync.WaitGroup
 	for _, d := range m.c.nodes.all() {
 		draining.Go(d.Drain)
@@ -72,7 +73,7 @@ func (m *member) drainDatanodes() {
 	draining.Wait()
 }
 
-func (m *member) drainTime() time.Duration {
+func (m *clusterMember) drainTime() time.Duration {
 	if nodes := m.c.nodes.all(); len(nodes) > 0 {
 		return finishWait + nodes[0].DrainTimeout()
 	}

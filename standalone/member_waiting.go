@@ -19,13 +19,13 @@ import (
 const (
 	askTimeout     = 5 * time.Second
 	noticeInterval = 15 * time.Second
-	// completeWait is how long a new member waits for all oms and machines, if the cluster can do without some.
+	// completeWait is how long a new cluster member waits for all oms and machines, if the cluster can do without some.
 	completeWait = 20 * time.Second
 )
 
 // join takes the steps that need the other machines, and begins to watch the disks. It returns when clients can use the
 // cluster through this machine.
-func (m *member) join(ctx context.Context, isNew, nameChecked bool) error {
+func (m *clusterMember) join(ctx context.Context, isNew, nameChecked bool) error {
 	if !nameChecked {
 		if err := m.await(ctx, m.checkNameInCluster); err != nil {
 			return err
@@ -35,7 +35,7 @@ func (m *member) join(ctx context.Context, isNew, nameChecked bool) error {
 		return err
 	}
 	// The interval grows with the number of machines, because each of them lists the datanodes of all.
-	m.watchDisks(m, watchInterval*time.Duration(1+len(m.Line)/5))
+	m.watchDisks(m, watchInterval*time.Duration(1+len(m.Topology)/5))
 	m.started.Store(true)
 	if err := m.await(ctx, m.checkMetadataCopied); err != nil {
 		return err
@@ -52,12 +52,13 @@ func (m *member) join(ctx context.Context, isNew, nameChecked bool) error {
 	if m.c.Replication() == 1 {
 		return ctx.Err()
 	}
-	// Every start does this, because the founder may have been killed before. Otherwise it finds no such bucket.
+	// Buckets from the time of a single folder need three copies. Every start looks for them, because the founder may
+	// have been killed before this step.
 	return m.await(ctx, m.c.replicateOldBuckets)
 }
 
 // checkMayServe returns an error while the gateway must not start, and keeps that error for the status.
-func (m *member) checkMayServe(ctx context.Context) error {
+func (m *clusterMember) checkMayServe(ctx context.Context) error {
 	err := m.checkPasswordNotReplaced(ctx)
 	if err == nil {
 		err = m.greeter.CheckMayServe(ctx)
@@ -69,7 +70,7 @@ func (m *member) checkMayServe(ctx context.Context) error {
 }
 
 // servingProblems returns a problem while the settings of this machine keep its gateway from starting.
-func (m *member) servingProblems() []*ompb.Problem {
+func (m *clusterMember) servingProblems() []*ompb.Problem {
 	why := m.whyNotServing.Load()
 	if why == nil || *why == nil {
 		return nil
@@ -78,7 +79,7 @@ func (m *member) servingProblems() []*ompb.Problem {
 }
 
 // checkNameInCluster checks the name of a machine that has started before the others, as soon as those have a leader.
-func (m *member) checkNameInCluster(ctx context.Context) error {
+func (m *clusterMember) checkNameInCluster(ctx context.Context) error {
 	if _, err := m.c.client.ListNodes(ctx); err != nil {
 		return err
 	}
@@ -86,14 +87,17 @@ func (m *member) checkNameInCluster(ctx context.Context) error {
 }
 
 // await repeats a step until it succeeds, the machine must stop or ctx ends, and logs its error from time to time.
-func (m *member) await(ctx context.Context, step func(context.Context) error) error {
+func (m *clusterMember) await(ctx context.Context, step func(context.Context) error) error {
 	began := time.Now()
-	for nextNotice := began.Add(askTimeout); ; {
+	nextNotice := began.Add(askTimeout)
+	for {
 		err := step(ctx)
 		if err == nil || errors.Is(err, machines.ErrNameTaken) {
 			return err
 		}
-		if !ticks.Sleep(ctx, min(200*time.Millisecond+time.Since(began)/20, watchInterval)) {
+		// The pause grows with the wait, so that a normal start is quick, and a long outage causes few requests.
+		pause := min(200*time.Millisecond+time.Since(began)/20, watchInterval)
+		if !ticks.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 		if time.Now().After(nextNotice) {
@@ -105,9 +109,10 @@ func (m *member) await(ctx context.Context, step func(context.Context) error) er
 
 // checkMetadataCopied returns an error while the founder is the only voter, because changes would be on one disk. After
 // a recovery, the operator has chosen to go on with one om.
-func (m *member) checkMetadataCopied(ctx context.Context) error {
+func (m *clusterMember) checkMetadataCopied(ctx context.Context) error {
 	for _, om := range m.askOMs(ctx) {
-		if om.Leader == om.Id && (voters(om) > 1 || om.Recovery != 0) {
+		hasEnoughVoters := voters(om) > 1 || om.Recovery != 0
+		if om.Leader == om.Id && hasEnoughVoters {
 			return nil
 		}
 	}
@@ -115,12 +120,12 @@ func (m *member) checkMetadataCopied(ctx context.Context) error {
 }
 
 // checkComplete returns an error unless all oms keep up, and the disks of all machines have reported.
-func (m *member) checkComplete(ctx context.Context) error {
+func (m *clusterMember) checkComplete(ctx context.Context) error {
 	if !m.allOMsKeepUp(ctx) {
 		return errors.New("a metadata server has not caught up")
 	}
 	nodes, err := m.c.client.ListNodes(ctx)
-	for _, machine := range m.Line {
+	for _, machine := range m.Topology {
 		works := func(n client.NodeInfo) bool { return n.Host == machine.Host && n.Health == "HEALTHY" }
 		if err == nil && !slices.ContainsFunc(nodes, works) {
 			return fmt.Errorf("no disk of %s has reported", machine.Host)
@@ -130,7 +135,7 @@ func (m *member) checkComplete(ctx context.Context) error {
 }
 
 // askOMs returns what the oms of this cluster say about their group, as far as they answer.
-func (m *member) askOMs(ctx context.Context) []*ompb.GroupInfo {
+func (m *clusterMember) askOMs(ctx context.Context) []*ompb.GroupInfo {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answers := make([]*ompb.GroupInfo, machines.OMs)
@@ -146,10 +151,12 @@ func (m *member) askOMs(ctx context.Context) []*ompb.GroupInfo {
 }
 
 // allOMsKeepUp reports whether each of the three oms has the metadata and a vote, so that any one can be spared.
-func (m *member) allOMsKeepUp(ctx context.Context) bool {
+func (m *clusterMember) allOMsKeepUp(ctx context.Context) bool {
 	oms := m.askOMs(ctx)
 	lags := func(om *ompb.GroupInfo) bool {
-		return (!om.CaughtUp && om.Leader != om.Id) || voters(om) < machines.OMs || om.Term != oms[0].Term
+		isUpToDate := om.CaughtUp || om.Leader == om.Id
+		seesWholeGroup := voters(om) >= machines.OMs && om.Term == oms[0].Term
+		return !isUpToDate || !seesWholeGroup
 	}
 	return len(oms) == machines.OMs && !slices.ContainsFunc(oms, lags)
 }

@@ -25,13 +25,17 @@ func (f *metadataFolder) usable(ctx context.Context) *disks.Disk {
 	if f.disk.Path == "" || f.disk.Trouble() != nil {
 		return nil
 	}
-	if !f.isReady {
-		create := func() error { return atomicfile.MkdirAll(f.disk.Path, 0o750) }
-		if !f.isMounted(ctx) || f.set.Do(ctx, f.disk, create) != nil || checkDisk(ctx, f.set, f.disk) != nil {
-			return nil
-		}
-		f.isReady = true
+	if f.isReady {
+		return f.disk
 	}
+	if !f.isMounted(ctx) { // the folder must not be created below the mount point
+		return nil
+	}
+	create := func() error { return atomicfile.MkdirAll(f.disk.Path, 0o750) }
+	if f.set.Do(ctx, f.disk, create) != nil || checkDisk(ctx, f.set, f.disk) != nil {
+		return nil
+	}
+	f.isReady = true
 	return f.disk
 }
 

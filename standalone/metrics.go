@@ -60,10 +60,10 @@ func (p *journalOM) metrics(adminKey []byte) prometheus.GathererFunc {
 
 // metricsOfOMs returns the metrics of all oms of the cluster. Only the leader knows the health of the store, and
 // Prometheus may ask any machine.
-func (m *member) metricsOfOMs() ([]*dto.MetricFamily, error) {
+func (m *clusterMember) metricsOfOMs() ([]*dto.MetricFamily, error) {
 	all := make(prometheus.Gatherers, len(m.role.OMs))
 	var asking sync.WaitGroup
-	for i, address := range m.role.OMAddresses(m.Line) {
+	for i, address := range m.role.OMAddresses(m.Topology) {
 		asking.Go(func() {
 			families, err := m.c.metricsOfOM(address, m.AdminKey)
 			answer := func() ([]*dto.MetricFamily, error) { return families, err }

@@ -22,7 +22,8 @@ type metadata struct {
 // omSettings returns the settings of the only om, with its database in dir and its key files in keysDir.
 func (c *Cluster) omSettings(dir, keysDir string, own map[string]string) (*conf.Config, error) {
 	own["ozone.om.db.dirs"] = dir
-	own["ozone.om.service.ids"], own["ozone.om.internal.service.id"] = "", ""
+	own["ozone.om.service.ids"] = ""
+	own["ozone.om.internal.service.id"] = ""
 	return c.settings(keysDir, own)
 }
 

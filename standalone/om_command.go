@@ -52,7 +52,7 @@ type childOM struct {
 }
 
 func (p *childOM) start(links int) (err error) {
-	defer func() { closeSockets(p.cmd.ExtraFiles) }() // om has its own
+	defer func() { closeSockets(p.cmd.ExtraFiles) }() // the child has its own descriptors of them
 	for range links {
 		conn, file, err := socketPair()
 		if err != nil {
@@ -146,7 +146,8 @@ func RunOM(environ []string, out, errout io.Writer) int {
 	return code
 }
 
-// inheritedLinks returns the links of an om that has no peers. The same descriptors of another om may be in use.
+// inheritedLinks returns the sockets to the journal. An om with peers inherits none, and must not touch those file
+// descriptors, which may be in use for something else.
 func inheritedLinks(cfg om.Config) (links []net.Conn, _ error) {
 	if len(cfg.Peers) > 1 {
 		return nil, nil

@@ -33,9 +33,9 @@ func (s *severalDisks) Submit(ctx context.Context, req *ompb.Request) (*ompb.Res
 		return s.status(ctx, req)
 	case *ompb.Request_ChangeDisks:
 		return &ompb.Response{}, s.changeDisks(ctx, op.ChangeDisks)
-	case *ompb.Request_GetBackup: // it can take much longer than an attempt of the client may
+	case *ompb.Request_GetBackup: // bypass the client's retries, because an export can outlast their timeout
 		return s.om.client.OMs()[0].Submit(ctx, req)
-	case *ompb.Request_GetGroup: // clients ask this first
+	case *ompb.Request_GetGroup: // clients ask this first, and must reach the status even while om is down
 		if s.om.trouble() != nil {
 			return &ompb.Response{Result: &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: s.set.Cluster()}}}, nil
 		}
@@ -46,13 +46,13 @@ func (s *severalDisks) Submit(ctx context.Context, req *ompb.Request) (*ompb.Res
 		}
 	}
 	changes := req.Operation().GetGrows() || req.Operation().GetKind() == ompb.Operation_CHANGE
-	switch noRoomForCopy, stuck := s.set.Limits(); {
+	switch noSpaceForCopy, stuck := s.set.Limits(); {
 	case changes && errors.Is(stuck, disks.ErrFull):
 		return nil, ozerr.New(ozerr.DiskFull, `the store is read-only: %v; see "ozone admin status"`, stuck)
 	case changes && stuck != nil:
 		return nil, ozerr.New(ozerr.Unavailable, `the store is read-only: %v; see "ozone admin status"`, stuck)
-	case noRoomForCopy && req.Operation().GetGrows():
-		return nil, ozerr.New(ozerr.DiskFull, "no disk has room for another copy of the metadata")
+	case noSpaceForCopy && req.Operation().GetGrows():
+		return nil, ozerr.New(ozerr.DiskFull, "no disk has space for another copy of the metadata")
 	}
 	return s.om.Submit(ctx, req)
 }

@@ -50,7 +50,11 @@ type reply struct {
 func serveJournal(conn net.Conn, j raftnode.Journal, set *disks.Set, ready func(rpc, pages string) error) {
 	in := gob.NewDecoder(conn)
 	out := gob.NewEncoder(conn)
-	for c := (call{}); in.Decode(&c) == nil; c = (call{}) {
+	for {
+		var c call // a new one each time, because gob does not send fields with zero values
+		if in.Decode(&c) != nil {
+			return
+		}
 		var r reply
 		var err error
 		switch c.Method {
@@ -145,7 +149,7 @@ func (j linkedJournal) Scrub() ([]*ompb.Finding, error) {
 func openLinkedOM(cfg om.Config, links []net.Conn, log zerolog.Logger) (*om.Server, error) {
 	journal := linkedJournal{log: newLink(links[0]), base: newLink(links[1])}
 	cfg.Raft.Journal = journal
-	cfg.Raft.TrailingLogs = 1
+	cfg.Raft.TrailingLogs = 1 // raft's log is in memory, and no follower needs it
 	cfg.Placement.Mirror = true
 	cfg.DiskSet = newLink(links[2]).diskSet
 	// This om has no peers, so short election timeouts would only cause needless wake-ups.

@@ -22,6 +22,7 @@ type omOutput struct {
 // longestLine is the size in bytes at which omOutput flushes an unfinished line.
 const longestLine = 1 << 20
 
+// Write forwards the complete lines, and keeps the rest for the next call.
 func (o *omOutput) Write(p []byte) (int, error) {
 	text := o.unfinished + string(p)
 	end := strings.LastIndexByte(text, '\n') + 1
@@ -30,36 +31,41 @@ func (o *omOutput) Write(p []byte) (int, error) {
 	}
 	o.unfinished = text[end:]
 	for line := range strings.Lines(strings.TrimSpace(text[:end])) {
-		previous := o.last
-		o.last = strings.TrimSpace(line)
-		if o.panic != "" {
-			o.log.Debug().Msg(o.last)
-			continue
-		}
-		if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") {
-			o.panic = o.last
-		}
-		var entry struct{ Level, Message, Error, Lib string }
-		if json.Unmarshal([]byte(line), &entry) != nil {
-			o.log.Warn().Msg(o.last)
-			continue
-		}
-		level := zerolog.WarnLevel
-		switch {
-		case entry.Lib == "raft": // its lines about elections and retries are routine, and om reports what lasts
-			level = zerolog.InfoLevel
-		case entry.Level != "":
-			level, _ = zerolog.ParseLevel(entry.Level) // zerolog has written the name
-		}
-		if entry.Message != "ended" { // keepRunning reports that
-			withFieldsOf(line, o.log.WithLevel(level)).Msg(entry.Message)
-		}
-		o.last = cmp.Or(entry.Error, entry.Message)
-		if entry.Level == zerolog.LevelWarnValue { // a warning is no reason to exit
-			o.last = previous
-		}
+		o.forward(line)
 	}
 	return len(p), nil
+}
+
+// forward logs one line of om, and remembers it as the possible reason for an exit.
+func (o *omOutput) forward(line string) {
+	previous := o.last
+	o.last = strings.TrimSpace(line)
+	if o.panic != "" { // the stack traces that follow a panic
+		o.log.Debug().Msg(o.last)
+		return
+	}
+	if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") {
+		o.panic = o.last
+	}
+	var entry struct{ Level, Message, Error, Lib string }
+	if json.Unmarshal([]byte(line), &entry) != nil {
+		o.log.Warn().Msg(o.last)
+		return
+	}
+	level := zerolog.WarnLevel
+	switch {
+	case entry.Lib == "raft": // its lines about elections and retries are routine, and om reports what lasts
+		level = zerolog.InfoLevel
+	case entry.Level != "":
+		level, _ = zerolog.ParseLevel(entry.Level) // zerolog has written the name
+	}
+	if entry.Message != "ended" { // keepRunning reports that
+		withFieldsOf(line, o.log.WithLevel(level)).Msg(entry.Message)
+	}
+	o.last = cmp.Or(entry.Error, entry.Message)
+	if entry.Level == zerolog.LevelWarnValue { // a warning is no reason to exit
+		o.last = previous
+	}
 }
 
 // withFieldsOf adds the fields of one of om's JSON lines to an event, except those that the event has anyway.

@@ -60,13 +60,14 @@ func superviseOM(ctx context.Context, process OMProcess, watch func(context.Cont
 	go func() { ended(process.Wait()) }() // never ends if om hangs in the kernel
 	defer process.Kill()
 	watching, stop := context.WithCancel(ctx)
-	defer context.AfterFunc(alive, stop)()
+	unregister := context.AfterFunc(alive, stop)
+	defer unregister()
 	defer stop()
 	if err := watch(watching); err != nil {
 		return err
 	}
 	process.Stop()
-	ticks.Sleep(alive, slowStop)
+	ticks.Sleep(alive, slowStop) // ends as soon as the process exits
 	return context.Cause(alive)
 }
 
@@ -76,7 +77,9 @@ const longestPause = time.Minute
 
 // pauseAfterFailure logs the last of some failures in a row, and returns the delay before om starts again.
 func pauseAfterFailure(log zerolog.Logger, err error, folder string, failures int) time.Duration {
-	pause := min(time.Second<<min(failures, 10)/8, longestPause)
+	// The pauses are 250 ms, 500 ms, 1 s and so on. Ten doublings exceed longestPause, and many more would overflow.
+	doublings := min(failures, 10)
+	pause := min((125*time.Millisecond)<<doublings, longestPause)
 	log.Error().Err(err).Str("folder", folder).Dur("again_in", pause).Msg("the metadata server has failed")
 	return pause
 }

@@ -23,7 +23,7 @@ type omRestarts struct {
 func (r *omRestarts) add(cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.count = r.count + 1
+	r.count++
 	r.last = time.Now()
 	r.cause = cause
 }

@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -20,10 +19,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// tablesPlace is the location of om's tables. The tables are a cache of the journal, and the labels record
+// tablesLocation is the location of om's tables. The tables are a cache of the journal, and the labels record
 // the name of their folder. Rebuilt tables always get a new folder name, because a hung om still holds the
 // lock on the old folder, and because a returning disk may contain outdated tables.
-type tablesPlace struct {
+type tablesLocation struct {
 	disk *disks.Disk
 	dir  string
 }
@@ -34,32 +33,42 @@ var (
 	errDiskLeaves = errors.New("the disk of the metadata database is being removed, so the database moves")
 )
 
-// choosePlace decides where the next om keeps its tables. failures counts the consecutive failures so
+// chooseLocation decides where the next om keeps its tables. failures counts the consecutive failures so
 // far, and last is the location that the previous om used.
-func (p *journalOM) choosePlace(ctx context.Context, last tablesPlace, failures int) (tablesPlace, error) {
-	works := func(d *disks.Disk) bool { return d != nil && d.Trouble() == nil && checkDisk(ctx, p.set, d) == nil }
-	if failures == 1 && works(last.disk) {
+func (p *journalOM) chooseLocation(ctx context.Context, last tablesLocation, failures int) (tablesLocation, error) {
+	works := func(d *disks.Disk) bool { return d.Trouble() == nil && checkDisk(ctx, p.set, d) == nil }
+	isFirstOM := last.disk == nil
+	getsSecondTry := failures == 1 && !isFirstOM // a rebuild takes long, so one failure does not justify it
+	if getsSecondTry && works(last.disk) {
 		return last, nil
 	}
 	p.dropOldTables(last) // those of a failed attempt
 	candidates := p.set.InUse()
-	fresh := (*disks.Disk)(nil)
-	if failures <= 2 {
+	var fresh *disks.Disk // for rebuilt tables
+	if failures <= 2 {    // the user's folder is given up when rebuilt tables have failed too
 		if fresh = p.c.metadataFolder(p.set).usable(ctx); fresh != nil {
 			candidates = []*disks.Disk{fresh}
 		}
 	}
 	for _, d := range candidates {
 		dir := filepath.Join(d.Path, p.set.Tables())
-		exists := func() error { _, err := os.Stat(dir); return err }
-		if last.disk == nil && p.set.Tables() != "" && p.set.Do(ctx, d, exists) == nil {
-			return tablesPlace{d, dir}, nil
+		exists := func() error {
+			_, err := os.Stat(dir)
+			return err
+		}
+		mayReuse := isFirstOM && p.set.Tables() != "" // the tables from the server's last run
+		if mayReuse && p.set.Do(ctx, d, exists) == nil {
+			return tablesLocation{d, dir}, nil
 		}
 	}
-	if fresh = cmp.Or(fresh, p.set.Roomiest(filepath.Dir(last.dir))); fresh == nil {
+	if fresh == nil {
+		avoid := filepath.Dir(last.dir)
+		fresh = p.set.MostFreeSpace(avoid)
+	}
+	if fresh == nil {
 		return last, errNoDisk
 	}
-	return tablesPlace{fresh, filepath.Join(fresh.Path, disks.TablesPrefix+strings.ToLower(rand.Text()[:8]))}, nil
+	return tablesLocation{fresh, filepath.Join(fresh.Path, disks.TablesPrefix+strings.ToLower(rand.Text()[:8]))}, nil
 }
 
 // checkDisk returns an error if a disk cannot be written to, unless it is only full.
@@ -81,23 +90,26 @@ func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
 
 // watchDisk returns an error when the disk with the tables fails, hangs or is so full that the tables should
 // move. It returns nil when ctx is done. It tests the disk rather than om, because om may merely be slow. While
-// om is idle and has room, the disk is not accessed, so it can spin down. While om makes changes, occasional
+// om is idle and has space, the disk is not accessed, so it can spin down. While om makes changes, occasional
 // checks show that the disk is awake, so that a hang is detected without the extra time allowed for spinning up.
-func (p *journalOM) watchDisk(ctx context.Context, place tablesPlace) error {
+func (p *journalOM) watchDisk(ctx context.Context, tables tablesLocation) error {
 	inUse := p.set.InUse()
 	for range ticks.Every(ctx, watchInterval) {
 		if now := p.set.InUse(); !slices.Equal(now, inUse) && p.trouble() == nil {
 			inUse = now
-			p.dropOldTables(place) // a disk that returns may bring some
+			p.dropOldTables(tables) // a disk that returns may bring some
 		}
-		if p.leaving.Swap(nil) == place.disk {
+		if p.leaving.Swap(nil) == tables.disk {
 			return errDiskLeaves
 		}
-		err := place.disk.Ended()
+		err := tables.disk.Ended()
 		busy := p.changed.Swap(false)
-		if err == nil && (p.trouble() != nil || p.quiet() > shortSilence || (busy && p.set.Asleep(place.disk))) {
-			err = checkDisk(ctx, p.set, place.disk)
-		} else if err == nil && p.shouldMove(ctx, place) {
+		mayHang := p.trouble() != nil || p.quiet() > shortSilence
+		wronglyCountsAsAsleep := busy && p.set.Asleep(tables.disk)
+		needsCheck := mayHang || wronglyCountsAsAsleep
+		if err == nil && needsCheck {
+			err = checkDisk(ctx, p.set, tables.disk)
+		} else if err == nil && p.shouldMove(ctx, tables) {
 			return errTablesFull
 		}
 		if err != nil && ctx.Err() == nil {
@@ -111,8 +123,8 @@ func (p *journalOM) watchDisk(ctx context.Context, place tablesPlace) error {
 func (p *journalOM) vacate(path string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.place.disk.Path == path {
-		p.leaving.Store(p.place.disk)
+	if p.tables.disk.Path == path {
+		p.leaving.Store(p.tables.disk)
 		return false
 	}
 	return p.address != ""
@@ -123,24 +135,27 @@ func (c *Cluster) omReserve(capacity uint64) uint64 {
 	return om.Reserve(uint64(c.opts.Conf.Size("mini.om.min.free.space")), capacity)
 }
 
-// shouldMove reports whether om refuses new objects for lack of space while another disk has room for twice the
-// size of the tables. After the move, the old disk has less room than that, so the tables do not move back. The
+// shouldMove reports whether om refuses new objects for lack of space while another disk has space for twice the
+// size of the tables. After the move, the old disk has less space than that, so the tables do not move back. The
 // tables never move out of Options.TablesDir for lack of space, because that folder's free space is not tracked.
-func (p *journalOM) shouldMove(ctx context.Context, place tablesPlace) bool {
+func (p *journalOM) shouldMove(ctx context.Context, tables tablesLocation) bool {
 	spare := func(d *disks.Disk) int64 {
 		capacity, free := d.Space()
 		reserve := p.c.omReserve(capacity)
 		return int64(free) - int64(reserve+reserve/8) // once om refuses writes, it goes on only with an eighth more
 	}
-	to := p.set.Roomiest(place.disk.Path)
-	size := int64(0)
-	if _, stuck := p.set.Limits(); stuck != nil || to == nil || spare(place.disk) >= 0 || spare(to) <= 0 {
+	to := p.set.MostFreeSpace(tables.disk.Path)
+	if _, stuck := p.set.Limits(); stuck != nil || to == nil {
 		return false
 	}
-	err := p.set.Do(ctx, place.disk, func() error {
-		return filepath.Walk(place.dir, func(_ string, info os.FileInfo, err error) error {
+	if spare(tables.disk) >= 0 || spare(to) <= 0 {
+		return false
+	}
+	var size int64
+	err := p.set.Do(ctx, tables.disk, func() error {
+		return filepath.Walk(tables.dir, func(_ string, info os.FileInfo, err error) error {
 			if err == nil {
-				size += info.Sys().(*syscall.Stat_t).Blocks * 512
+				size += info.Sys().(*syscall.Stat_t).Blocks * 512 // the allocated space, which stat counts in sectors
 			}
 			return err
 		})
@@ -149,16 +164,17 @@ func (p *journalOM) shouldMove(ctx context.Context, place tablesPlace) bool {
 }
 
 // dropOldTables deletes, in the background, the folders with tables that the labels do not name and no om uses.
-func (p *journalOM) dropOldTables(current tablesPlace) {
+func (p *journalOM) dropOldTables(current tablesLocation) {
 	if current.disk == nil {
 		return
 	}
 	for _, d := range append(p.set.InUse(), current.disk) {
 		var old []string
-		if d.Trouble() != nil || p.set.Do(context.Background(), d, func() (err error) {
-			old, err = filepath.Glob(filepath.Join(d.Path, disks.TablesPrefix+"????????", "in_use.lock")) // only om's
+		findLocks := func() (err error) { // a folder without the lock file is not om's
+			old, err = filepath.Glob(filepath.Join(d.Path, disks.TablesPrefix+"????????", "in_use.lock"))
 			return err
-		}) != nil {
+		}
+		if d.Trouble() != nil || p.set.Do(context.Background(), d, findLocks) != nil {
 			continue
 		}
 		for _, lock := range old {
@@ -169,6 +185,7 @@ func (p *journalOM) dropOldTables(current tablesPlace) {
 	}
 }
 
+// removeUnlocked deletes a folder with tables, unless an om still holds its lock.
 func removeUnlocked(dir string) {
 	if dataformat.CheckDir(dir) != nil { // an older store has the same folder for its tables
 		return
@@ -182,5 +199,7 @@ func removeUnlocked(dir string) {
 func (p *journalOM) displaced() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.c.opts.TablesDir != "" && p.address != "" && p.place.disk.Path != p.c.opts.TablesDir
+	wanted := p.c.opts.TablesDir
+	runsElsewhere := p.address != "" && p.tables.disk.Path != wanted
+	return wanted != "" && runsElsewhere
 }

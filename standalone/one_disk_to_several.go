@@ -12,7 +12,8 @@ import (
 // replicateOldBuckets gives three replicas to the buckets of a store that had one folder until now, unless one
 // replica was chosen for them.
 func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
-	for after, more := "", true; more; {
+	after := ""
+	for more := true; more; {
 		var volumes []client.Volume
 		var err error
 		if volumes, more, err = c.client.ListVolumes(ctx, "", after, 0); err != nil {
@@ -28,8 +29,10 @@ func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
 	return nil
 }
 
+// replicateVolume does the work of replicateOldBuckets for the buckets of one volume.
 func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
-	for o, more := (client.ListBucketsOptions{Volume: volume}), true; more; {
+	o := client.ListBucketsOptions{Volume: volume}
+	for more := true; more; {
 		var buckets []client.Bucket
 		var err error
 		if buckets, more, err = c.client.ListBuckets(ctx, o); err != nil {

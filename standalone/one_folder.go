@@ -178,10 +178,10 @@ func (f *oneFolder) checkHasMetadata() error {
 // backup, which the datanode would then replace.
 func (f *oneFolder) checkRestoredMetadata() error {
 	metadata := filepath.Join(f.c.DataDir(), "om")
-	restored, _ := raftnode.OriginLacks(metadata, 0, 0)
+	restored, _ := raftnode.OriginLacks(metadata, 0, 0) // only for the id of the last recovery or restore
 	first := filepath.Join(f.c.DataDir(), datanodeName(1))
 	if restored <= datanode.RecoveryOf(first) {
-		return nil
+		return nil // nothing was restored, or the datanode follows the restored metadata already
 	}
 	if _, last, _, err := ombackup.Find(filepath.Join(first, "om-backup")); err == nil && last.Recovery == restored {
 		return nil // the datanode has been adopted, and has only lost its record of that

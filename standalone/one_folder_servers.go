@@ -12,7 +12,8 @@ import (
 
 // startOM opens om in this process. At the first start, it creates the key files.
 func (f *oneFolder) startOM() error {
-	c, dir := f.c, f.c.DataDir()
+	c := f.c
+	dir := c.DataDir()
 	settings, err := c.omSettings(filepath.Join(dir, "om"), dir, map[string]string{})
 	if err != nil {
 		return err
@@ -23,7 +24,8 @@ func (f *oneFolder) startOM() error {
 	}
 	cfg.Fatal = f.omFailed
 	cfg.WallClock = c.opts.WallClock
-	cfg.Backups, cfg.SSEKeyFile = filepath.Join(dir, datanodeName(1), "om-backup"), c.sseKeyIn(dir)
+	cfg.Backups = filepath.Join(dir, datanodeName(1), "om-backup")
+	cfg.SSEKeyFile = c.sseKeyIn(dir)
 	if cfg.SSEKeyFile != "" {
 		if err := sse.CreateKeyFile(cfg.SSEKeyFile); err != nil {
 			return err

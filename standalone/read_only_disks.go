@@ -18,12 +18,16 @@ import (
 // serveReads lets the datanode of a failed disk serve reads while the disk is merely read-only. It
 // returns when that is no longer so, or when ctx is done.
 func (s *diskStore) serveReads(ctx context.Context, disk *disks.Disk, d *datanode.Server) {
-	if ctx.Err() != nil || !s.set.ReadOnly(ctx, disk, false) {
+	const patient = true
+	if ctx.Err() != nil || !s.set.ReadOnly(ctx, disk, !patient) {
 		return
 	}
 	d.StopWriting(disk.Ended())
 	s.c.opts.Log.Warn().Str("folder", disk.Path).Msg("the disk is read-only; its data are still read")
-	for ticks.Sleep(ctx, watchInterval) && s.set.ReadOnly(ctx, disk, true) {
+	for ticks.Sleep(ctx, watchInterval) {
+		if !s.set.ReadOnly(ctx, disk, patient) {
+			return
+		}
 	}
 }
 
@@ -41,21 +45,24 @@ func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
 		})
 	}
 	for _, r := range s.running {
-		if r.disk.Ended() != nil && isClosed(r.started) && !slices.ContainsFunc(r.nodes, needed) {
+		runsOnLostDisk := r.disk.Ended() != nil && isClosed(r.started)
+		if runsOnLostDisk && !slices.ContainsFunc(r.nodes, needed) {
 			r.stop()
 		}
 	}
 	var offered []*disks.Disk // each Disk is tried once; examining a folder again creates a new Disk
 	for d, node := range s.set.FoundReadOnly() {
-		_, runs := s.c.nodes.byID.Load(node)
-		switch {
-		case slices.Contains(s.offered, d):
-		case s.running[d.Path] == nil && !runs && needed(node):
-			s.startOn(d, true)
-		default:
+		if slices.Contains(s.offered, d) {
+			offered = append(offered, d)
 			continue
 		}
-		offered = append(offered, d)
+		_, runs := s.c.nodes.byID.Load(node)
+		isStopped := s.running[d.Path] == nil && !runs
+		if isStopped && needed(node) {
+			const readOnly = true
+			s.startOn(d, readOnly)
+			offered = append(offered, d)
+		}
 	}
 	s.offered = offered
 }

@@ -17,10 +17,11 @@ func (c *Cluster) lookUpRootPassword(ctx context.Context) (iam.RootPasswordPast,
 	return iam.NewDirectory(c.client, time.Now).LookUpRootPassword(ctx, c.opts.Conf.String(rootPasswordKey))
 }
 
-// checkDefaultPassword returns an error if the default password would take the place of a chosen one.
+// checkDefaultPassword returns an error if the default password would replace a chosen one.
 func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
 	settings := c.opts.Conf
-	if !c.Secure() || settings.IsSet(rootPasswordKey) || settings.String(rootPasswordKey) == "" {
+	usesDefault := !settings.IsSet(rootPasswordKey) && settings.String(rootPasswordKey) != ""
+	if !c.Secure() || !usesDefault {
 		return nil
 	}
 	past, err := c.lookUpRootPassword(ctx)
@@ -34,9 +35,10 @@ func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
 // checkPasswordNotReplaced returns an InvalidRequest while a minority of machines would return to an earlier root
 // password. If a machine still serves with that password, the change is incomplete or a typing error, and the status
 // says so.
-func (m *member) checkPasswordNotReplaced(ctx context.Context) error {
+func (m *clusterMember) checkPasswordNotReplaced(ctx context.Context) error {
 	past, err := m.c.lookUpRootPassword(ctx)
-	if !past.HasSuccessor || !past.IsChange || !m.greeter.HasOutvotedCredentials(ctx) {
+	wasReplaced := past.HasSuccessor && past.IsChange
+	if !wasReplaced || !m.greeter.HasOutvotedCredentials(ctx) {
 		return err
 	}
 	return ozerr.New(ozerr.InvalidRequest, "the other machines have replaced the root password of %s: set the same "+

@@ -42,7 +42,7 @@ func (c *Cluster) setLocalDefaults(mostCopies int) error {
 		return err
 	}
 	om, err := net.ResolveTCPAddr("tcp", cmp.Or(settings.String(omAddressKey), "127.0.0.1:0"))
-	var probe net.Listener
+	var probe net.Listener // proves that om's IP address, which all servers share, is one of this machine
 	if err == nil {
 		c.ip, _, _ = net.SplitHostPort(om.String())
 		probe, err = c.opts.Host.Network.Listen(c.freePort())
@@ -81,7 +81,8 @@ func (c *Cluster) settings(dir string, own map[string]string) (*conf.Config, err
 	own["ozone.admin.key.file"] = c.adminKeyIn(dir)
 	for key, value := range own {
 		isKeyFileUnnamed := strings.HasSuffix(key, ".key.file") && s.String(key) == ""
-		if s.IsSet(key) && !isKeyFileUnnamed && WhyUnused(key) == "" {
+		isChosenByUser := s.IsSet(key) && !isKeyFileUnnamed
+		if isChosenByUser && WhyUnused(key) == "" {
 			continue
 		}
 		if err := s.Set(key, value, "local"); err != nil {

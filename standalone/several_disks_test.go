@@ -123,7 +123,7 @@ func (m *machine) await(states string, titles ...string) {
 func (m *machine) tables() string {
 	m.disks().om.mu.Lock()
 	defer m.disks().om.mu.Unlock()
-	return m.disks().om.place.dir
+	return m.disks().om.tables.dir
 }
 
 // unplug puts a file, which cannot be filled, in the place of a folder.
@@ -359,7 +359,7 @@ func TestReplacedDiskReturns(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	old := m.disks().members()[2]
+	old := m.disks().memberDisks()[2]
 	inState := func(state ompb.NodeState) func() bool {
 		return func() bool {
 			nodes, err := m.client.ListNodes(t.Context())
@@ -372,7 +372,7 @@ func TestReplacedDiskReturns(t *testing.T) {
 	testenv.Eventually(t, "the old datanode is out of service", inState(ompb.Decommissioning))
 	m.restart(func() { m.must(os.RemoveAll(old.Path), os.Rename(old.Path+".real", old.Path)) })
 	testenv.Eventually(t, "the old datanode is in service", inState(ompb.InService))
-	if now := m.disks().members(); len(now) != 3 || now[2].Trouble != nil || !slices.Equal(now[2].Nodes, old.Nodes) {
+	if now := m.disks().memberDisks(); len(now) != 3 || now[2].Trouble != nil || !slices.Equal(now[2].Nodes, old.Nodes) {
 		t.Errorf("the disks are %+v", now)
 	}
 }

@@ -44,17 +44,21 @@ func (s *diskStore) logNewTroubles(logged []string) []string {
 	return now
 }
 
-// round ignores errors, because the next round tries again.
+// round brings the datanodes, the labels and om's list of datanodes in step with the disks. It ignores errors, because
+// the next round tries again.
 func (s *diskStore) round(ctx context.Context, owner diskOwner) {
-	if s.membersMu.LockContext(ctx) != nil {
+	if s.disksMu.LockContext(ctx) != nil {
 		return
 	}
-	defer s.membersMu.Unlock()
+	defer s.disksMu.Unlock()
 	s.startDatanodes()
 	listing, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	nodes, err := s.c.client.ListNodes(listing)
-	if err != nil || s.recordNodes(ctx) != nil || !owner.beginRound(ctx, nodes) {
+	if err == nil {
+		err = s.recordNodes(ctx)
+	}
+	if err != nil || !owner.beginRound(ctx, nodes) {
 		return
 	}
 	s.retireNodes(ctx, nodes, owner)

@@ -34,7 +34,9 @@ func (c *Cluster) watchSecretKey(machine string, inUse []byte, folders func() []
 	c.background(func(ctx context.Context) {
 		isCleared := false // om may still have a report from before a restart of this machine
 		for range ticks.Every(ctx, noticeInterval) {
-			if found := w.problems(ctx, folders()); ctx.Err() == nil && (found != nil || !isCleared) {
+			found := w.problems(ctx, folders())
+			needsReport := found != nil || !isCleared
+			if needsReport && ctx.Err() == nil {
 				err := c.client.ReportProblems(ctx, "secret key of "+machine, found)
 				isCleared = err == nil && found == nil
 			}
@@ -93,6 +95,7 @@ type secretKeyFile struct {
 	good  os.FileInfo // the file when it had the key last; it is not read again, so that its disk can sleep
 }
 
+// check reports whether the file has the key in use. It reads the file only if that has changed since the last success.
 func (f *secretKeyFile) check() bool {
 	info, err := os.Stat(f.path)
 	if err != nil {
@@ -102,7 +105,8 @@ func (f *secretKeyFile) check() bool {
 		return true
 	}
 	content, err := os.ReadFile(f.path)
-	if err != nil || len(content) == 0 || !keyfile.Keeps(content, f.inUse) {
+	hasContent := err == nil && len(content) > 0
+	if !hasContent || !keyfile.Keeps(content, f.inUse) {
 		return false
 	}
 	if len(f.inUse) == 0 {

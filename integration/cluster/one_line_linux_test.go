@@ -36,7 +36,7 @@ func TestLifeOfAClusterInOneLine(t *testing.T) {
 	third.awaitLog("no answer from " + first.Host + ":9861;")
 	first.refuses("different admin keys", c.line(), "OZONE_ADMIN_KEY="+strings.Repeat("b", 64))
 	first.refuses("different root credentials", c.line(), "MINIO_ROOT_PASSWORD=another-password")
-	first.refuses("use the same line", strings.Replace(c.line(), "{1...2}", "1", 1))
+	first.refuses("use the same command line", strings.Replace(c.line(), "{1...2}", "1", 1))
 	if files := slices.Concat(first.Files(), second.Files(), third.Files()); len(files) > 0 {
 		t.Fatalf("refused starts have written %v", files)
 	}

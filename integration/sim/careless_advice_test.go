@@ -32,7 +32,7 @@ func remedies() []remedy {
 			(*careless).mountRightDisks},
 		{"add it to the command line|name the folders of all|name all its disks|add these folders to the command line",
 			(*careless).nameAllDisks},
-		{"use the same line|the line lacks", (*careless).correctLines},
+		{"use the same command line|the command line lacks", (*careless).correctLines},
 		{"copy the (file that you want|right file)|put the right file on all disks", (*careless).spreadKeyFile},
 		{"the same OZONE_ADMIN_KEY|the same MINIO_ROOT_USER", (*careless).spreadSecrets},
 		{"free space|make room|delete objects", (*careless).deleteOtherFiles},
@@ -98,7 +98,7 @@ func (o *careless) nameAllDisks(message) {
 
 func (o *careless) correctLines(message) {
 	for _, name := range o.machineNames() {
-		isMissing := func(other string) bool { return o.machines[name].line.Find(other) == nil }
+		isMissing := func(other string) bool { return o.machines[name].topology.Find(other) == nil }
 		if slices.ContainsFunc(o.machineNames(), isMissing) {
 			o.switchOff(name)
 		}

@@ -76,7 +76,8 @@ func (o *careless) mayPull(m *machine, folder string) bool {
 // namesakeOf returns a second machine with the settings of m. The function transfer gives it the disks of m's line.
 func (o *careless) namesakeOf(m *machine, transfer func(from, to string)) *machine {
 	o.shelves++
-	twin := &machine{name: fmt.Sprint("other", o.shelves), hostname: m.hostname, adminKey: m.adminKey, line: m.line,
+	twin := &machine{name: fmt.Sprint("other", o.shelves), hostname: m.hostname, adminKey: m.adminKey,
+		topology: m.topology,
 		settings: maps.Clone(m.settings), ssd: m.ssd}
 	for _, folder := range m.folders {
 		own := filepath.Join(o.cluster.root, twin.name, filepath.Base(folder))
@@ -386,12 +387,12 @@ func (o *careless) shortenLine(m *machine, folder string) bool {
 
 func (o *careless) misspellMachine(m *machine, _ string) bool {
 	other := anyOf(o.rng, o.machineNames())
-	if other == m.name || m.line.Find(other) == nil {
+	if other == m.name || m.topology.Find(other) == nil {
 		return false
 	}
 	o.whileOff(m.name, func() {
-		m.line = slices.Clone(m.line)
-		m.line.Find(other).Host = other + "x"
+		m.topology = slices.Clone(m.topology)
+		m.topology.Find(other).Host = other + "x"
 	})
 	return true
 }

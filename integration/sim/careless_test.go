@@ -88,7 +88,7 @@ func withOperator(t *testing.T, disks []int, test func(*careless)) {
 	})
 }
 
-func (o *careless) isCluster() bool { return o.machines["node1"].line != nil }
+func (o *careless) isCluster() bool { return o.machines["node1"].topology != nil }
 
 // lookAway lets time pass. Only the test reads the status meanwhile.
 func (o *careless) lookAway(d time.Duration) {

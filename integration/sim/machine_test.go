@@ -34,11 +34,11 @@ import (
 // machine runs "ozone server", through standalone.Start. A cluster starts and stops it by name, like a server.
 type machine struct {
 	name     string
-	hostname string        // differs from name for a clone or a replaced machine, to which the name no longer leads
-	adminKey string        // of a cluster
-	ssd      string        // the folder for metadata, or ""
-	folders  []string      // of the command line
-	line     machines.Line // nil unless the machine belongs to a cluster
+	hostname string            // differs from name for a clone or a replaced machine, to which the name no longer leads
+	adminKey string            // of a cluster
+	ssd      string            // the folder for metadata, or ""
+	folders  []string          // of the command line
+	topology machines.Topology // nil unless the machine belongs to a cluster
 	settings map[string]string
 	noOM     atomic.Bool // om's process fails to start
 }
@@ -102,10 +102,10 @@ func (c *cluster) shareLine() {
 			urls = append(urls, "http://"+m.name+folder)
 		}
 	}
-	line, err := machines.Parse(urls, "9000")
+	topology, err := machines.Parse(urls, "9000")
 	c.must(err)
 	for _, m := range c.machines {
-		m.line = line
+		m.topology = topology
 	}
 }
 
@@ -118,11 +118,11 @@ func (c *cluster) optionsOf(m *machine) standalone.Options {
 		c.must(o.Conf.SetDefaults(map[string]string{"mini.backup.to": c.backup.To,
 			"mini.backup.password": c.backup.Password, "mini.backup.exclude": strings.Join(c.backup.Exclude, ",")}))
 	}
-	if m.line != nil {
-		line := slices.Clone(m.line)
-		self := line.Find(m.hostname)
+	if m.topology != nil {
+		topology := slices.Clone(m.topology)
+		self := topology.Find(m.hostname)
 		self.Folders = slices.Sorted(slices.Values(m.folders))
-		o.Machine = &standalone.Machine{Line: line, Self: *self, AdminKey: []byte(m.adminKey)}
+		o.Machine = &standalone.Machine{Topology: topology, Self: *self, AdminKey: []byte(m.adminKey)}
 	} else if len(m.folders) > 1 {
 		o.DataDirs = m.folders
 	}

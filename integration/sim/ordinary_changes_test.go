@@ -410,16 +410,16 @@ func TestSecondGrowthNeedsEmptyDisks(t *testing.T) {
 				grow(a)
 				a.switchAllOn()
 				a.stopAll()
-				folders, line := m.folders, m.line
+				folders, topology := m.folders, m.topology
 
 				a.unmount(folder)
 				a.moveDisk(folder+".snapshot", folder)
-				m.folders, m.line = folders[:1], nil
+				m.folders, m.topology = folders[:1], nil
 				a.switchOnMachines("node1")
 				a.write()
 				a.stopAll()
 
-				m.folders, m.line = folders, line
+				m.folders, m.topology = folders, topology
 				for _, name := range a.machineNames() {
 					a.start(name)
 				}
@@ -430,7 +430,7 @@ func TestSecondGrowthNeedsEmptyDisks(t *testing.T) {
 					a.violation("the second growth was not refused: %q", o.refusals)
 				}
 				a.stopAll()
-				m.folders, m.line = folders[:1], nil
+				m.folders, m.topology = folders[:1], nil
 				a.switchOnMachines("node1")
 				a.wantAllObjects()
 			})

@@ -2,7 +2,7 @@
 // which the label of that disk shows. A copy is damaged if it is no other key, and no other disk has the same content.
 // Any other difference is the work of an operator.
 //
-// Invariant: only outdated and damaged copies are replaced, so an operator's change of a key is never taken back.
+// Invariant: only outdated and damaged copies are replaced, so an operator's change of a key is never reverted.
 
 package disks
 
@@ -26,17 +26,28 @@ type keyCopies struct {
 	unusable []*Disk // have an outdated key, or a zeroed sector
 }
 
+// sortKeyCopies classifies each disk's copy of a key file. labelled is the key's checksum in the newest label.
 func sortKeyCopies(name, labelled string, disks []*Disk) keyCopies {
 	c := keyCopies{name: name}
 	for _, d := range disks {
-		switch key, has := d.keys[name]; {
-		case !has && d.label.Keys[name] != "":
-			c.removed = append(c.removed, d)
-		case !has:
-		case checksum(key) == labelled:
+		key, has := d.keys[name]
+		recorded := d.label.Keys[name] // in the disk's own label
+		if !has {
+			if recorded != "" {
+				c.removed = append(c.removed, d)
+			}
+			continue
+		}
+		sum := checksum(key)
+		isZeroed := bytes.HasPrefix(key, []byte{0})
+		switch {
+		case sum == labelled:
 			c.current = append(c.current, d)
-		case labelled == "" && checksum(key) == d.label.Keys[name]: // see dropRemovedKeys
-		case checksum(key) == d.label.Keys[name] && !ranApart(d, disks, name), bytes.HasPrefix(key, []byte{0}):
+		case sum == recorded && labelled == "":
+			continue // the key was removed while this disk was absent, see dropRemovedKeys
+		case sum == recorded && !ranApart(d, disks, name): // the key was changed while this disk was absent
+			c.unusable = append(c.unusable, d)
+		case isZeroed:
 			c.unusable = append(c.unusable, d)
 		default:
 			c.other = append(c.other, d)
@@ -48,9 +59,17 @@ func sortKeyCopies(name, labelled string, disks []*Disk) keyCopies {
 // ranApart reports whether a disk of a cluster's machine has last run without any of the disks that have another key.
 // Each disk can start that machine by itself, so their labels do not show which key is the newer one.
 func ranApart(d *Disk, all []*Disk, name string) bool {
-	return d.label.hasLeftJournal() && !slices.ContainsFunc(all, func(o *Disk) bool {
-		return checksum(o.keys[name]) != d.label.Keys[name] && slices.Contains(d.label.InUse, o.label.Disk)
-	})
+	if !d.label.hasLeftJournal() {
+		return false
+	}
+	for _, other := range all {
+		hasOtherKey := checksum(other.keys[name]) != d.label.Keys[name]
+		ranTogether := slices.Contains(d.label.InUse, other.label.Disk)
+		if hasOtherKey && ranTogether {
+			return false
+		}
+	}
+	return true
 }
 
 // chooseKey returns the right content of a key file. labelled is its checksum in the newest label. found reports
@@ -61,6 +80,7 @@ func chooseKey(name, labelled string, disks []*Disk) (key []byte, found bool, er
 		key = c.current[0].keys[name]
 		return key, true, c.checkUnchanged(key)
 	}
+	// No disk has the recorded key. The operator may have replaced it everywhere, and then the new files must agree.
 	candidates := c.changed(nil)
 	if len(candidates) == 0 { // the server that needs the key says what is wrong with it
 		candidates = c.other
@@ -85,7 +105,7 @@ func (c keyCopies) checkUnchanged(current []byte) error {
 		return ozerr.New(ozerr.InvalidRequest, "a key is new in %s, but still the old one in %s. Nothing was changed. "+
 			"Copy the file that you want over the others, then start again", c.paths(changed), c.paths(c.current))
 	}
-	if len(c.removed) > 1 {
+	if len(c.removed) > 1 { // a single missing file counts as damage, and is written again
 		return ozerr.New(ozerr.InvalidRequest, "%s were removed, but not %s. Nothing was changed. Copy the file back, "+
 			"or move it off the remaining disks too; then start again", c.paths(c.removed), c.paths(c.current))
 	}
@@ -95,7 +115,9 @@ func (c keyCopies) checkUnchanged(current []byte) error {
 // changed returns the disks on which an operator has replaced the current key, which is nil if no disk has that key.
 func (c keyCopies) changed(current []byte) []*Disk {
 	return slices.DeleteFunc(slices.Clone(c.other), func(d *Disk) bool {
-		return !isOtherKey(c.name, d.keys[c.name], current) && c.countSame(d) == 1
+		// Damage produces neither a new valid key, nor the same content on two disks.
+		isDamaged := !isOtherKey(c.name, d.keys[c.name], current) && c.countSame(d) == 1
+		return isDamaged
 	})
 }
 
@@ -123,7 +145,10 @@ func isOtherKey(name string, content, key []byte) bool {
 	if name == SSEKey {
 		_, err = sse.ParseKeyring(content)
 	}
-	return err == nil && checksum(content) != checksum(key) && !differsInOneByte(content, key)
+	if err != nil {
+		return false
+	}
+	return checksum(content) != checksum(key) && !differsInOneByte(content, key)
 }
 
 // differsInOneByte recognises a flipped bit, which often turns one hex digit into another.

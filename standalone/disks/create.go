@@ -29,7 +29,8 @@ func (s *Set) create(ctx context.Context) error {
 	if err := s.checkInitialDisks(); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(disks, func(d *Disk) bool { return !d.blank() || d.markedNew }) {
+	isIntended := func(d *Disk) bool { return !d.blank() || d.markedNew }
+	if !slices.ContainsFunc(disks, isIntended) { // the paths may be mistyped
 		if err := s.checkNoneNearby(ctx); err != nil {
 			return err
 		}
@@ -86,7 +87,7 @@ func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 func (s *Set) checkInitialDisks() error {
 	for _, d := range s.all() {
 		err := d.Trouble()
-		if err == nil && d.blank() && !d.markedNew {
+		if err == nil && d.isBlankAndUnmarked() {
 			err = cmp.Or(d.unmounted, s.checkNotMistyped(d))
 		}
 		if err == nil {
@@ -118,7 +119,8 @@ func (s *Set) explainUnusable(d *Disk, why error) error {
 // checkNotMistyped refuses to create a folder on the system disk beside folders that have disks of their own.
 func (s *Set) checkNotMistyped(d *Disk) error {
 	hasOwnDisk := func(other *Disk) bool { return !other.isOnSystemDisk() }
-	if d.isMissing && d.isOnSystemDisk() && slices.ContainsFunc(s.answering(), hasOwnDisk) {
+	wouldBeOnSystemDisk := d.isMissing && d.isOnSystemDisk()
+	if wouldBeOnSystemDisk && slices.ContainsFunc(s.answering(), hasOwnDisk) {
 		return errors.New("it does not exist, and would be on the system disk (create the folder if you want that)")
 	}
 	return nil
@@ -170,7 +172,7 @@ func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error
 	s.auth.state.Journal = nil
 	wanted := min(len(disks), wantedCopies(len(s.auth.state.Members), s.o.Parity))
 	for rest := slices.Clone(disks); len(s.journal.current) < wanted; {
-		d := roomiest(rest)
+		d := mostFreeSpace(rest)
 		rest = slices.DeleteFunc(rest, func(o *Disk) bool { return o == d })
 		s.auth.state.Journal = append(s.auth.state.Journal, d.ID())
 		s.journal.current[d] = true
@@ -182,7 +184,7 @@ func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error
 	}
 	s.journal.last = s.journal.base()
 	s.journal.tail = logName(s.journal.last + 1)
-	clear(s.journal.current)
+	clear(s.journal.current) // no copy has the tail yet, which step writes to those that are not current
 	return s.step(ctx, s.auth.draft())
 }
 
@@ -223,9 +225,13 @@ func CheckNoNewerBackup(folders []string, dir string) error {
 	var folder string
 	for _, disk := range folders {
 		path := filepath.Join(disk, firstDir, "om-backup")
-		_, h, _, err := ombackup.Find(path)
-		if err == nil && cmp.Or(cmp.Compare(h.Recovery, newest.Recovery), cmp.Compare(h.Index, newest.Index)) > 0 {
-			newest = h
+		_, backup, _, err := ombackup.Find(path)
+		if err != nil {
+			continue
+		}
+		order := cmp.Or(cmp.Compare(backup.Recovery, newest.Recovery), cmp.Compare(backup.Index, newest.Index))
+		if order > 0 {
+			newest = backup
 			folder = path
 		}
 	}

@@ -36,7 +36,7 @@ type Disk struct {
 	logReplaced bool     // another program has replaced that file, and checkFiles has not said so yet
 
 	watching atomic.Bool
-	full     atomic.Bool // for tests: store finds no room
+	full     atomic.Bool // for tests: store finds no space
 
 	mu             sync.Mutex
 	id             string        // the member id; "" if the disk is not a member or is not identified yet
@@ -59,7 +59,8 @@ var errNoAnswer = errors.New("it does not answer")
 func (d *Disk) Trouble() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.ended == nil && (d.overdue > 0 || !d.examined) {
+	isBusy := d.overdue > 0 || !d.examined
+	if d.ended == nil && isBusy {
 		return errNoAnswer
 	}
 	return d.ended
@@ -78,7 +79,7 @@ func (d *Disk) Ended() error {
 	return d.ended
 }
 
-// ID returns the disk's member id, or "" if the disk is not a member.
+// ID returns the disk's id, or "" if the disk is not a member.
 func (d *Disk) ID() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,7 +94,13 @@ func (d *Disk) Space() (capacity, free uint64) {
 }
 
 // Fail takes the disk out of use, and schedules a retry.
-func (d *Disk) Fail(why error) { d.end(why, true) }
+func (d *Disk) Fail(why error) { d.end(why, retryLater) }
+
+// Values of the parameter retry of end.
+const (
+	retryLater   = true
+	untilChanged = false // the folder is examined again only when it changes
+)
 
 // end takes the folder out of use, and closes it once the pending operations have finished.
 func (d *Disk) end(why error, retry bool) {
@@ -169,7 +176,7 @@ func (d *Disk) asleep(p patience) bool {
 
 // onAll runs f on the disks at the same time, and returns all errors.
 func onAll(ctx context.Context, p patience, disks []*Disk, f func(*Disk) error) (err error) {
-	for _, o := range each(ctx, p, false, disks, func(d *Disk) (struct{}, error) { return struct{}{}, f(d) }) {
+	for _, o := range each(ctx, p, unhurried, disks, func(d *Disk) (struct{}, error) { return struct{}{}, f(d) }) {
 		if o.err != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", o.Path, o.err))
 		}
@@ -188,7 +195,7 @@ func writeSynced(f *os.File, data []byte, offset int64) error {
 func replaceFile(root *os.Root, name string, data []byte) error {
 	dir := filepath.Dir(name)
 	temporary := name + ".tmp"
-	if err := root.Mkdir(dir, 0o750); err == nil {
+	if err := root.Mkdir(dir, 0o750); err == nil { // the name of a new folder must be durable too
 		if err := syncFile(root, "."); err != nil {
 			return err
 		}
@@ -225,7 +232,7 @@ func (s *Set) Asleep(d *Disk) bool { return d.asleep(s.o.patience) }
 func (s *Set) Do(ctx context.Context, d *Disk, f func() error) error {
 	p := s.o.patience
 	if !d.asleep(p) {
-		p.limit = p.silence
+		p.limit = p.silence // the disk needs no time to spin up
 	}
 	return onAll(ctx, p, []*Disk{d}, func(*Disk) error { return f() })
 }

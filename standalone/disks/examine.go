@@ -57,19 +57,28 @@ type contents struct {
 	resolved      string // the path without symbolic links
 	mount         string
 	device        uint64
-	place         place
+	stat          folderStat
 }
 
 // blank reports whether the folder has no trace of a store.
-func (c *contents) blank() bool { return c.label.Generation == 0 && c.node == "" && !c.hasOM }
+func (c *contents) blank() bool {
+	hasServer := c.node != "" || c.hasOM
+	return c.label.Generation == 0 && !hasServer
+}
+
+// isBlankAndUnmarked reports whether the folder is blank, and no operator has confirmed with the NewFile that it should
+// be.
+func (c *contents) isBlankAndUnmarked() bool { return c.blank() && !c.markedNew }
 
 // checkEmpty returns an error if a blank folder contains files that do not belong to the store. A datanode
 // or om that was still running when its disk went away may have left a subfolder behind, which is ignored.
 func (c *contents) checkEmpty() error {
+	harmless := []string{"lost+found", "in_use.lock", ListFile + ".tmp", firstDir, ballast.Name}
+	if c.markedNew {
+		harmless = append(harmless, NewFile)
+	}
 	for _, name := range c.others {
-		harmless := slices.Contains([]string{"lost+found", "in_use.lock", ListFile + ".tmp", firstDir, ballast.Name},
-			name)
-		if !harmless && !strings.HasPrefix(name, TablesPrefix) && (name != NewFile || !c.markedNew) {
+		if !slices.Contains(harmless, name) && !strings.HasPrefix(name, TablesPrefix) {
 			return fmt.Errorf("it is not empty: it has %q, which is not the store's; is the right disk mounted?", name)
 		}
 	}
@@ -87,7 +96,9 @@ func (d *Disk) checkOwner() error {
 // checkNames returns an error if the store would overwrite or delete files that do not belong to it.
 func (c *contents) checkNames() error {
 	for _, name := range c.others {
-		if name == labelFile || name == journalDir || (name == ListFile && c.blank()) {
+		isReserved := name == labelFile || name == journalDir
+		isForeignList := name == ListFile && c.blank()
+		if isReserved || isForeignList {
 			return fmt.Errorf("it has %q, a name that the store needs for itself; use a new folder on that disk", name)
 		}
 	}
@@ -97,7 +108,7 @@ func (c *contents) checkNames() error {
 // examine is the first operation of a Disk, and reads what the folder contains. It locks the folder
 // only if a store has data there, and writes nothing otherwise.
 func (d *Disk) examine(o *Options) (err error) {
-	d.notePlace() // first, so that watch sees what changes from now on
+	d.noteStat() // first, so that watch sees what changes from now on
 	defer func() {
 		if err != nil {
 			d.Fail(err)
@@ -113,20 +124,25 @@ func (d *Disk) examine(o *Options) (err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	d.isMissing, d.unwritable = err != nil, checkWritable(d.Path)
+	d.isMissing = err != nil
+	d.unwritable = checkWritable(d.Path)
 	has := map[string]bool{}
 	for _, e := range entries {
-		has[e.Name()], d.others = true, append(d.others, e.Name())
+		has[e.Name()] = true
+		d.others = append(d.others, e.Name())
 		if e.Name() == NewFile && e.Type().IsRegular() {
 			info, err := e.Info()
 			d.markedNew = err == nil && info.Size() == 0
 		}
 	}
 	d.isEnrolled = has[labelFile] || has[ListFile]
-	d.isCopy, d.resolved = has[CopyFile], resolve(d.Path)
+	d.isCopy = has[CopyFile]
+	d.resolved = resolve(d.Path)
 	d.mount, d.device = mountOf(d.resolved)
-	d.minIO, d.unmounted = has[".minio.sys"], CheckMounted(d.Path, o.Fstab)
-	if has[labelFile] || has[oldOM] || has[firstDir] {
+	d.minIO = has[".minio.sys"]
+	d.unmounted = CheckMounted(d.Path, o.Fstab)
+	hasServer := has[oldOM] || has[firstDir]
+	if has[labelFile] || hasServer {
 		if err := d.claim(); errors.Is(err, syscall.EROFS) {
 			return errors.Join(err, d.read()) // for FoundReadOnly
 		} else if err != nil {
@@ -150,18 +166,20 @@ func (d *Disk) claim() (err error) {
 	if d.root, err = os.OpenRoot(d.Path); err != nil {
 		return err
 	}
-	d.notePlace()
+	d.noteStat()
 	d.measure()
 	return nil
 }
 
-func (d *Disk) notePlace() {
-	now := watchedPlace(d.Path)
+func (d *Disk) noteStat() {
+	now := statWithAccess(d.Path)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.place = now
+	d.stat = now
 }
 
+// read fills in the label, the keys and the ids of the servers. It goes on after an unreadable file, and returns that
+// error at the end. A missing file is no error.
 func (d *Disk) read() (err error) {
 	read := func(name string) ([]byte, bool) {
 		content, failed := sectors.ReadFile(filepath.Join(d.Path, name))
@@ -175,7 +193,7 @@ func (d *Disk) read() (err error) {
 	d.labelledAs = d.label.Disk
 	file, _ = read(ListFile)
 	if d.label.Store != "" || string(file) == listText {
-		d.others = nil
+		d.others = nil // the folder is the store's, so its entries are not foreign
 	}
 	d.keys = map[string][]byte{}
 	for _, name := range keyFiles() {
@@ -207,7 +225,7 @@ func (d *Disk) measure() {
 func (d *Disk) watch() {
 	d.mu.Lock()
 	examined := d.examined
-	before := d.place
+	before := d.stat
 	inUse := d.id != "" && d.ended == nil
 	wasUsed := d.id != ""
 	d.mu.Unlock()
@@ -216,14 +234,18 @@ func (d *Disk) watch() {
 	}
 	go func() { // it may hang like an operation
 		defer d.watching.Store(false)
-		now := watchedPlace(d.Path)
-		if wasUsed {
+		now := statWithAccess(d.Path)
+		if wasUsed { // the store's own writes change this time
 			now.modified = before.modified
 		}
-		if inUse {
+		if inUse { // a new owner or mode matters only to a folder that could not be used
 			now.nearest = before.nearest
 		}
-		if now == before && (!inUse || d.lock.Check() == nil) {
+		isUnchanged := now == before
+		if isUnchanged && inUse { // a folder that was emptied keeps its inode, but loses the lock file
+			isUnchanged = d.lock.Check() == nil
+		}
+		if isUnchanged {
 			d.measure()
 			return
 		}
@@ -249,6 +271,7 @@ func (d *Disk) successor() *Disk {
 	defer d.mu.Unlock()
 	switch {
 	case d.ended == nil:
+		return nil
 	case d.changed:
 		return &Disk{Path: d.Path, fs: d.fs, pause: shortestPause}
 	case !d.retry.IsZero() && time.Now().After(d.retry):

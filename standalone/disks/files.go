@@ -20,17 +20,19 @@ type files struct {
 	fs vfs.FS
 }
 
+// do runs op, unless another folder has appeared at the path of the disk.
 func (f files) do(op func() error) error {
-	now := placeOf(f.d.Path)
+	now := statFolder(f.d.Path)
 	f.d.mu.Lock()
-	before := f.d.place
+	before := f.d.stat
 	f.d.mu.Unlock()
-	if now.device != before.device || now.inode != before.inode {
+	if !now.isSameFolder(before) {
 		return fmt.Errorf("the disk is no longer at %s", f.d.Path)
 	}
 	return op()
 }
 
+// get is files.do for an operation with a result.
 func get[T any](f files, op func(string) (T, error), name string) (result T, err error) {
 	err = f.do(func() (err error) {
 		result, err = op(name)

@@ -25,9 +25,9 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 	if slices.ContainsFunc(s.answering(), func(d *Disk) bool { return !d.blank() }) {
 		return nil
 	}
-	var places []*Disk // any of them may hang
+	var locations []*Disk // any of them may hang
 	for _, pattern := range s.searchPatterns() {
-		places = append(places, Folder(pattern))
+		locations = append(locations, Folder(pattern))
 	}
 	paths := map[string]string{} // by disk id, because a disk may be visible at several paths
 	slow := time.AfterFunc(noticeable, func() {
@@ -35,7 +35,7 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 			s.o.patience.limit)
 	})
 	defer slow.Stop()
-	for _, o := range each(ctx, s.o.patience, false, places, s.findLabels) {
+	for _, o := range each(ctx, s.o.patience, unhurried, locations, s.findLabels) {
 		maps.Copy(paths, o.value)
 		if errors.Is(o.err, errNoAnswer) {
 			s.o.Log.Warn().Str("path", o.Path).Msg("this path does not answer, so it was not searched for disks. " +
@@ -77,13 +77,18 @@ func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	isNamed := func(m Member) bool { return slices.Contains(s.o.Paths, m.Path) }
 	dirs, err := filepath.Glob(pattern.Path)
 	for _, dir := range dirs {
-		if info, err := os.Stat(filepath.Join(dir, labelFile)); err == nil && info.Size() == 2*labelBytes {
-			content, _ := sectors.ReadFile(filepath.Join(dir, labelFile))
-			l, ok := parseLabel(content)
-			isAdded := func(m Member) bool { return m.ID == l.Disk && m.Added }
-			if ok && slices.ContainsFunc(l.Members, isNamed) && slices.ContainsFunc(l.Members, isAdded) {
-				paths[l.Disk] = dir
-			}
+		path := filepath.Join(dir, labelFile)
+		if info, err := os.Stat(path); err != nil || info.Size() != 2*labelBytes {
+			continue // no label, or an unrelated file with that name
+		}
+		content, _ := sectors.ReadFile(path)
+		found, ok := parseLabel(content)
+		if !ok {
+			continue
+		}
+		isAdded := func(m Member) bool { return m.ID == found.Disk && m.Added }
+		if slices.ContainsFunc(found.Members, isNamed) && slices.ContainsFunc(found.Members, isAdded) {
+			paths[found.Disk] = dir
 		}
 	}
 	return paths, err

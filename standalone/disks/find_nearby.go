@@ -11,27 +11,27 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// findNearby returns the folders with a store that the operator may have meant in place of the blank folders of s: the
+// findNearby returns the folders with a store that the operator may have meant instead of the blank folders of s: the
 // folders up to two levels above and below them, and Options.DefaultFolders. Folders beside them usually belong to
 // somebody else. As in checkNoneAdded, what is found is never used, and a path that hangs is skipped.
 func (s *Set) findNearby(ctx context.Context) (found []string) {
-	var places []*Disk
+	var locations []*Disk
 	for _, path := range slices.Concat(s.o.Paths, s.o.DefaultFolders) {
-		places = append(places, Folder(path))
+		locations = append(locations, Folder(path))
 	}
-	for _, o := range each(ctx, s.o.patience, false, places, s.storesAround) {
+	for _, o := range each(ctx, s.o.patience, unhurried, locations, s.storesAround) {
 		found = append(found, o.value...)
 	}
 	slices.Sort(found)
 	return slices.Compact(found)
 }
 
-// storesAround is an operation that searches one place for findNearby.
-func (s *Set) storesAround(place *Disk) ([]string, error) {
-	dirs := []string{place.Path}
-	if slices.Contains(s.o.Paths, place.Path) {
-		parent := filepath.Dir(place.Path)
-		dirs = append(foldersBelow(place.Path, 2), parent, filepath.Dir(parent))
+// storesAround is an operation that searches one location for findNearby.
+func (s *Set) storesAround(location *Disk) ([]string, error) {
+	dirs := []string{location.Path}
+	if slices.Contains(s.o.Paths, location.Path) {
+		parent := filepath.Dir(location.Path)
+		dirs = append(foldersBelow(location.Path, 2), parent, filepath.Dir(parent))
 	}
 	return slices.DeleteFunc(dirs, func(dir string) bool { return !hasStore(dir) }), nil
 }

@@ -31,13 +31,15 @@ func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, added []stri
 		twins, others, _ := s.lookAt(ctx, added) // unreadable disks count as lost
 		f.unnamed = join(twins, others, f.unnamed)
 	}
-	// The labels are compared by majority, so that waits for the added disks, if these are going to be examined.
+	// Histories are compared by a majority of the labels. So the comparison waits for the next round if that round
+	// examines added disks, which it does unless the store has moved.
 	if len(added) == 0 || f.moved != "" {
 		f.diverged, f.twoTimes = s.compareHistories(labelled)
 	}
 	f.runsAlone = s.folderThatRunsAlone()
 	f.isNewTablesDir = s.o.TablesDir != s.auth.state.TablesDir
-	if mayBeCopy := f.mayHaveOriginal() || f.isMarked; mayBeCopy && s.hasTablesDir(ctx) {
+	mayBeCopy := f.mayHaveOriginal() || f.isMarked
+	if mayBeCopy && s.hasTablesDir(ctx) {
 		f.tablesDir = s.o.TablesDir
 	}
 	return f
@@ -55,6 +57,7 @@ func (c *contents) isSameDisk(other *contents) bool {
 	return hasSameLabel || hasSameNode
 }
 
+// sameDiskIn names two folders that are copies of one disk, or returns "".
 func sameDiskIn(folders []*Disk) string {
 	for i, d := range folders {
 		for _, earlier := range folders[:i] {
@@ -66,7 +69,8 @@ func sameDiskIn(folders []*Disk) string {
 	return ""
 }
 
-// machinesIn takes labels with the same Store for those of one machine, because a disk may have missed a renaming.
+// machinesIn names two folders that belong to different machines of one cluster, or returns "". Labels with the same
+// Store are of one machine even if their hosts differ, because a disk may have missed a renaming.
 func machinesIn(folders []*Disk) string {
 	ofCluster := slices.DeleteFunc(slices.Clone(folders), func(d *Disk) bool { return d.label.Role == nil })
 	for _, d := range ofCluster {
@@ -80,7 +84,8 @@ func machinesIn(folders []*Disk) string {
 	return ""
 }
 
-// storesIn names the smallest group of folders first, because that group is probably the wrong one.
+// storesIn names folders that belong to different stores, or returns "". The smallest group of folders comes first,
+// because that group is probably the wrong one.
 func storesIn(folders []*Disk) string {
 	byStore := map[string][]string{}
 	byCluster := map[string][]string{}
@@ -126,8 +131,8 @@ func (s *Set) earlierPaths(labelled []*Disk) (earlier []string) {
 	return slices.DeleteFunc(slices.Compact(earlier), func(path string) bool { return path == "" })
 }
 
-// lookAt sorts some paths into those with a twin of an examined disk, those with another disk of this store, and those
-// that cannot be read or hang. A second name of an examined folder is none of these.
+// lookAt reads the folders at some paths, and returns three lists of paths: twins have a copy of an examined disk,
+// others have another disk of this store, and the unreadable ones fail or hang.
 func (s *Set) lookAt(ctx context.Context, paths []string) (twins, others, unreadable string) {
 	var folders []*Disk
 	for _, path := range paths {
@@ -135,17 +140,16 @@ func (s *Set) lookAt(ctx context.Context, paths []string) (twins, others, unread
 	}
 	examined := s.answering()
 	read := func(folder *Disk) (contents, error) {
-		here := placeOf(folder.Path)
+		here := statFolder(folder.Path)
 		for _, d := range examined {
-			there := placeOf(d.Path)
-			if isSame := there.device == here.device && there.inode == here.inode; isSame && here.inode != 0 {
-				return contents{}, nil
+			if statFolder(d.Path).isSameFolder(here) && here.inode != 0 {
+				return contents{}, nil // only a second name, such as a symbolic link
 			}
 		}
 		err := folder.read()
 		return folder.contents, err
 	}
-	found := each(ctx, s.o.patience, false, folders, read)
+	found := each(ctx, s.o.patience, unhurried, folders, read)
 	slices.SortFunc(found, func(a, b outcome[contents]) int { return strings.Compare(a.Path, b.Path) })
 	for _, o := range found {
 		switch {

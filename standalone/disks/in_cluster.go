@@ -56,7 +56,8 @@ func Survey(ctx context.Context, o Options) (found Findings, err error) {
 		found.Cluster = cmp.Or(found.Cluster, d.cluster)
 	}
 	found.SSEKey, _, _ = chooseKey(SSEKey, s.auth.state.Keys[SSEKey], used) // Open deals with a damaged key
-	found.Absent, found.RunsAlone = s.absent(labelled), s.folderThatRunsAlone()
+	found.Absent = s.absent(labelled)
+	found.RunsAlone = s.folderThatRunsAlone()
 	found.MarkedNew = slices.ContainsFunc(s.answering(), func(d *Disk) bool { return d.markedNew })
 	found.HasOwnDisks = !slices.ContainsFunc(s.answering(), (*Disk).isOnSystemDisk)
 	if len(used) == 0 {
@@ -68,7 +69,7 @@ func Survey(ctx context.Context, o Options) (found Findings, err error) {
 	return found, ctx.Err()
 }
 
-// absent describes the members that are not among the labelled disks.
+// absent describes the disks of the store that are not among the labelled ones.
 func (s *Set) absent(labelled []*Disk) (lines []string) {
 	for _, m := range s.auth.state.Members {
 		if !slices.ContainsFunc(labelled, func(d *Disk) bool { return d.label.Disk == m.ID }) {
@@ -78,7 +79,7 @@ func (s *Set) absent(labelled []*Disk) (lines []string) {
 	return lines
 }
 
-// openInCluster starts the disks of a member, or labels those of a machine that becomes one.
+// openInCluster starts the disks of a cluster member, or labels those of a machine that becomes one.
 func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 	for _, d := range s.answering() {
 		if d.cluster != "" && d.cluster != s.o.Role.Cluster {
@@ -89,7 +90,8 @@ func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 		return ozerr.New(ozerr.InvalidRequest, "%s is from the time before this store became a cluster. Mount the "+
 			"present disks of this machine, or start it with empty ones. But if you have gone back to that time on "+
 			"purpose, keep these disks, and give the other machines empty ones", labelled[0].Path)
-	} else if len(labelled) > 0 {
+	}
+	if len(labelled) > 0 {
 		return s.resume(ctx, labelled)
 	}
 	if err := s.checkInitialDisks(); err != nil {
@@ -98,16 +100,17 @@ func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 	if err := s.enrol(ctx, s.all()); err != nil {
 		return err
 	}
-	s.auth.state.Role, s.auth.state.Cluster = s.o.Role, s.o.Role.Cluster
+	s.auth.state.Role = s.o.Role
+	s.auth.state.Cluster = s.o.Role.Cluster
 	return s.change(ctx, nil)
 }
 
-// JoinCluster makes the first change for a stopped server with a journal. Afterwards, the Set can only be closed.
+// JoinCluster records the role on the disks of a stopped server with a journal. Afterwards, the Set can only be closed.
 func (s *Set) JoinCluster(ctx context.Context, role *machines.Role) error {
 	return s.change(ctx, func(next *state) { next.Role = role })
 }
 
-// leaveJournal commits the state that was found, which completes an interrupted first change, and makes the second.
+// leaveJournal completes a JoinCluster that was interrupted, and then drops the journal from the labels.
 func (s *Set) leaveJournal(ctx context.Context) error {
 	return s.change(ctx, func(next *state) {
 		next.Role = s.o.Role
@@ -135,6 +138,6 @@ func CheckNotInCluster(dir string) error {
 }
 
 func errInCluster(dir string) error {
-	return ozerr.New(ozerr.InvalidRequest, "%s belongs to a cluster: start the server with the line that names all "+
-		"machines (docs/tutorials/cluster.md)", dir)
+	return ozerr.New(ozerr.InvalidRequest, "%s belongs to a cluster: start the server with the command line that "+
+		"names all machines (docs/tutorials/cluster.md)", dir)
 }

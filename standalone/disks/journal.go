@@ -15,7 +15,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// Journal is om's handle to the journal. It implements raftnode.Journal. While too few disks work or have room, its
+// Journal is om's handle to the journal. It implements raftnode.Journal. While too few disks work or have space, its
 // methods block. Only one Journal may be in use at a time.
 //
 // Invariant: Append returns only when every disk that the committed label names for the journal has synced the record.
@@ -33,7 +33,7 @@ func (s *Set) Journal(ctx context.Context) Journal { return Journal{s, ctx} }
 const retryPause = 500 * time.Millisecond
 
 // entriesOfAStart is how many entries a new om may write into the ballast of a full disk. It serves no reads without
-// its first entries. Later entries wait for room.
+// its first entries. Later entries wait for space.
 const entriesOfAStart = 64
 
 // durably waits until all copies that the label names are current, and runs f. If f succeeds, durably waits until all
@@ -48,6 +48,7 @@ func (j Journal) durably(f func(*journal) error) error {
 	if err != nil || durable {
 		return err
 	}
+	// A copy has failed during f. Wait until that copy has been completed, or has left the label.
 	if err = j.lockDurable(); err == nil {
 		j.set.writing.Unlock()
 	}
@@ -57,7 +58,8 @@ func (j Journal) durably(f func(*journal) error) error {
 // lockDurable waits until all copies that the label names are current, and returns with Set.writing
 // locked unless it fails.
 func (j Journal) lockDurable() error {
-	for s := j.set; ; ticks.Sleep(j.ctx, retryPause) {
+	s := j.set
+	for {
 		if err := j.ctx.Err(); err != nil {
 			return err
 		}
@@ -71,6 +73,7 @@ func (j Journal) lockDurable() error {
 			return nil
 		}
 		s.writing.Unlock()
+		ticks.Sleep(j.ctx, retryPause)
 	}
 }
 
@@ -83,7 +86,8 @@ func (s *Set) copies() []*Disk { return s.journal.currentOf(s.working(s.auth.sta
 // onCopies runs f on the current copies. A copy stays current only if f succeeds on it.
 func (s *Set) onCopies(ctx context.Context, copies []*Disk, f func(*Disk) error) {
 	clear(s.journal.current)
-	for _, o := range each(ctx, s.o.patience, true, copies, func(d *Disk) (bool, error) { return true, f(d) }) {
+	operation := func(d *Disk) (struct{}, error) { return struct{}{}, f(d) }
+	for _, o := range each(ctx, s.o.patience, hurried, copies, operation) {
 		s.journal.current[o.Disk] = o.err == nil
 	}
 }
@@ -106,15 +110,10 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 			return fmt.Errorf("entry %d does not follow entry %d", last, files.last)
 		}
 		if len(files.content) >= fileBytes {
-			files.files[files.tail] = int64(len(files.content))
-			files.tail = logName(files.last + 1)
-			files.content = nil
-			base, log := files.sizes()
-			if baseDue = log-files.asked >= max(minLog, base/logShare); baseDue {
-				files.asked = log
-			}
+			baseDue = files.rotate()
 		}
-		if j.set.damagedAt.Load() > 0 && files.listed == files.last { // once in each round of keepCopies
+		// A new base replaces a file that is damaged in all copies. Ask for it once in each round of keepCopies.
+		if j.set.damagedAt.Load() > 0 && files.listed == files.last {
 			baseDue = true
 		}
 		name := files.tail
@@ -122,12 +121,13 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 		files.content = appendRecord(files.content, name, last, record)
 		files.last = last
 		added := files.content[offset:]
-		starting, copies := last <= files.startEnds, j.set.copies()
+		mayUseBallast := last <= files.startEnds // see entriesOfAStart
+		copies := j.set.copies()
 		calls := j.set.beginAppends(copies)
 		j.set.onCopies(j.ctx, copies, func(d *Disk) (err error) {
 			defer func() { calls[d].End(len(added), err == nil) }()
 			write := func() error { return d.appendLog(name, added, offset) }
-			if starting {
+			if mayUseBallast {
 				return d.wrote(ballast.Retry(filepath.Join(d.Path, journalDir), write))
 			}
 			return d.wrote(write())
@@ -135,6 +135,20 @@ func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 		return nil
 	})
 	return baseDue, err
+}
+
+// rotate begins a new log file, and reports whether the log has grown enough to ask om for a new base.
+func (j *journal) rotate() (baseDue bool) {
+	j.files[j.tail] = int64(len(j.content))
+	j.tail = logName(j.last + 1)
+	j.content = nil
+	baseBytes, logBytes := j.sizes()
+	growth := logBytes - j.asked
+	if growth < max(minLog, baseBytes/logShare) {
+		return false
+	}
+	j.asked = logBytes
+	return true
 }
 
 // appendLog is an operation that writes a record to a log file, which it creates for the first record.
@@ -201,16 +215,19 @@ func (j Journal) read(choose func(*journal) string) (m merged, err error) {
 	var size int64
 	var sources []*Disk
 	err = j.durably(func(files *journal) error {
-		if name = choose(files); name == files.tail {
+		name = choose(files)
+		if name == files.tail { // it is in memory
 			m, _ = merge(name, [][]byte{files.content})
 		}
-		size, sources = files.files[name], j.set.copies()
+		size = files.files[name] // 0 for the tail
+		sources = j.set.copies()
 		return nil
 	})
 	if err != nil || size == 0 {
 		return m, err
 	}
-	if m, err = j.set.load(j.ctx, sources, name, size); err != nil && j.set.replaced(j.ctx, name) {
+	m, err = j.set.load(j.ctx, sources, name, size)
+	if err != nil && j.set.replaced(j.ctx, name) { // a new base has deleted the file during the read
 		return merged{}, nil
 	}
 	return m, err
@@ -223,17 +240,21 @@ func (s *Set) replaced(ctx context.Context, names ...string) bool {
 		return false
 	}
 	defer s.writing.Unlock()
-	return slices.ContainsFunc(names, func(name string) bool { _, has := s.journal.files[name]; return !has })
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, has := s.journal.files[name]
+		return !has
+	})
 }
 
-// errNoRoom means that a new base does not fit beside the old one.
-var errNoRoom = errors.New("a disk with the metadata has no room for a second copy of it")
+// errNoSpaceForBase means that a new base does not fit beside the old one.
+var errNoSpaceForBase = errors.New("a disk with the metadata has no space for a second copy of it")
 
 // AddBasePart implements raftnode.Journal.
 func (j Journal) AddBasePart(index uint64, n int, part []byte, last bool) error {
 	return j.durably(func(*journal) error { return j.set.addBasePart(j.ctx, index, n, part, last) })
 }
 
+// addBasePart writes part n of the base at an index to all copies. The last part completes the base.
 func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte, last bool) error {
 	files := &s.journal
 	name := partName(index, n)
@@ -245,10 +266,10 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 			return fmt.Errorf("there is a base at entry %d already", files.base())
 		}
 		files.trim() // drop the leftovers of an earlier attempt
-		if !s.hasRoomForBase() {
+		if !s.hasSpaceForBase() {
 			files.dropPrevious() // for the next attempt
 			s.prune(s.copies())
-			return errNoRoom
+			return errNoSpaceForBase
 		}
 	}
 	content := appendRecord(nil, name, index, part)
@@ -263,39 +284,45 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 		files.files[name] = int64(len(content))
 	}
 	if err == nil && last {
-		if s.damagedAt.Load() > 0 || !s.hasRoomForBase() {
-			files.dropPrevious()
-		}
-		files.asked = 0
-		if index > s.damagedAt.Load() { // an earlier base may itself have lost parts
-			s.damagedAt.Store(0)
-		}
+		s.noteCompleteBase(index)
 	}
-	if err != nil || last {
+	if err != nil || last { // delete the parts of the failed base, or the files that the complete one replaces
 		files.trim()
 		s.prune(s.copies())
 	}
 	return err
 }
 
+// noteCompleteBase ends the request for a new base. The caller has not trimmed the journal yet.
+func (s *Set) noteCompleteBase(index uint64) {
+	isDamaged := s.damagedAt.Load() > 0
+	if isDamaged || !s.hasSpaceForBase() { // the previous base is of no use, or the next base needs its space
+		s.journal.dropPrevious()
+	}
+	s.journal.asked = 0
+	if index > s.damagedAt.Load() { // an earlier base may itself have lost parts
+		s.damagedAt.Store(0)
+	}
+}
+
 // spareBytes is the space that stays free for the log when a copy of the journal or a base is written.
 const spareBytes = 4 << 20
 
-// hasRoomForBase reports whether a new base fits on all disks with a copy.
-func (s *Set) hasRoomForBase() bool {
+// hasSpaceForBase reports whether a new base fits on all disks with a copy.
+func (s *Set) hasSpaceForBase() bool {
 	return !slices.ContainsFunc(s.copies(), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 }
 
-// fitsOn reports whether a disk has room for a copy of the journal without the previous base.
+// fitsOn reports whether a disk has space for a copy of the journal without the previous base.
 func (j *journal) fitsOn(d *Disk) bool {
 	base, log := j.sizes()
 	_, free := d.Space()
 	return free >= uint64(base+log)+spareBytes
 }
 
-// makeRoomOn drops the previous base if the whole journal does not fit on a disk. An additional copy of the journal is
+// freeSpaceOn drops the previous base if the whole journal does not fit on a disk. An additional copy of the journal is
 // worth more than the previous base.
-func (j *journal) makeRoomOn(d *Disk) {
+func (j *journal) freeSpaceOn(d *Disk) {
 	if _, free := d.Space(); free < spareBytes+j.totalSize() {
 		j.dropPrevious()
 	}

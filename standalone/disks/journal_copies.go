@@ -54,7 +54,7 @@ func (d *Disk) listJournal() (map[string]int64, error) {
 // readCopies reads a file from each of the disks, and merges the copies. An unreadable copy counts as
 // empty. bad reports damage that no copy can make up for; see merge.
 func (s *Set) readCopies(ctx context.Context, disks []*Disk, name string) (all []outcome[[]byte], m merged, bad bool) {
-	all = each(ctx, s.o.patience, false, disks, func(d *Disk) ([]byte, error) {
+	all = each(ctx, s.o.patience, unhurried, disks, func(d *Disk) ([]byte, error) {
 		return uncached.ReadFileIn(d.root, filepath.Join(journalDir, name))
 	})
 	var copies [][]byte
@@ -68,19 +68,8 @@ func (s *Set) readCopies(ctx context.Context, disks []*Disk, name string) (all [
 // openJournal determines the contents of the journal at startup. The copies may differ in a final write that was never
 // acknowledged. That write is kept if any copy has it.
 func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
-	files := map[string]int64{}
-	unequal := map[string]bool{}
-	for _, o := range each(ctx, s.o.patience, false, copies, (*Disk).listJournal) {
-		for name, size := range o.value {
-			if _, ok := indexOf(name); ok {
-				if other, seen := files[name]; seen && other != size {
-					unequal[name] = true
-				}
-				files[name] = max(files[name], size)
-			}
-		}
-	}
-	names := slices.Sorted(maps.Keys(files))
+	files, unequal := s.listCopies(ctx, copies)
+	names := slices.Sorted(maps.Keys(files)) // the bases come first, and the newest log file last
 	if len(names) == 0 || !isLog(names[len(names)-1]) {
 		return errNoJournal
 	}
@@ -103,23 +92,43 @@ func (s *Set) openJournal(ctx context.Context, copies []*Disk) error {
 		current: map[*Disk]bool{}}
 	s.journal.forgetBrokenBases()
 	s.journal.trim()
-	if damaged || s.journal.logWith(s.journal.base()+1) == "" {
+	hasGapAfterBase := s.journal.logWith(s.journal.base()+1) == ""
+	if damaged || hasGapAfterBase {
 		return fmt.Errorf("the log %w", errDamaged)
 	}
 	return nil
+}
+
+// listCopies returns the largest size that each journal file has in any copy, and the files whose sizes differ.
+func (s *Set) listCopies(ctx context.Context, copies []*Disk) (sizes map[string]int64, unequal map[string]bool) {
+	sizes = map[string]int64{}
+	unequal = map[string]bool{}
+	for _, listing := range each(ctx, s.o.patience, unhurried, copies, (*Disk).listJournal) {
+		for name, size := range listing.value {
+			if _, isOfJournal := indexOf(name); !isOfJournal {
+				continue
+			}
+			if other, seen := sizes[name]; seen && other != size {
+				unequal[name] = true
+			}
+			sizes[name] = max(sizes[name], size)
+		}
+	}
+	return sizes, unequal
 }
 
 // load reads a journal file other than the tail from all sources, and rewrites any copy that is damaged.
 func (s *Set) load(ctx context.Context, sources []*Disk, name string, size int64) (merged, error) {
 	all, m, _ := s.readCopies(ctx, sources, name)
 	if int64(len(m.content)) != size {
-		if !slices.ContainsFunc(all, func(o outcome[[]byte]) bool { return o.Trouble() == nil }) || ctx.Err() != nil {
+		anyDiskWorks := slices.ContainsFunc(all, func(o outcome[[]byte]) bool { return o.Trouble() == nil })
+		if !anyDiskWorks || ctx.Err() != nil { // the read has failed, but the file may be intact
 			return m, errNoJournal
 		}
 		return m, fmt.Errorf("%s %w", name, errDamaged)
 	}
 	for _, o := range all {
-		if !bytes.Equal(o.value, m.content) && o.Trouble() == nil && ctx.Err() == nil {
+		if !bytes.Equal(o.value, m.content) && o.isConclusive(ctx) {
 			err := s.put(ctx, o.Disk, name, m.content)
 			m.repairs = append(m.repairs, outcome[string]{o.Disk, filepath.Join(journalDir, name), err})
 			s.o.Log.Warn().AnErr("error", err).Str("folder", o.Path).Str("file", name).
@@ -137,7 +146,7 @@ func (s *Set) put(ctx context.Context, d *Disk, name string, content []byte) err
 
 // copyFiles copies to a disk each file that is missing there or has the wrong size.
 func (s *Set) copyFiles(ctx context.Context, to *Disk, sources []*Disk, files map[string]int64) error {
-	listed := each(ctx, s.o.patience, false, []*Disk{to}, func(d *Disk) (map[string]int64, error) {
+	listed := each(ctx, s.o.patience, unhurried, []*Disk{to}, func(d *Disk) (map[string]int64, error) {
 		sizes, err := d.listJournal()
 		return sizes, d.wrote(err) // otherwise the disk would be mistaken for a full disk
 	})[0]
@@ -164,9 +173,10 @@ func (s *Set) copyFiles(ctx context.Context, to *Disk, sources []*Disk, files ma
 // must not contain files of any other journal. The caller holds s.writing.
 func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 	j := &s.journal
-	behind := slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool {
+	var lackingTail []*Disk
+	for _, d := range disks {
 		if j.current[d] {
-			return true
+			continue
 		}
 		// If a file is damaged in all copies, this disk is no worse than the others. A new base repairs the damage.
 		err := s.copyFiles(ctx, d, s.working(s.auth.state.Journal), j.files)
@@ -174,28 +184,38 @@ func (s *Set) completeCopies(ctx context.Context, disks []*Disk) []*Disk {
 			s.damagedAt.Store(j.last)
 			err = nil
 		}
-		return err != nil
-	})
-	if len(behind) == 0 {
+		if err == nil {
+			lackingTail = append(lackingTail, d)
+		}
+	}
+	if len(lackingTail) == 0 {
 		return j.currentOf(disks)
 	}
-	tail, name, content := j.tail, filepath.Join(journalDir, j.tail), padded(j.content)
-	for _, o := range each(ctx, s.o.patience, false, behind, func(d *Disk) (bool, error) {
-		d.closeLog()
-		err := d.store(tail, content) // a failed sync may have left the right bytes only in the cache
-		if isFull(err) {
-			if has, _ := uncached.ReadFileIn(d.root, name); bytes.Equal(has, content) {
-				err = syncFile(d.root, name)
-			}
-		}
-		return true, d.wrote(err)
-	}) {
+	// An operation that hangs outlives the lock, so it gets its own copy of the name and the content.
+	tail := j.tail
+	content := padded(j.content)
+	storeTail := func(d *Disk) (struct{}, error) { return struct{}{}, d.storeTail(tail, content) }
+	for _, o := range each(ctx, s.o.patience, unhurried, lackingTail, storeTail) {
 		j.current[o.Disk] = o.err == nil
 		if o.err == nil {
 			s.prune([]*Disk{o.Disk})
 		}
 	}
 	return j.currentOf(disks)
+}
+
+// storeTail is an operation that writes the newest log file anew. It does so even if the file looks right, because a
+// failed sync may have left the right bytes only in the cache.
+func (d *Disk) storeTail(name string, content []byte) error {
+	d.closeLog()
+	err := d.store(name, content)
+	if isFull(err) { // a second file does not fit, but the old one will do if the disk itself has the right bytes
+		path := filepath.Join(journalDir, name)
+		if stored, _ := uncached.ReadFileIn(d.root, path); bytes.Equal(stored, content) {
+			err = syncFile(d.root, path)
+		}
+	}
+	return d.wrote(err)
 }
 
 func (j *journal) currentOf(disks []*Disk) []*Disk {
@@ -247,7 +267,7 @@ func (d *Disk) eraseJournal() error {
 // addCopies copies the journal to more disks until there are enough copies. leaving is the id of a disk whose copy does
 // not count, or "". Appends continue during the copying.
 func (s *Set) addCopies(ctx context.Context, leaving string) error {
-	if s.o.Role != nil {
+	if s.o.Role != nil { // a machine of a cluster has no journal
 		return nil
 	}
 	if err := s.copying.LockContext(ctx); err != nil {
@@ -259,7 +279,7 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 			return err
 		}
 		to := s.nextCopy(leaving)
-		sources := s.withoutSlow(s.copies(), 2)
+		sources := s.withoutSlow(s.copies(), 2) // a second source makes up for damaged records of the first
 		files := maps.Clone(s.journal.files)
 		s.journalBytes.Store(s.journal.totalSize() + uint64(len(s.journal.content)))
 		if to == nil {
@@ -269,15 +289,18 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 		var erased error
 		to.start(func() { erased = to.eraseJournal() }) // before replaceCopies can choose the same disk
 		s.writing.Unlock()
+		// The operations of a disk run in order, so this waits for the erasure.
 		if err := onAll(ctx, s.o.patience, []*Disk{to}, func(*Disk) error { return erased }); err != nil {
 			return err
 		}
 		err := s.copyFiles(ctx, to, sources, files)
 		if errors.Is(err, errDamaged) && s.replaced(ctx, slices.Collect(maps.Keys(files))...) {
-			continue
-		} else if err != nil {
+			continue // no damage: a new base has deleted files during the copying
+		}
+		if err != nil {
 			return err
 		}
+		// The change also copies what was appended in the meantime, and leaves the disk out if that fails.
 		err = s.change(ctx, func(next *state) {
 			if !slices.Contains(next.Journal, to.ID()) {
 				next.Journal = append(next.Journal, to.ID())
@@ -289,36 +312,42 @@ func (s *Set) addCopies(ctx context.Context, leaving string) error {
 	}
 }
 
-// nextCopy returns the disk with the most room for another copy, nil if none is needed or possible now.
+// nextCopy returns the disk with the most free space for another copy, nil if none is needed or possible now.
 func (s *Set) nextCopy(leaving string) (to *Disk) {
 	now := s.auth.state.clone()
 	now.drop(leaving)
-	var free []*Disk
-	wanted := wantedCopies(len(now.Members), s.o.Parity)
-	if s.durable() && len(s.quick(s.working(now.Journal))) < wanted {
-		free = s.quickSpares(now)
-	}
-	if s.durable() && len(now.Journal) < wanted && len(free) == 0 {
-		free = s.spares(now)
-	}
-	if len(free) > 0 {
-		if to = roomiest(free); s.journal.fitsOn(to) {
-			s.journal.makeRoomOn(to)
+	candidates := s.candidatesForCopy(now)
+	if len(candidates) > 0 {
+		if best := mostFreeSpace(candidates); s.journal.fitsOn(best) {
+			to = best
+			s.journal.freeSpaceOn(to)
 			delete(s.journal.current, to)
-		} else {
-			to = nil
 		}
 	}
-	short := len(now.Journal) < s.fewestCopies(now)
+	hasTooFewCopies := len(now.Journal) < s.fewestCopies(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.noRoomForCopy = to == nil && len(free) > 0
-	s.short = s.noRoomForCopy && short
+	s.noSpaceForCopy = to == nil && len(candidates) > 0
+	s.short = s.noSpaceForCopy && hasTooFewCopies
 	return to
 }
 
-// roomiest returns the first of the disks with the most free space.
-func roomiest(disks []*Disk) *Disk {
+// candidatesForCopy returns the spare disks of which one should get a copy of the journal, if a copy is needed. Only a
+// quick disk can relieve a slow one, but any disk is better than a missing copy.
+func (s *Set) candidatesForCopy(now state) (candidates []*Disk) {
+	wanted := wantedCopies(len(now.Members), s.o.Parity)
+	if s.durable() && len(s.quick(s.working(now.Journal))) < wanted {
+		candidates = s.quickSpares(now)
+	}
+	lacksCopy := s.durable() && len(now.Journal) < wanted
+	if lacksCopy && len(candidates) == 0 {
+		return s.spares(now)
+	}
+	return candidates
+}
+
+// mostFreeSpace returns the first of the disks with the most free space.
+func mostFreeSpace(disks []*Disk) *Disk {
 	best := disks[0]
 	most := uint64(0)
 	for _, d := range disks {
@@ -380,15 +409,17 @@ func (s *Set) findDeleted(ctx context.Context) {
 	names := s.journal.names()
 	s.onCopies(ctx, s.copies(), func(d *Disk) error {
 		err := d.checkFiles(names)
-		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+		lacksDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+		if lacksDescriptors || errors.Is(err, syscall.ENOMEM) {
 			again.Store(true) // that says nothing about the disk
 			return nil
-		} else if !errors.Is(err, fs.ErrNotExist) {
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
 			return d.wrote(err)
 		}
 		s.o.Log.Warn().Err(err).Str("folder", d.Path).
 			Msg("files of the metadata were deleted or replaced, and are written again")
-		return err
+		return err // the copy is no longer current, so settle completes it
 	})
 	if !again.Load() {
 		s.journal.listed = s.journal.last
@@ -428,7 +459,8 @@ func (d *Disk) noteReplacedLog() {
 	}
 	own, errOwn := d.log.Stat()
 	named, errNamed := d.root.Stat(filepath.Join(journalDir, filepath.Base(d.log.Name())))
-	if errOwn == nil && errNamed == nil && !os.SameFile(own, named) {
+	bothExist := errOwn == nil && errNamed == nil
+	if bothExist && !os.SameFile(own, named) {
 		d.logReplaced = true
 	}
 }

@@ -18,7 +18,7 @@ import (
 //	base-INDEX-PART, base-INDEX-PART.last   om's tables as of an entry, in parts; the last one completes the base
 //	log-INDEX                               the entries from INDEX on; only the newest of these files grows
 //
-// The previous base and the log after it are also kept, as long as there is room.
+// The previous base and the log after it are also kept, as long as there is space.
 //
 // A file is a sequence of records. A record consists of recordMagic, a CRC32C u32, the length u32 of its data, the
 // index u64 of its last entry, and the data. The checksum also covers the file's name and the record's offset.
@@ -37,8 +37,13 @@ type journal struct {
 const (
 	journalDir  = "journal"
 	recordMagic = "\xf0OZJ"
-	recordHead  = 4 + 4 + 4 + 8
 	lastPart    = ".last"
+
+	// The offsets of the fields in a record, and the size of its header.
+	sumOffset    = 4
+	lengthOffset = 8
+	indexOffset  = 12
+	recordHead   = 20
 
 	// fileBytes is the size at which a new log file is started. Files are read and copied as a whole.
 	fileBytes = 1 << 20
@@ -73,26 +78,28 @@ func padded(content []byte) []byte {
 func isLog(name string) bool { return strings.HasPrefix(name, "log-") }
 
 func recordSum(name string, offset int, record []byte) uint32 {
-	return crc32c.Update(crc32c.Sum(binary.BigEndian.AppendUint64([]byte(name), uint64(offset))), record[8:])
+	position := binary.BigEndian.AppendUint64([]byte(name), uint64(offset))
+	return crc32c.Update(crc32c.Sum(position), record[lengthOffset:])
 }
 
 // appendRecord adds a record to the content of a file.
 func appendRecord(file []byte, name string, last uint64, data []byte) []byte {
 	offset := len(file)
-	file = append(file, recordMagic+"\x00\x00\x00\x00"...)
+	file = append(file, recordMagic+"\x00\x00\x00\x00"...) // the checksum is filled in last
 	file = binary.BigEndian.AppendUint32(file, uint32(len(data)))
 	file = append(binary.BigEndian.AppendUint64(file, last), data...)
-	binary.BigEndian.PutUint32(file[offset+4:], recordSum(name, offset, file[offset:]))
+	binary.BigEndian.PutUint32(file[offset+sumOffset:], recordSum(name, offset, file[offset:]))
 	return file
 }
 
 // recordAt returns the record at an offset, nil if there is no good one.
 func recordAt(file []byte, name string, offset int) []byte {
-	if len(file)-offset < recordHead || string(file[offset:offset+4]) != recordMagic {
+	if len(file)-offset < recordHead || string(file[offset:offset+sumOffset]) != recordMagic {
 		return nil
 	}
-	end := offset + recordHead + int(binary.BigEndian.Uint32(file[offset+8:]))
-	if end > len(file) || binary.BigEndian.Uint32(file[offset+4:]) != recordSum(name, offset, file[offset:end]) {
+	end := offset + recordHead + int(binary.BigEndian.Uint32(file[offset+lengthOffset:]))
+	storedSum := binary.BigEndian.Uint32(file[offset+sumOffset:])
+	if end > len(file) || storedSum != recordSum(name, offset, file[offset:end]) {
 		return nil
 	}
 	return file[offset:end]
@@ -117,7 +124,7 @@ func merge(name string, copies [][]byte) (m merged, damaged bool) {
 			if record := recordAt(file, name, len(m.content)); record != nil {
 				m.content = append(m.content, record...)
 				m.data = append(m.data, record[recordHead:])
-				m.last = binary.BigEndian.Uint64(record[12:])
+				m.last = binary.BigEndian.Uint64(record[indexOffset:])
 				more = true
 				break
 			}
@@ -138,7 +145,7 @@ func (m merged) complete(name, next string) bool {
 	if isLog(name) {
 		return len(m.data) > 0 && next == logName(m.last+1)
 	}
-	return len(m.data) == 1
+	return len(m.data) == 1 // a part of a base is a single record
 }
 
 // forgetBrokenBases forgets the last part of each base that lacks an earlier part. Such a base then counts as
@@ -170,6 +177,7 @@ func (j *journal) previousBase() uint64 {
 	return 0
 }
 
+// baseBefore returns the index of the newest complete base below limit, 0 if there is none.
 func (j *journal) baseBefore(limit uint64) (index uint64) {
 	for name := range j.files {
 		if !strings.HasSuffix(name, lastPart) {
@@ -199,7 +207,11 @@ func (j *journal) trim() { j.files = j.filesFrom(cmp.Or(j.previousBase(), j.base
 func (j *journal) dropPrevious() {
 	first := j.logWith(j.base() + 1)
 	newest := basePrefix(j.base())
-	maps.DeleteFunc(j.files, func(name string, _ int64) bool { return name < newest || (isLog(name) && name < first) })
+	maps.DeleteFunc(j.files, func(name string, _ int64) bool { // names sort by their index
+		isOlderBase := name < newest
+		isOlderLog := isLog(name) && name < first
+		return isOlderBase || isOlderLog
+	})
 }
 
 // filesFrom returns the files of a base, of the log after it, and of the newest complete base.

@@ -9,17 +9,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// ErrFull means that changes must wait, because too few disks have room for them.
-var ErrFull = errors.New("too few disks have room for a copy of the metadata")
+// ErrFull means that changes must wait, because too few disks have space for them.
+var ErrFull = errors.New("too few disks have space for a copy of the metadata")
 
 // fewestCopies returns how many copies of the journal a change needs. Each failed or hanging disk
 // lowers the number by one, because that disk counts as one of the losses that the store must survive.
 // A full disk does not lower the number.
 func (s *Set) fewestCopies(now state) int {
-	return wantedCopies(len(now.Members), s.o.Parity) - (len(now.Members) - len(s.working(now.voters())))
+	lost := len(now.Members) - len(s.working(now.voters()))
+	return wantedCopies(len(now.Members), s.o.Parity) - lost
 }
 
-// spares returns the members that work and have no copy of the journal.
+// spares returns the disks that work and have no copy of the journal.
 func (s *Set) spares(now state) []*Disk {
 	return slices.DeleteFunc(s.working(now.voters()),
 		func(d *Disk) bool { return slices.Contains(now.Journal, d.ID()) })
@@ -30,18 +31,23 @@ func (s *Set) spares(now state) []*Disk {
 // so nothing is acknowledged meanwhile.
 //
 // Invariant: the label never loses a copy for lack of space, and never shrinks below fewestCopies. Nor does it shrink
-// to a single copy while another disk has room, because disks that only stall would leave everything on one disk. Only
+// to a single copy while another disk has space, because disks that only stall would leave everything on one disk. Only
 // the copies that these rules require are made here. The rest are left to addCopies, which copies in the background.
 func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*Disk, error) {
 	working := s.working(next.voters())
 	named := s.working(common(next.Journal, s.auth.state.Journal)) // a working disk that is not in kept is full
 	needed := max(s.fewestCopies(next), min(len(named), wantedCopies(len(next.Members), s.o.Parity)))
 	spares := slices.DeleteFunc(s.spares(next), func(d *Disk) bool { return !s.journal.fitsOn(d) })
-	for len(kept) < max(needed, 2) && len(spares) > 0 && len(kept)+len(spares) >= needed && ctx.Err() == nil {
+	for len(kept) < max(needed, 2) && len(spares) > 0 {
+		canReachNeeded := len(kept)+len(spares) >= needed
+		if !canReachNeeded || ctx.Err() != nil {
+			break
+		}
 		s.journal.dropPrevious() // writes wait for this copy
-		to := roomiest(spares)
+		to := mostFreeSpace(spares)
 		spares = slices.DeleteFunc(spares, func(d *Disk) bool { return d == to })
-		proposed := s.auth.open && s.journal.current[to] // some labels may name it already
+		// After a change that has failed halfway, some labels may name this copy already, so it must not be erased.
+		proposed := s.auth.open && s.journal.current[to]
 		delete(s.journal.current, to)
 		if proposed || onAll(ctx, s.o.patience, []*Disk{to}, (*Disk).eraseJournal) == nil {
 			kept = append(kept, s.completeCopies(ctx, []*Disk{to})...)
@@ -49,7 +55,8 @@ func (s *Set) replaceCopies(ctx context.Context, next state, kept []*Disk) ([]*D
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
-	} else if len(kept) < needed {
+	}
+	if len(kept) < needed {
 		if len(s.working(next.voters())) < len(working) { // a disk that has dropped out meanwhile is not full
 			return nil, errNoAnswer // the next step decides anew
 		}

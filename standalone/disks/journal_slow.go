@@ -11,9 +11,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/outlier"
 )
 
-// SharePace makes the journal report its appends to w, and follow the verdicts of w. There, a disk has the id of its
-// datanode.
-func (s *Set) SharePace(w *outlier.Watch) { s.pace.Store(w) }
+// ShareOutlierWatch makes the journal report its appends to w, and follow the verdicts of w. There, a disk has the id
+// of its datanode.
+func (s *Set) ShareOutlierWatch(w *outlier.Watch) { s.outliers.Store(w) }
 
 // nodesOf returns the ids of the datanodes of a disk.
 func (s *Set) nodesOf(d *Disk) []string {
@@ -26,7 +26,7 @@ func (s *Set) nodesOf(d *Disk) []string {
 
 // beginAppends begins to measure an append on each of the disks, except those that may have to spin up first.
 func (s *Set) beginAppends(disks []*Disk) map[*Disk]outlier.Call {
-	w := s.pace.Load()
+	w := s.outliers.Load()
 	calls := map[*Disk]outlier.Call{}
 	for _, d := range disks {
 		nodes := s.nodesOf(d)
@@ -39,7 +39,7 @@ func (s *Set) beginAppends(disks []*Disk) map[*Disk]outlier.Call {
 }
 
 func (s *Set) isSlow(d *Disk) bool {
-	w := s.pace.Load()
+	w := s.outliers.Load()
 	return w != nil && slices.ContainsFunc(s.nodesOf(d), w.IsSlow)
 }
 
@@ -59,7 +59,7 @@ func (s *Set) withoutSlow(disks []*Disk, keep int) (kept []*Disk) {
 	return kept
 }
 
-// quickSpares returns the quick disks with room for a copy of the journal. The caller holds s.writing.
+// quickSpares returns the quick disks with space for a copy of the journal. The caller holds s.writing.
 func (s *Set) quickSpares(now state) []*Disk {
 	return slices.DeleteFunc(s.quick(s.spares(now)), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 }

@@ -28,7 +28,7 @@ func TestJournalLeavesASlowDiskOnlyForASpare(t *testing.T) {
 				nodes[d.ID()] = []string{d.Path}
 			}
 			s.must(s.set.SetNodes(t.Context(), "cluster", nodes))
-			s.set.SharePace(watch)
+			s.set.ShareOutlierWatch(watch)
 			s.set.o.patience.awake = time.Hour
 			slow := s.copies()[0]
 			for range 10 {

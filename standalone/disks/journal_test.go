@@ -210,7 +210,7 @@ func TestNoRoomForAnotherCopy(t *testing.T) {
 		d.free = 1
 	}
 	s.must(s.set.addCopies(t.Context(), ""))
-	if !s.set.Status().NoRoomForCopy {
+	if !s.set.Status().NoSpaceForCopy {
 		t.Error("the store does not know that it lacks a copy")
 	}
 }

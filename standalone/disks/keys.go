@@ -42,7 +42,9 @@ func (s *Set) chooseKeys(disks []*Disk) error {
 	for _, name := range keyFiles() {
 		key, found, err := chooseKey(name, s.auth.state.Keys[name], disks)
 		// In a cluster, Options.Keys takes a lost key from another machine.
-		if isReplaceable := s.isGiven(name) || (s.o.Role != nil && !found); err != nil && !isReplaceable {
+		comesFromCluster := s.o.Role != nil && !found
+		isReplaceable := s.isGiven(name) || comesFromCluster
+		if err != nil && !isReplaceable {
 			return err
 		}
 		if found && err == nil {
@@ -69,9 +71,13 @@ func (s *Set) checkKeysUnchanged(d *Disk) error {
 	for name, inUse := range s.keys {
 		own := d.keys[name]
 		recorded := d.label.Keys[name]
+		if recorded == "" || s.isGiven(name) {
+			continue
+		}
+		wasEdited := checksum(own) != recorded
 		ranAlone := d.label.hasLeftJournal() && len(common(d.label.InUse, s.committed().InUse)) == 0 // see ranApart
-		mayBeNewer := recorded != "" && (checksum(own) != recorded || ranAlone)
-		if mayBeNewer && isOtherKey(name, own, inUse) && !s.isGiven(name) {
+		mayBeNewer := wasEdited || ranAlone
+		if mayBeNewer && isOtherKey(name, own, inUse) {
 			return fmt.Errorf("its %s was changed, and is not the key in use; "+
 				"put the right file on all disks, and restart the server", name)
 		}
@@ -87,14 +93,8 @@ func (s *Set) furnish(d *Disk) error {
 	if err := cmp.Or(s.dropKeyCopies(d), s.dropRemovedKeys(d)); err != nil {
 		return err
 	}
-	// The ListFile comes first, because it shows that the other files are the store's. But the only folder of a
-	// server that founds a cluster stays usable until it has its label.
-	founds := s.o.Role != nil && d.hasOM && d.label.Generation == 0
-	if list, _ := d.root.ReadFile(ListFile); string(list) != listText && !founds {
-		err := replaceFile(d.root, ListFile, []byte(listText))
-		if err != nil && (!isFull(err) || d.label.Generation == 0) { // a label shows the same, until there is room
-			return err
-		}
+	if err := s.writeListFile(d); err != nil { // first, because it shows that the other files are the store's
+		return err
 	}
 	if d.markedNew {
 		_ = d.root.Remove(NewFile) // a leftover file is harmless
@@ -109,7 +109,24 @@ func (s *Set) furnish(d *Disk) error {
 	if err := CopyMasterKeys(d.root, s.keys[SSEKey], s.o.Log); !isFull(err) {
 		return err
 	}
-	return nil // the old copy stays until a start finds room
+	return nil // the old copy stays until a start finds space
+}
+
+// writeListFile is an operation that marks a folder as one of several disks.
+func (s *Set) writeListFile(d *Disk) error {
+	if list, _ := d.root.ReadFile(ListFile); string(list) == listText {
+		return nil
+	}
+	hasLabel := d.label.Generation > 0
+	foundsCluster := s.o.Role != nil && d.hasOM
+	if foundsCluster && !hasLabel { // until the folder has its label, it must stay usable as a single server
+		return nil
+	}
+	err := replaceFile(d.root, ListFile, []byte(listText))
+	if isFull(err) && hasLabel { // the label marks the folder until there is space
+		return nil
+	}
+	return err
 }
 
 // dropKeyCopies is an operation that deletes the copies that a store with one folder had of its key files. A copy stays
@@ -117,7 +134,11 @@ func (s *Set) furnish(d *Disk) error {
 func (s *Set) dropKeyCopies(d *Disk) error {
 	for name, inUse := range s.keys {
 		spare, err := d.root.ReadFile(KeyCopy(name))
-		if err != nil || name == SSEKey || (name != AdminKey && !keyfile.Keeps(inUse, spare)) {
+		if err != nil || name == SSEKey { // CopyMasterKeys looks after that copy
+			continue
+		}
+		mayBeNeeded := name != AdminKey && !keyfile.Keeps(inUse, spare) // no data depends on an admin key
+		if mayBeNeeded {
 			continue
 		}
 		if err := d.root.Remove(KeyCopy(name)); err != nil {
@@ -131,7 +152,9 @@ func (s *Set) dropKeyCopies(d *Disk) error {
 // disk was absent. Otherwise the next start would take those keys for new ones, and put them back.
 func (s *Set) dropRemovedKeys(d *Disk) error {
 	for name, own := range d.keys {
-		if _, isInUse := s.keys[name]; isInUse || checksum(own) != d.label.Keys[name] {
+		_, isInUse := s.keys[name]
+		isNew := checksum(own) != d.label.Keys[name]
+		if isInUse || isNew {
 			continue
 		}
 		if err := cmp.Or(d.root.Rename(name, outvoted(name)), syncFile(d.root, filepath.Dir(name))); err != nil {

@@ -100,7 +100,7 @@ func (s state) member(id string) *Member {
 	return nil
 }
 
-// former returns the former member whose data is in a folder, or nil. It also matches by datanode id, because the
+// former returns the former member disk whose data is in a folder, or nil. It also matches by datanode id, because the
 // folder's label may be damaged.
 func (s state) former(c *contents) *Former {
 	for i, f := range slices.Backward(s.Former) {
@@ -113,17 +113,26 @@ func (s state) former(c *contents) *Former {
 
 // vacated reports whether an operator has removed the disk at a path, and no other has been there since.
 func (s state) vacated(path string) bool {
-	return slices.ContainsFunc(s.Former, func(f Former) bool { return f.Path == path && f.Successor == "" }) &&
-		!slices.ContainsFunc(s.Members, func(m Member) bool { return m.Path == path })
+	wasRemoved := slices.ContainsFunc(s.Former, func(f Former) bool { return f.Path == path && f.Successor == "" })
+	isOccupied := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Path == path })
+	return wasRemoved && !isOccupied
 }
 
-// retire moves a member to Former. It does nothing if there is no such member.
+// retire moves a member disk to Former. It does nothing if there is no such member.
 func (s *state) retire(id, successor string) {
-	if m := s.member(id); m != nil {
-		until := cmp.Or(m.Lost, &version{s.Recovery, math.MaxUint64}) // a voter cannot go on alone without Recover
-		s.Former = append(s.Former[max(0, len(s.Former)+1-Most):], Former{id, m.Path, m.Nodes, successor, *until})
-		s.drop(id)
+	m := s.member(id)
+	if m == nil {
+		return
 	}
+	// A voter cannot go on alone without Recover, so every generation of the present recovery is this store's.
+	until := version{Recovery: s.Recovery, Generation: math.MaxUint64}
+	if m.Lost != nil {
+		until = *m.Lost
+	}
+	surplus := max(0, len(s.Former)+1-Most)
+	retired := Former{ID: id, Path: m.Path, Nodes: m.Nodes, Successor: successor, Until: until}
+	s.Former = append(s.Former[surplus:], retired)
+	s.drop(id)
 }
 
 // The label file holds two copies of the label. Each copy consists of the format version, JSON and a
@@ -141,7 +150,8 @@ func parseLabel(file []byte) (l label, ok bool) {
 	for part := range slices.Chunk(file, labelBytes) {
 		text, ok := crc32c.ParseLine(string(bytes.TrimRight(part, "\x00")))
 		text, known := strings.CutPrefix(text, labelPrefix())
-		if ok && known && json.Unmarshal([]byte(text), &l) == nil {
+		isValid := ok && known
+		if isValid && json.Unmarshal([]byte(text), &l) == nil {
 			return l, true
 		}
 	}
@@ -162,6 +172,7 @@ func (l label) encode() ([]byte, error) {
 	return padded, nil
 }
 
+// writeLabel writes both copies of a label. The first is durable before the second is touched, so a crash spares one.
 func writeLabel(root *os.Root, l label) error {
 	padded, err := l.encode()
 	if err != nil {

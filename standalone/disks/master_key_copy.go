@@ -62,7 +62,9 @@ func DropMasterKeyCopy(folder *os.Root, configured *sse.Keyring, log zerolog.Log
 	if errors.Is(unread, fs.ErrNotExist) {
 		return nil
 	}
-	if copied, err := sse.ParseKeyring(text); unread != nil || err != nil || !configured.Includes(copied) {
+	copied, err := sse.ParseKeyring(text)
+	isDamaged := unread != nil || err != nil
+	if isDamaged || !configured.Includes(copied) {
 		log.Warn().Err(unread).Str("file", filepath.Join(folder.Name(), KeyCopy(SSEKey))).
 			Msg("kept a copy of the master keys that is damaged, or has a key that is not in use; " +
 				`delete the file if "ozone admin check" passes`)

@@ -56,8 +56,8 @@ func (s *Set) at(path string) *Disk {
 	return nil
 }
 
-// place adds d to the set, replacing any Disk with the same path.
-func (s *Set) place(d *Disk) {
+// register adds d to the set, replacing any Disk with the same path.
+func (s *Set) register(d *Disk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i := slices.IndexFunc(s.disks, func(o *Disk) bool { return o.Path == d.Path }); i >= 0 {
@@ -67,6 +67,7 @@ func (s *Set) place(d *Disk) {
 	}
 }
 
+// become gives the folder the id under which the store uses its disk.
 func (d *Disk) become(id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -77,7 +78,7 @@ func (d *Disk) become(id string) {
 func (s *Set) tend(ctx context.Context) error {
 	for _, d := range s.all() {
 		if next := d.successor(); next != nil {
-			s.place(next)
+			s.register(next)
 			next.start(func() { _ = next.examine(&s.o) }) // a later round finds the result in the Disk
 		}
 	}
@@ -102,14 +103,17 @@ func (s *Set) tend(ctx context.Context) error {
 
 // describe returns m, updated with the current details of its working disk d.
 func (s *Set) describe(d *Disk, m Member) Member {
-	m.Path, m.Mount, m.Added, m.Lost = d.Path, d.mount, !slices.Contains(s.o.Paths, d.Path), nil
+	m.Path = d.Path
+	m.Mount = d.mount
+	m.Added = !slices.Contains(s.o.Paths, d.Path)
+	m.Lost = nil
 	if m.Nodes == nil && d.node != "" {
 		m.Nodes = []string{d.node}
 	}
 	return m
 }
 
-// admit decides whether an examined folder returns as a member, joins as a new member, or stays unused.
+// admit decides whether an examined folder returns as a member disk, joins as a new member, or stays unused.
 func (s *Set) admit(ctx context.Context, d *Disk) {
 	why := s.checkReturn(ctx, d)
 	if why == nil {
@@ -118,6 +122,7 @@ func (s *Set) admit(ctx context.Context, d *Disk) {
 		}
 		return
 	}
+	// The folder may still join under a new id, and replace the missing disk old. It does if a case below clears why.
 	old := s.missing(func(m Member) bool { return slices.Contains(m.Nodes, d.node) })
 	if old == "" {
 		old = s.predecessor(d)
@@ -126,8 +131,8 @@ func (s *Set) admit(ctx context.Context, d *Disk) {
 	switch former := now.former(&d.contents); {
 	case former != nil && former.Successor != "": // the successor may be a mistake, or may not be filled yet
 		why = s.checkAddable(d)
-	case d.label.Generation > 0:
-	case d.blank() && !d.markedNew && now.vacated(d.Path): // it may have been erased to be given away
+	case d.label.Generation > 0: // its label is intact, so the refusal of checkReturn stands
+	case d.isBlankAndUnmarked() && now.vacated(d.Path): // it may have been erased to be given away
 		why = errVacated
 	case d.blank() && !d.minIO:
 		why = cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), now.Members), d.checkOwner())
@@ -135,13 +140,13 @@ func (s *Set) admit(ctx context.Context, d *Disk) {
 		why = s.checkAddable(d)
 	}
 	if why != nil {
-		d.end(why, false)
+		d.end(why, untilChanged)
 	} else if err := s.join(ctx, d, old); err != nil {
 		d.Fail(err)
 	}
 }
 
-// checkReturn returns nil if d is a member and no other folder is in use as the same member.
+// checkReturn returns nil if d is a member disk and no other folder is in use as the same member.
 func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
 	if err := s.writing.LockContext(ctx); err != nil {
 		return err
@@ -160,17 +165,20 @@ func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
 	return nil
 }
 
-// checkLabel returns nil if the label belongs to a member whose history has not diverged from this server's.
+// checkLabel returns nil if the label belongs to a member disk whose history has not diverged from this server's.
 func (s *Set) checkLabel(l label) error {
 	now := s.auth.state
 	m := now.member(l.Disk)
+	wasGivenUp := m != nil && m.Lost != nil
+	missedRecovery := wasGivenUp && l.Recovery != now.Recovery
 	switch {
 	case l.Store != now.Store:
 		return errForeign
 	case m == nil && !slices.Contains(now.Before, l.Disk):
 		return errRemoved
-	case l.Recovery > now.Recovery, s.isAhead(l),
-		m != nil && m.Lost != nil && l.Recovery != now.Recovery && l.compare(*m.Lost) > 0:
+	case l.Recovery > now.Recovery, s.isAhead(l):
+		return errDiverged
+	case missedRecovery && l.compare(*m.Lost) > 0: // another server has written the label since the disk was given up
 		return errDiverged
 	}
 	return nil
@@ -182,11 +190,14 @@ func (s *Set) checkAddable(d *Disk) error {
 	switch former := now.former(&d.contents); {
 	case d.minIO:
 		return errMinIO
-	case d.label.Generation > 0 && d.label.Store != now.Store, d.cluster != "" && d.cluster != now.Cluster:
+	case d.label.Generation > 0 && d.label.Store != now.Store:
+		return errForeign
+	case d.cluster != "" && d.cluster != now.Cluster:
 		return errForeign
 	case d.runsAlone(), now.hasForkedFrom(d.label), now.isBehind(d.label):
 		return errDiverged
 	case d.label.Generation == 0 || d.label.Recovery == now.Recovery:
+		// No objection. The remaining cases are about a label from another recovery.
 	case former == nil:
 		return errors.New("it has data from before a recovery, which may not fit the store; " +
 			"keep the disk while \"ozone admin status\" says that objects are missing")
@@ -201,7 +212,7 @@ func (s *Set) checkAddable(d *Disk) error {
 	return d.checkNames()
 }
 
-// missing returns the id of the first member that matches and whose disk is gone, "" if there is none.
+// missing returns the id of the first member disk that matches and is gone, "" if there is none.
 func (s *Set) missing(matches func(Member) bool) string {
 	for _, m := range s.committed().Members {
 		here := func(d *Disk) bool { return d.ID() == m.ID && d.Ended() == nil }
@@ -212,9 +223,9 @@ func (s *Set) missing(matches func(Member) bool) string {
 	return ""
 }
 
-// predecessor returns the id of the missing member that the folder d replaces, "" if there is none. That is the member
-// that was last seen at the same path. If disks have changed their paths and another member has taken the path of a
-// missing one, no folder can appear there, so any empty folder replaces the missing member.
+// predecessor returns the id of the missing member disk that the folder d replaces, "" if there is none. That is the
+// member that was last seen at the same path. If disks have changed their paths and another member has taken the path
+// of a missing one, no folder can appear there, so any empty folder replaces the missing member.
 func (s *Set) predecessor(d *Disk) string {
 	samePath := s.missing(func(m Member) bool { return m.Path == d.Path })
 	if samePath != "" || !d.blank() {
@@ -222,11 +233,12 @@ func (s *Set) predecessor(d *Disk) string {
 	}
 	return s.missing(func(m Member) bool {
 		other := s.at(m.Path)
-		return other != nil && other.ID() != "" && other.ID() != m.ID
+		isTaken := other != nil && other.ID() != ""
+		return isTaken && other.ID() != m.ID
 	})
 }
 
-// equip prepares a disk for its use as a member.
+// equip writes the keys to a folder, and gives it the id of a member disk.
 func (s *Set) equip(ctx context.Context, d *Disk, id string) error {
 	if err := s.checkKeysUnchanged(d); err != nil {
 		return err
@@ -238,14 +250,17 @@ func (s *Set) equip(ctx context.Context, d *Disk, id string) error {
 	return err
 }
 
-// join makes a disk a new member, in place of the member old unless that is "". A former member gets a
+// join makes a folder a new member disk, in place of the member old unless that is "". A former member gets a
 // new id like any other disk, because its vote and its journal are outdated, but it keeps its datanodes.
 func (s *Set) join(ctx context.Context, d *Disk, old string) error {
 	if now := s.committed(); old == "" && len(now.Members) >= Most {
 		return ozerr.New(ozerr.InvalidRequest, "a store has at most %d disks", Most)
 	}
 	id := newID()
-	was := *cmp.Or(s.committed().former(&d.contents), &Former{})
+	var was Former // stays empty unless the disk has been in the store before
+	if former := s.committed().former(&d.contents); former != nil {
+		was = *former
+	}
 	d.label = label{Disk: id, state: state{Store: s.committed().Store}}
 	if err := s.equip(ctx, d, id); err != nil {
 		return err
@@ -264,7 +279,7 @@ func (s *Set) join(ctx context.Context, d *Disk, old string) error {
 	return err
 }
 
-// Welcomed clears Member.Returned, once om has put the member's datanodes back into service.
+// Welcomed clears Member.Returned, once om has put the member disk's datanodes back into service.
 func (s *Set) Welcomed(ctx context.Context, id string) error {
 	return s.change(ctx, func(next *state) {
 		if m := next.member(id); m != nil {
@@ -278,7 +293,7 @@ func (s *state) drop(id string) {
 	s.Journal = slices.DeleteFunc(s.Journal, func(other string) bool { return other == id })
 }
 
-// Add makes a folder a disk of the store. The new disk replaces a missing member that had the same path.
+// Add makes a folder a disk of the store. The new disk replaces a missing member disk that had the same path.
 // Without force, a folder that is new to the store must be empty and on a disk of its own.
 func (s *Set) Add(ctx context.Context, path string, force bool) error {
 	if err := s.admitMu.LockContext(ctx); err != nil {
@@ -287,10 +302,12 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 	defer s.admitMu.Unlock()
 	before := s.at(path)
 	d := &Disk{Path: path, fs: s.o.Files, pause: shortestPause}
-	if before != nil && before.ID() != "" && before.Ended() == nil {
-		return nil
-	} else if before != nil { // wait for its lock
-		before.end(errors.New("it is being examined again"), true)
+	if before != nil {
+		if before.ID() != "" && before.Ended() == nil { // the folder is in use already
+			return nil
+		}
+		before.end(errors.New("it is being examined again"), retryLater)
+		// Operations run in order, so an empty one waits until the folder's lock is released.
 		_ = onAll(ctx, s.o.patience, []*Disk{before}, func(*Disk) error { return nil })
 	}
 	err := onAll(ctx, s.o.patience, []*Disk{d}, func(d *Disk) error { return d.examine(&s.o) })
@@ -305,10 +322,11 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 	return err
 }
 
+// add lets an examined folder return under its old id, or else join as a new disk.
 func (s *Set) add(ctx context.Context, d *Disk, force bool) error {
 	switch err := s.checkReturn(ctx, d); {
 	case err == nil:
-		s.place(d)
+		s.register(d)
 		return errors.Join(s.equip(ctx, d, d.label.Disk), s.tend(ctx))
 	case errors.Is(err, errDiverged), errors.Is(err, errClone):
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
@@ -317,18 +335,19 @@ func (s *Set) add(ctx context.Context, d *Disk, force bool) error {
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
 	}
 	err := cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), s.committed().Members))
-	if err != nil && d.blank() && !force {
+	mustBeFillable := d.blank() && !force
+	if err != nil && mustBeFillable {
 		return ozerr.New(ozerr.InvalidRequest, "%s: %v (\"ozone admin disk add --force\" uses it all the same)",
 			d.Path, err)
 	}
 	if err := d.checkOwner(); err != nil {
 		return ozerr.New(ozerr.InvalidRequest, "%v", err)
 	}
-	s.place(d)
+	s.register(d)
 	return s.join(ctx, d, s.missing(func(m Member) bool { return m.Path == d.Path }))
 }
 
-// Remove takes a member out of the store at once. If it has a copy of the journal, another disk gets one first.
+// Remove takes a member disk out of the store at once. If it has a copy of the journal, another disk gets one first.
 func (s *Set) Remove(ctx context.Context, id string) error {
 	if err := s.admitMu.LockContext(ctx); err != nil {
 		return err
@@ -345,7 +364,7 @@ func (s *Set) Remove(ctx context.Context, id string) error {
 	}
 	for _, d := range s.all() {
 		if d.ID() == id {
-			d.end(errRemoved, false)
+			d.end(errRemoved, untilChanged)
 		}
 	}
 	return nil

@@ -257,7 +257,7 @@ func TestFailedAddIsTriedAgain(t *testing.T) {
 	if d := s.disk(3); d.retry.IsZero() {
 		t.Fatal("the folder is never tried again")
 	} else {
-		d.notePlace()
+		d.noteStat()
 		d.retry = time.Now()
 	}
 	s.await("+++")

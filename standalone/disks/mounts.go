@@ -54,20 +54,23 @@ func MissingMounts(dirs []string, fstab string) (points []string) {
 var errNoOwnDisk = errors.New("it is empty and on no disk of its own; is its disk mounted?")
 
 // checkFillable returns an error if an empty folder may be below the mount point of an unmounted disk. The folder is
-// safe to fill if it has a file system to itself, mounted either at the folder or at a member's mount point. A store
-// that is entirely on one file system, as in a test, may also use more folders on that file system.
+// safe to fill if it has a file system to itself, mounted either at the folder or at a member disk's mount point. A
+// store that is entirely on one file system, as in a test, may also use more folders on that file system.
 func checkFillable(d *Disk, others []*Disk, members []Member) error {
+	sharesDevice := slices.ContainsFunc(others, func(other *Disk) bool { return other.device == d.device })
+	hasOtherMounts := slices.ContainsFunc(members, func(m Member) bool { return m.Mount != "" && m.Mount != d.mount })
+	isOnKnownMount := slices.ContainsFunc(members, func(m Member) bool { return m.Mount == d.mount })
+	isMountPoint := d.mount == d.resolved
 	switch {
 	case d.markedNew:
 		return nil
 	case d.unmounted != nil:
 		return d.unmounted
-	case !slices.ContainsFunc(members, func(m Member) bool { return m.Mount != "" && m.Mount != d.mount }) &&
-		slices.ContainsFunc(others, func(o *Disk) bool { return o.device == d.device }):
+	case sharesDevice && !hasOtherMounts: // the whole store is on one file system
 		return nil
-	case slices.ContainsFunc(others, func(o *Disk) bool { return o.device == d.device }), d.isOnSystemDisk():
+	case sharesDevice || d.isOnSystemDisk():
 		return errNoOwnDisk
-	case d.mount == d.resolved, slices.ContainsFunc(members, func(m Member) bool { return m.Mount == d.mount }):
+	case isMountPoint || isOnKnownMount:
 		return nil
 	}
 	return errNoOwnDisk
@@ -75,7 +78,7 @@ func checkFillable(d *Disk, others []*Disk, members []Member) error {
 
 // isOnSystemDisk also recognises the system disk of a container's host, on which the container has its /etc/hosts.
 func (d *Disk) isOnSystemDisk() bool {
-	return d.device == placeOf("/").device || d.device == placeOf("/etc/hosts").device
+	return d.device == statFolder("/").device || d.device == statFolder("/etc/hosts").device
 }
 
 // sharingAFileSystem returns the paths of the disks that are on the same file system as another one.
@@ -91,11 +94,13 @@ func sharingAFileSystem(disks []*Disk) (paths []string) {
 // mountOf returns the mount point and the device of a resolved path, which need not exist.
 func mountOf(path string) (mount string, device uint64) {
 	for mount = path; mount != filepath.Dir(mount); mount = filepath.Dir(mount) {
-		if device = placeOf(mount).device; device != 0 && device != placeOf(filepath.Dir(mount)).device {
+		// A mount point is on another device than its parent. A path that does not exist has device 0.
+		device = statFolder(mount).device
+		if device != 0 && device != statFolder(filepath.Dir(mount)).device {
 			return mount, device
 		}
 	}
-	return mount, placeOf(mount).device
+	return mount, statFolder(mount).device
 }
 
 // missingMountPoint returns the closest mount point above dir, or dir itself, if it is not mounted. Otherwise it
@@ -113,7 +118,8 @@ func missingMountPoint(dir string, configured, mounted []string) string {
 func mountPoints(table string) (points []string) {
 	for line := range strings.Lines(table) {
 		if fields := strings.Fields(line); len(fields) > 1 && !strings.HasPrefix(fields[0], "#") {
-			points = append(points, filepath.Clean(strings.ReplaceAll(fields[1], `\040`, " ")))
+			point := strings.ReplaceAll(fields[1], `\040`, " ") // that is how fstab escapes a space
+			points = append(points, filepath.Clean(point))
 		}
 	}
 	return points

@@ -16,20 +16,26 @@ type stamped struct {
 
 // ancestry returns the value of Earlier for the successor of a state.
 func (s state) ancestry() []stamped {
-	return slices.Concat(s.Earlier[max(0, len(s.Earlier)+1-rememberedStates):], []stamped{{s.version, s.Stamp}})
+	surplus := max(0, len(s.Earlier)+1-rememberedStates)
+	return slices.Concat(s.Earlier[surplus:], []stamped{{s.version, s.Stamp}})
 }
 
 // hasForkedFrom reports whether a label belongs to another copy of the store. One store never uses a version twice,
 // even after a crash, because it reserves the version first. Labels of earlier releases have no stamp.
 func (s state) hasForkedFrom(l label) bool {
-	return !s.hasLeftJournal() && slices.ContainsFunc(s.ancestry(), func(own stamped) bool {
-		return own.version == l.version && own.Stamp != l.Stamp && own.Stamp != "" && l.Stamp != ""
+	if s.hasLeftJournal() || l.Stamp == "" {
+		return false
+	}
+	return slices.ContainsFunc(s.ancestry(), func(own stamped) bool {
+		hasOtherStamp := own.Stamp != "" && own.Stamp != l.Stamp
+		return own.version == l.version && hasOtherStamp
 	})
 }
 
 // isBehind reports whether a label has a later state, which no disk that has left this store can have.
 func (s state) isBehind(l label) bool {
-	return !s.hasLeftJournal() && l.Recovery == s.Recovery && l.Generation > s.Generation
+	isLater := l.Recovery == s.Recovery && l.Generation > s.Generation
+	return isLater && !s.hasLeftJournal()
 }
 
 // compareHistories finds the disks of a clone that has run at the same paths, see identityFacts. The newest label may
@@ -52,7 +58,7 @@ func (s *Set) compareHistories(labelled []*Disk) (diverged, twoTimes string) {
 			hasForked = true
 		case d.label.Reserved >= now.Generation:
 			newest = append(newest, d.Path)
-		case slices.Contains(now.InUse, d.label.Disk):
+		case slices.Contains(now.InUse, d.label.Disk): // the newest state lists the disk, but the disk has missed it
 			others = append(others, d.Path)
 			hasForked = hasForked || s.earlierPath(d, now) != ""
 		}
@@ -67,14 +73,18 @@ func (s *Set) compareHistories(labelled []*Disk) (diverged, twoTimes string) {
 // isAhead reports whether a disk has a state that this running store has never written.
 func (s *Set) isAhead(l label) bool {
 	now := s.auth.state
-	return !now.hasLeftJournal() && l.Recovery == now.Recovery && l.Generation > s.auth.reserved
+	isNeverReserved := l.Recovery == now.Recovery && l.Generation > s.auth.reserved
+	return isNeverReserved && !now.hasLeftJournal()
 }
 
 // runsAlone reports whether a folder is a whole store. A growth marks the folder before any other disk gets a state.
 // So disks with a state have grown from a copy or a snapshot of this folder, and lack whatever it has stored since.
-func (c *contents) runsAlone() bool { return c.hasOM && c.node != "" && !c.isEnrolled }
+func (c *contents) runsAlone() bool {
+	hasAllServers := c.hasOM && c.node != ""
+	return hasAllServers && !c.isEnrolled
+}
 
-// folderThatRunsAlone returns the path of such a folder, or "".
+// folderThatRunsAlone returns the path of a folder that is a whole store by itself, or "".
 func (s *Set) folderThatRunsAlone() string {
 	for _, d := range s.answering() {
 		if d.runsAlone() {

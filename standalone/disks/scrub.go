@@ -20,12 +20,13 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 	var names []string
 	var repairs []outcome[string]
 	err = j.durably(func(files *journal) error {
-		names, repairs = files.names(), append(s.scrubLabels(j.ctx), s.scrubTail(j.ctx)...)
+		names = files.names()
+		repairs = append(s.scrubLabels(j.ctx), s.scrubTail(j.ctx)...)
 		return nil
 	})
 	repairs = append(repairs, s.scrubKeys(j.ctx)...)
 	for _, name := range names {
-		m, failed := j.read(func(*journal) string { return name })
+		m, failed := j.read(func(*journal) string { return name }) // reading repairs the damaged copies
 		if errors.Is(failed, errDamaged) {
 			s.noteDamaged(j.ctx)
 			damage = append(damage, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: failed.Error()})
@@ -40,7 +41,8 @@ func (j Journal) Scrub() (damage []*ompb.Finding, err error) {
 		path := filepath.Join(o.Path, o.value)
 		f := &ompb.Finding{Severity: ompb.Finding_NOTE, Text: path + " was damaged, and is written again"}
 		if o.err != nil {
-			f.Severity, f.Text = ompb.Finding_WARNING, path+" is missing or damaged: "+o.err.Error()
+			f.Severity = ompb.Finding_WARNING
+			f.Text = path + " is missing or damaged: " + o.err.Error()
 		}
 		damage = append(damage, f)
 	}
@@ -56,7 +58,7 @@ func (s *Set) scrubTail(ctx context.Context) (repairs []outcome[string]) {
 	all, _, _ := s.readCopies(ctx, s.copies(), files.tail)
 	for _, o := range all {
 		files.current[o.Disk] = bytes.Equal(o.value, padded(files.content))
-		if !files.current[o.Disk] && o.Trouble() == nil && ctx.Err() == nil {
+		if !files.current[o.Disk] && o.isConclusive(ctx) {
 			repairs = append(repairs, outcome[string]{o.Disk, filepath.Join(journalDir, files.tail), nil})
 		}
 	}
@@ -66,7 +68,9 @@ func (s *Set) scrubTail(ctx context.Context) (repairs []outcome[string]) {
 // scrubLabels rewrites each label that differs from what was last written to its disk. The caller holds s.writing.
 func (s *Set) scrubLabels(ctx context.Context) (repairs []outcome[string]) {
 	for _, o := range s.readEverywhere(ctx, labelFile) {
-		if want, err := o.label.encode(); err == nil && !bytes.HasPrefix(o.value, append(want, want...)) {
+		encoded, err := o.label.encode()
+		bothCopies := slices.Concat(encoded, encoded)
+		if err == nil && !bytes.HasPrefix(o.value, bothCopies) {
 			err := s.writeLabels(ctx, []*Disk{o.Disk}, func(*label) {})
 			repairs = append(repairs, outcome[string]{o.Disk, labelFile, err})
 		}
@@ -85,12 +89,17 @@ func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 	for name, key := range s.keys {
 		all := s.readEverywhere(ctx, name)
 		wrong := otherThan(key, all)
-		if len(wrong) == 0 || (len(otherThan(wrong[0].value, all)) == 0 && keyfile.Keeps(wrong[0].value, key)) {
+		if len(wrong) == 0 {
 			continue
 		}
+		isSameEverywhere := len(otherThan(wrong[0].value, all)) == 0
+		if isSameEverywhere && keyfile.Keeps(wrong[0].value, key) {
+			continue // the operator has added a key on all disks, for the next start
+		}
+		halfAreRight := 2*len(wrong) <= len(all)
 		for _, o := range wrong {
 			var err error
-			if 2*len(wrong) <= len(all) && !isOtherKey(name, o.value, key) {
+			if halfAreRight && !isOtherKey(name, o.value, key) {
 				err = s.Do(ctx, o.Disk, func() error { return s.replaceKey(o.Disk, name, o.value, o.err == nil) })
 			} else {
 				err = s.saveKeyInUse(ctx, o.Disk, name)
@@ -114,8 +123,8 @@ func (s *Set) saveKeyInUse(ctx context.Context, d *Disk, name string) error {
 
 // readEverywhere reads a file from all disks in use, and leaves out the disks that fail or hang meanwhile.
 func (s *Set) readEverywhere(ctx context.Context, name string) []outcome[[]byte] {
-	all := each(ctx, s.o.patience, false, s.InUse(), func(d *Disk) ([]byte, error) {
+	all := each(ctx, s.o.patience, unhurried, s.InUse(), func(d *Disk) ([]byte, error) {
 		return uncached.ReadFileIn(d.root, name)
 	})
-	return slices.DeleteFunc(all, func(o outcome[[]byte]) bool { return o.Trouble() != nil || ctx.Err() != nil })
+	return slices.DeleteFunc(all, func(o outcome[[]byte]) bool { return !o.isConclusive(ctx) })
 }

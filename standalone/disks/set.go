@@ -80,14 +80,14 @@ type Set struct {
 	damagedAt atomic.Uint64
 
 	journalBytes atomic.Uint64                 // of one copy, in the last round of keepCopies
-	pace         atomic.Pointer[outlier.Watch] // see SharePace
+	outliers     atomic.Pointer[outlier.Watch] // see ShareOutlierWatch
 
-	mu            sync.Mutex // never held while a disk is used
-	disks         []*Disk    // one for each path
-	state         state      // the committed state
-	stuck         error      // why the journal cannot be written
-	noRoomForCopy bool       // the journal lacks a copy because no disk has room
-	short         bool       // noRoomForCopy is set, and the journal has fewer copies than fewestCopies
+	mu             sync.Mutex // never held while a disk is used
+	disks          []*Disk    // one for each path
+	state          state      // the committed state
+	stuck          error      // why the journal cannot be written
+	noSpaceForCopy bool       // the journal lacks a copy because no disk has space
+	short          bool       // noSpaceForCopy is set, and the journal has fewer copies than fewestCopies
 }
 
 // Why the state cannot be changed.
@@ -143,7 +143,10 @@ func (s *Set) change(ctx context.Context, edit func(*state)) error {
 // several times. If nothing has changed, no disk is accessed. After an error, the edit may still take effect at the
 // next start.
 func (s *Set) settle(ctx context.Context, edit func(*state)) error {
-	for edited := false; !edited || !s.auth.settled(); {
+	// This can take several steps: an unfinished change is completed before the edit, and an edit of the voters is
+	// followed by a step that drops the old voters (see state.Before).
+	edited := false
+	for !edited || !s.auth.settled() {
 		next := s.auth.draft()
 		editing := !edited && s.auth.settled()
 		if editing && edit != nil {
@@ -161,15 +164,12 @@ func (s *Set) settle(ctx context.Context, edit func(*state)) error {
 	return nil
 }
 
-// step makes one change of the state, see authority.
+// step makes one change of the state (see authority). It updates next with the disks that work and with the current
+// copies of the journal, and commits the result.
 func (s *Set) step(ctx context.Context, next state) error {
-	var ids []string
-	for _, id := range slices.Concat(next.voters(), next.Before, s.auth.state.voters()) {
-		if !slices.Contains(ids, id) {
-			ids = append(ids, id)
-		}
-	}
+	ids := slices.Concat(next.voters(), next.Before, s.auth.state.voters()) // both old and new voters get the label
 	slices.Sort(ids)
+	ids = slices.Compact(ids)
 	if next.Role != nil { // the journal is not written any more
 		return s.commit(ctx, next, s.working(ids))
 	}
@@ -177,8 +177,9 @@ func (s *Set) step(ctx context.Context, next state) error {
 	disks := s.working(ids)
 	next.InUse = idsOf(disks)
 	copies = slices.DeleteFunc(copies, func(d *Disk) bool { return !slices.Contains(disks, d) })
-	if trial := s.auth; len(copies) < len(s.auth.state.Journal) && len(s.working(next.Journal)) > 0 &&
-		trial.propose(new(next)) {
+	hasLostCopies := len(copies) < len(s.auth.state.Journal)
+	canReplace := hasLostCopies && len(s.working(next.Journal)) > 0 // a working disk must be the source
+	if canReplace && s.auth.wouldAccept(next) {
 		var err error
 		if copies, err = s.replaceCopies(ctx, next, copies); err != nil {
 			return err
@@ -190,7 +191,8 @@ func (s *Set) step(ctx context.Context, next state) error {
 		}
 	}
 	copies = s.withoutSlow(copies, wantedCopies(len(next.Members), s.o.Parity))
-	if next.Journal = common(idsOf(copies), next.InUse); len(next.Journal) == 0 {
+	next.Journal = common(idsOf(copies), next.InUse)
+	if len(next.Journal) == 0 {
 		return errNoJournal
 	}
 	return s.commit(ctx, next, disks)
@@ -199,15 +201,18 @@ func (s *Set) step(ctx context.Context, next state) error {
 // commit writes a state to the disks, which are then the ones in use.
 func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	next.InUse = idsOf(disks)
-	switch {
-	case !s.auth.open && reflect.DeepEqual(next, s.auth.state):
+	isUnchanged := !s.auth.open && reflect.DeepEqual(next, s.auth.state)
+	if isUnchanged {
 		return nil
-	case !s.auth.propose(&next):
+	}
+	if !s.auth.propose(&next) {
 		return errTooFew
 	}
-	next.Stamp, next.Earlier = newID(), s.auth.state.ancestry()
+	next.Stamp = newID()
+	next.Earlier = s.auth.state.ancestry()
 	late := s.slowDiskLeft(next)
 	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d == late })
+	// All disks reserve the generation before any gets the state, so that no generation is used twice after a crash.
 	if err := s.writeLabels(ctx, disks, func(l *label) { l.Reserved = next.Generation }); err != nil {
 		return err
 	}
@@ -215,7 +220,7 @@ func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 		return err
 	}
 	s.auth.commit(next)
-	if late != nil {
+	if late != nil { // the slow disk gets its label in the background
 		l := label{Disk: late.label.Disk, Reserved: next.Generation, state: next}
 		late.label = l
 		late.start(func() { _ = late.storeLabel(l) }) // the next change leaves out a failed disk
@@ -275,9 +280,10 @@ func (s *Set) Close() error {
 		if d.answers() {
 			answering = append(answering, d)
 		}
-		d.end(errors.New("the server is stopping"), false)
+		d.end(errors.New("the server is stopping"), untilChanged)
 	}
 	p := s.o.patience
 	p.limit = p.silence
+	// Operations run in order, so an empty one waits until the folder is released.
 	return onAll(context.Background(), p, answering, func(*Disk) error { return nil })
 }

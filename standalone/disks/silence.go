@@ -32,12 +32,24 @@ type outcome[T any] struct {
 	err   error
 }
 
+// isConclusive reports whether the outcome of a read says anything about the file: the disk still works, and the wait
+// was not cancelled.
+func (o outcome[T]) isConclusive(ctx context.Context) bool {
+	return o.Trouble() == nil && ctx.Err() == nil
+}
+
+// Values of the parameter hurry of each.
+const (
+	hurried   = true
+	unhurried = false
+)
+
 // each runs f on the disks at the same time, and returns one outcome for each, in any order. A disk without progress
 // for p.limit gets errNoAnswer. If hurry is set, p.silence applies instead to the disks that are awake, once another
 // disk has succeeded. After errNoAnswer f may still be running, so it must not use memory that the caller changes.
 func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f func(*Disk) (T, error)) []outcome[T] {
 	answers := make(chan outcome[T], len(disks))
-	waiting := make(map[*Disk]bool, len(disks))
+	waiting := make(map[*Disk]bool, len(disks)) // true: the disk may have to spin up first
 	for _, d := range disks {
 		waiting[d] = d.asleep(p)
 		d.start(func() {
@@ -47,24 +59,30 @@ func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f f
 	}
 	all := make([]outcome[T], 0, len(disks))
 	began := time.Now()
-	succeeded := time.Time{}
+	var firstSuccess time.Time // stays zero without hurry
 	look := time.NewTicker(min(noticeable, p.silence, p.limit))
 	defer look.Stop()
 	for len(waiting) > 0 {
 		select {
 		case a := <-answers:
-			if _, wanted := waiting[a.Disk]; !wanted {
+			if _, wanted := waiting[a.Disk]; !wanted { // the disk has been given up already
 				continue
 			}
 			delete(waiting, a.Disk)
 			a.noteAnswer()
 			all = append(all, a)
-			if hurry && a.err == nil && succeeded.IsZero() {
-				succeeded = time.Now()
+			isFirstSuccess := a.err == nil && firstSuccess.IsZero()
+			if hurry && isFirstSuccess {
+				firstSuccess = time.Now()
 			}
 		case <-look.C:
 			for d, asleep := range waiting {
-				if d.silent(began, p.limit) || (!asleep && !succeeded.IsZero() && d.silent(succeeded, p.silence)) {
+				isSilent := d.silent(began, p.limit)
+				mustHurry := !asleep && !firstSuccess.IsZero()
+				if !isSilent && mustHurry {
+					isSilent = d.silent(firstSuccess, p.silence)
+				}
+				if isSilent {
 					delete(waiting, d)
 					all = append(all, outcome[T]{Disk: d, err: errNoAnswer})
 					d.giveUp()
@@ -90,7 +108,8 @@ func (d *Disk) noteAnswer() {
 func (d *Disk) silent(began time.Time, limit time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	last := later(d.used, d.Watch.Last(d.place.device))
+	// Progress is an answer to any operation, or other work that the device has completed.
+	last := later(d.used, d.Watch.Last(d.stat.device))
 	if last.After(began) {
 		d.slowProgress = last
 	}

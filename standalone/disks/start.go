@@ -26,20 +26,14 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 	if err == nil {
 		err = s.actOnIdentity(ctx)
 	}
-	switch {
-	case err != nil:
-	case o.Role != nil:
-		err = s.openInCluster(ctx, labelled)
-	case len(labelled) == 0:
-		err = s.create(ctx)
-	default:
-		err = s.resume(ctx, labelled)
+	if err == nil {
+		err = s.createOrResume(ctx, labelled)
 	}
 	if err == nil {
 		s.grown = slices.ContainsFunc(s.InUse(), func(d *Disk) bool { return d.hasOM })
 		err = s.tend(ctx)
 	}
-	if errors.Is(err, dirlock.ErrInUse) {
+	if errors.Is(err, dirlock.ErrInUse) { // this process may hold the lock itself, under a second name of the folder
 		err = cmp.Or(s.checkDistinct(), err)
 	}
 	if err != nil {
@@ -53,6 +47,16 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 			Msg("these folders share a file system, so one failed disk can lose data; put each on a disk of its own")
 	}
 	return s, nil
+}
+
+func (s *Set) createOrResume(ctx context.Context, labelled []*Disk) error {
+	switch {
+	case s.o.Role != nil:
+		return s.openInCluster(ctx, labelled)
+	case len(labelled) == 0:
+		return s.create(ctx)
+	}
+	return s.resume(ctx, labelled)
 }
 
 // examineAll returns a Set with the examined folders, or the refusal of identityFacts.decide. If the store has labels,
@@ -71,7 +75,7 @@ func examineAll(ctx context.Context, o Options) (s *Set, labelled []*Disk, err e
 			return s, nil, err
 		}
 		if row.name != rowSame {
-			break
+			break // the store may be a copy, whose recorded paths lead to the disks of its original
 		}
 	}
 	if len(labelled) == 0 {
@@ -102,7 +106,8 @@ func (s *Set) readLabels() (labelled []*Disk, added []string) {
 	return labelled, added
 }
 
-// actOnIdentity keeps the decision for later starts, which no longer know the former paths.
+// actOnIdentity records that the store has moved or is a copy, because later starts no longer know the former paths.
+// Such a store stops looking for added disks, which may be those of its original. A copy also gets the CopyFile.
 func (s *Set) actOnIdentity(ctx context.Context) error {
 	row := s.identity.decide()
 	if row.name != rowSame {
@@ -129,6 +134,8 @@ func IdentifyFolder(ctx context.Context, path string) error {
 	return cmp.Or(ctx.Err(), s.actOnIdentity(ctx))
 }
 
+// examinePaths adds a Disk for each path, and examines them all at once. It returns only the errors that must stop the
+// whole start. Any other error stays in its Disk.
 func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 	var added []*Disk
 	for _, path := range paths {
@@ -136,7 +143,7 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 			return ozerr.New(ozerr.InvalidArgument, "%s is named twice", path)
 		}
 		added = append(added, &Disk{Path: path, fs: s.o.Files, pause: shortestPause})
-		s.place(added[len(added)-1])
+		s.register(added[len(added)-1])
 	}
 	slow := time.AfterFunc(noticeable, func() {
 		for _, d := range added {
@@ -159,10 +166,10 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 
 // checkDistinct returns an error if two paths lead to the same folder.
 func (s *Set) checkDistinct() error {
-	paths := map[place]string{}
+	paths := map[folderStat]string{}
 	for _, d := range s.all() {
 		d.mu.Lock()
-		folder := place{device: d.place.device, inode: d.place.inode}
+		folder := folderStat{device: d.stat.device, inode: d.stat.inode}
 		d.mu.Unlock()
 		if other := paths[folder]; other != "" && folder.inode != 0 {
 			return ozerr.New(ozerr.InvalidArgument, "%s and %s are the same folder", other, d.Path)
@@ -183,9 +190,9 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 	if err != nil {
 		return err
 	}
-	trial, next := s.auth, s.auth.draft()
+	next := s.auth.draft()
 	next.InUse = idsOf(members)
-	if !trial.propose(&next) {
+	if !s.auth.wouldAccept(next) { // refuse before any key is written
 		return s.explain(errTooFew)
 	}
 	if err := s.prepare(ctx, members); err != nil {
@@ -197,7 +204,7 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 	return s.explain(s.resumeJournal(ctx))
 }
 
-// recognise returns the disks that are members, and gives them their ids.
+// recognise returns the disks that belong to the store, and gives them their ids.
 func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 	now := &s.auth.state
 	if now.Role != nil && s.o.Role == nil {
@@ -207,7 +214,7 @@ func (s *Set) recognise(labelled []*Disk) (members []*Disk, err error) {
 		if s.checkLabel(d.label) != nil {
 			continue
 		}
-		if d.label.Reserved < now.Generation { // an older copy of the disk was put back
+		if d.label.Reserved < now.Generation { // an older copy of the disk was put back, so its journal is outdated
 			now.Journal = slices.DeleteFunc(slices.Clone(now.Journal),
 				func(id string) bool { return id == d.label.Disk })
 		}
@@ -264,10 +271,10 @@ func (s *Set) explain(err error) error {
 			"others: %s. Mount them, then start again. Only if they are lost for good, run: %s",
 			absent, len(s.auth.state.Members), strings.Join(missing, ", "), command)
 	case errors.Is(err, ErrFull):
-		return ozerr.New(ozerr.DiskFull, "%v. Make room on the full ones among %s, then start again",
+		return ozerr.New(ozerr.DiskFull, "%v. Free space on the full ones among %s, then start again",
 			err, strings.Join(present, " "))
 	case errors.Is(err, errNoJournal), errors.Is(err, errDamaged):
-		return ozerr.New(ozerr.Unavailable, "%v. Missing disks: %s. Mount them or make room, then start again. "+
+		return ozerr.New(ozerr.Unavailable, "%v. Missing disks: %s. Mount them or free space, then start again. "+
 			"Only if the metadata is lost for good, restore a backup: ozone admin om restore "+
 			"FOLDER/datanode-1/om-backup --to /tmp/restored; %s --metadata /tmp/restored",
 			err, cmp.Or(strings.Join(missing, ", "), "none"), command)
@@ -328,9 +335,10 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 			now.Members[i].Lost = new(now.version)
 		}
 	}
+	// The new history must be later than the old one, even if the clock has gone back.
 	now.Recovery = max(now.Recovery+1, uint64(time.Now().UnixMicro()))
 	now.Before = nil
-	now.Tables = ""
+	now.Tables = "" // om builds its tables from the journal again
 	s.auth.state = now
 	if metadata == "" {
 		return lost, s.explain(s.resumeJournal(ctx))
@@ -338,7 +346,7 @@ func Recover(ctx context.Context, o Options, metadata string) (lost []string, er
 	return lost, s.restoreJournal(ctx, members, metadata)
 }
 
-// checkAllKnown returns an error if a named folder neither has a disk of the store, nor is the place of one. A recovery
+// checkAllKnown returns an error if a named folder neither has a disk of the store, nor is the path of one. A recovery
 // gives up every disk that it does not find, so a mistyped name would cost a working disk.
 func (s *Set) checkAllKnown(found []*Disk) error {
 	known := map[string]bool{}

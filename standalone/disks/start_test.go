@@ -254,7 +254,7 @@ func TestWhichEmptyFoldersAreFilled(t *testing.T) {
 		"where a member was mounted":    {folder("/b/data", "/b", first+1), true},
 		"below a mount point":           {folder("/mnt/b", "/mnt", first+1), false},
 		"on the disk of another member": {folder("/b", "/b", first), false},
-		"on the system disk":            {folder("/b", "/b", placeOf("/").device), false},
+		"on the system disk":            {folder("/b", "/b", statFolder("/").device), false},
 	} {
 		if err := checkFillable(c.Disk, others, members); (err == nil) != c.want {
 			t.Errorf("%s: %v", name, err)

@@ -15,11 +15,11 @@ import (
 
 // Status describes the disks of a store.
 type Status struct {
-	Disks         []Info // the members, then the folders that are not used
-	Former        []Former
-	Stuck         error // why nothing can be written, nil if it can
-	NoRoomForCopy bool  // the journal lacks a copy because no disk has room for it
-	Damaged       bool  // no copy has all of the journal; om is asked for a new base with its next entry
+	Disks          []Info // the members, then the folders that are not used
+	Former         []Former
+	Stuck          error // why nothing can be written, nil if it can
+	NoSpaceForCopy bool  // the journal lacks a copy because no disk has space for it
+	Damaged        bool  // no copy has all of the journal; om is asked for a new base with its next entry
 	// Bearable is the number of disk losses that the store is designed to survive.
 	Bearable int
 	// FewCopies is set if the journal lacks copies although enough disks work, usually because copying is in progress.
@@ -31,7 +31,7 @@ type Status struct {
 	JournalBytes uint64
 }
 
-// Info describes a member. If ID is empty, it describes an unused folder.
+// Info describes a member disk. If ID is empty, it describes an unused folder.
 type Info struct {
 	Member
 	Trouble        error // why it cannot be used
@@ -43,7 +43,8 @@ type Info struct {
 // Status returns the state of all disks without accessing them.
 func (s *Set) Status() Status {
 	s.mu.Lock()
-	now, st := s.state, Status{Former: s.state.Former, Stuck: s.whyStuck(), NoRoomForCopy: s.noRoomForCopy}
+	now := s.state
+	st := Status{Former: s.state.Former, Stuck: s.whyStuck(), NoSpaceForCopy: s.noSpaceForCopy}
 	s.mu.Unlock()
 	st.Damaged = s.damagedAt.Load() > 0
 	st.JournalBytes = s.journalBytes.Load() * uint64(len(now.Journal))
@@ -52,30 +53,25 @@ func (s *Set) Status() Status {
 	st.FewCopies = len(now.Journal) < min(len(inUse), copies)
 	st.Bearable = copies - 1
 	for _, m := range now.Members {
-		if m.Added && m.Path != m.Mount && filepath.Dir(m.Path) != m.Mount {
+		isFoundBySearch := m.Path == m.Mount || filepath.Dir(m.Path) == m.Mount // see searchPatterns
+		if m.Added && !isFoundBySearch {
 			st.Unnamed = append(st.Unnamed, m.Path)
 		}
 		info := Info{Member: m, Trouble: s.whyMissing(m)}
 		for _, d := range s.working([]string{m.ID}) {
-			info.Trouble, info.Journal = nil, slices.Contains(now.Journal, m.ID)
+			info.Trouble = nil
+			info.Journal = slices.Contains(now.Journal, m.ID)
 			info.Capacity, info.Free = d.Space()
 		}
 		st.Disks = append(st.Disks, info)
 	}
-	if len(now.Members)-len(st.Unnamed) >= copies {
+	if len(now.Members)-len(st.Unnamed) >= copies { // one of the other disks survives, and its label has all paths
 		st.Unnamed = nil
 	}
 	for _, d := range s.all() {
 		listed := slices.ContainsFunc(st.Disks, func(i Info) bool { return i.Path == d.Path })
 		if err := d.Trouble(); err != nil && !listed {
-			node := ""
-			if errors.Is(err, errRemoved) || errors.Is(err, syscall.EROFS) { // otherwise its examination may still run
-				node = d.node
-			}
-			if now.vacated(d.Path) && !errors.Is(err, errRemoved) { // the disk may have been lost, or still be broken
-				err = errVacated
-			}
-			st.Disks = append(st.Disks, Info{Member: Member{Path: d.Path}, Trouble: err, FoundNode: node})
+			st.Disks = append(st.Disks, describeUnused(d, err, now))
 		}
 	}
 	if s.o.Role != nil { // there is no journal, and the cluster survives the loss of all these disks
@@ -84,11 +80,23 @@ func (s *Set) Status() Status {
 	return st
 }
 
-// Limits returns Status.NoRoomForCopy and Status.Stuck without the cost of computing the whole Status.
-func (s *Set) Limits() (noRoomForCopy bool, stuck error) {
+// describeUnused describes a folder that has no disk of the store, for the reason why.
+func describeUnused(d *Disk, why error, now state) Info {
+	info := Info{Member: Member{Path: d.Path}, Trouble: why}
+	if errors.Is(why, errRemoved) || errors.Is(why, syscall.EROFS) { // otherwise its examination may still run
+		info.FoundNode = d.node
+	}
+	if now.vacated(d.Path) && !errors.Is(why, errRemoved) { // the disk may have been lost, or still be broken
+		info.Trouble = errVacated
+	}
+	return info
+}
+
+// Limits returns Status.NoSpaceForCopy and Status.Stuck without the cost of computing the whole Status.
+func (s *Set) Limits() (noSpaceForCopy bool, stuck error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.noRoomForCopy, s.whyStuck()
+	return s.noSpaceForCopy, s.whyStuck()
 }
 
 // whyStuck returns why changes are refused. The caller holds s.mu.
@@ -109,10 +117,15 @@ func (i Info) Removed() bool {
 
 var errNotAdmittedYet = errors.New("the disk is there, but the store has not taken it back yet")
 
-// whyMissing returns the reason why a member cannot be used.
+// whyMissing returns the reason why a member disk cannot be used.
 func (s *Set) whyMissing(m Member) error {
 	d := s.at(m.Path)
-	isThere := func(o Member) bool { return o.ID != m.ID && (o.ID == d.ID() || slices.Contains(o.Nodes, d.node)) }
+	isThere := func(other Member) bool {
+		if other.ID == m.ID {
+			return false
+		}
+		return other.ID == d.ID() || slices.Contains(other.Nodes, d.node)
+	}
 	switch {
 	case d == nil:
 		return errors.New("it is in none of the folders; if it is mounted, add it to the command line")
@@ -142,9 +155,9 @@ func (s *Set) JournalBytes(ctx context.Context) (bytes int64, err error) {
 	return bytes, err
 }
 
-// Roomiest returns the disk in use with the most free space, or nil if no disk works. The disk at the path avoid is
-// chosen only if there is no other.
-func (s *Set) Roomiest(avoid string) *Disk {
+// MostFreeSpace returns the disk in use with the most free space, or nil if no disk works. The disk at the path avoid
+// is chosen only if there is no other.
+func (s *Set) MostFreeSpace(avoid string) *Disk {
 	disks := s.InUse()
 	if len(disks) > 1 {
 		disks = slices.DeleteFunc(disks, func(d *Disk) bool { return d.Path == avoid })
@@ -152,7 +165,7 @@ func (s *Set) Roomiest(avoid string) *Disk {
 	if len(disks) == 0 {
 		return nil
 	}
-	return roomiest(disks)
+	return mostFreeSpace(disks)
 }
 
 // JournalProblems returns the problems of the copies of the metadata. working are the folders that work.
@@ -167,7 +180,7 @@ func (st Status) JournalProblems(working []string) (all []problems.Found) {
 	if st.Damaged {
 		all = append(all, problems.Found{Kind: problems.JournalDamaged})
 	}
-	if st.NoRoomForCopy {
+	if st.NoSpaceForCopy {
 		all = append(all, problems.Found{Kind: problems.NoSpaceForJournal, Items: st.withoutJournal()})
 	}
 	if st.FewCopies && len(all) == 0 { // each of the other problems prevents the copy

@@ -17,7 +17,7 @@ import "slices"
 //   - Exactly half may do so at a start if all their labels say that only they were in use.
 //   - Exactly half may do so in a running server if all were in use in the last committed state and in every proposal
 //     since. The other half then has no such labels, and cannot get them without a disk of this half.
-//   - While the members change, the old voters and the new ones must both agree, as in Raft's joint consensus.
+//   - While the member disks change, the old voters and the new ones must both agree, as in Raft's joint consensus.
 //
 // TestWhoMayWrite tries all orders of starts, failures and crashes for small stores.
 type authority struct {
@@ -42,11 +42,11 @@ func newAuthority(found []label) authority {
 // meet notes the generation that a disk's label has reserved. It must be called before the disk is used.
 func (a *authority) meet(l label) { a.reserved = max(a.reserved, l.Reserved) }
 
-// draft returns a copy of the state, to be edited and proposed. The members may be edited only if settled.
+// draft returns a copy of the state, to be edited and proposed. The member disks may be edited only if settled.
 func (a *authority) draft() state {
 	next := a.state.clone()
 	if !a.open {
-		next.Before = nil
+		next.Before = nil // the state with both sets of voters is committed, so the old set is no longer asked
 	}
 	return next
 }
@@ -59,7 +59,9 @@ func (a *authority) propose(next *state) bool {
 	if before := a.state.voters(); !slices.Equal(before, next.voters()) {
 		next.Before = before
 	}
-	if !a.agree(next.voters(), next.InUse) || (next.Before != nil && !a.agree(next.Before, next.InUse)) {
+	newVotersAgree := a.agree(next.voters(), next.InUse)
+	oldVotersAgree := next.Before == nil || a.agree(next.Before, next.InUse)
+	if !newVotersAgree || !oldVotersAgree {
 		return false
 	}
 	a.reserved++
@@ -67,6 +69,12 @@ func (a *authority) propose(next *state) bool {
 	a.open = true
 	next.Generation = a.reserved
 	return true
+}
+
+// wouldAccept reports whether propose would succeed, and changes nothing.
+func (a *authority) wouldAccept(next state) bool {
+	trial := *a
+	return trial.propose(&next)
 }
 
 // commit records that all disks in use have a proposed state.
@@ -79,32 +87,40 @@ func (a *authority) commit(next state) {
 
 // agree reports whether enough of the voters are in use.
 func (a *authority) agree(voters, inUse []string) bool {
-	half := common(voters, inUse)
-	switch {
-	case a.state.hasLeftJournal():
+	if a.state.hasLeftJournal() { // in a cluster, the oms decide who may write
 		return len(inUse) > 0
-	case 2*len(half) != len(voters):
-		return 2*len(half) > len(voters)
-	case a.found == nil:
-		return len(common(half, a.steady)) == len(half)
 	}
+	present := common(voters, inUse)
+	if 2*len(present) != len(voters) {
+		return 2*len(present) > len(voters)
+	}
+	// Exactly half are present. They are enough only if the other half cannot have gone on without them.
+	isRunning := a.found == nil
+	if isRunning { // all of them must have been in use without interruption
+		return len(common(present, a.steady)) == len(present)
+	}
+	// At a start, each of their labels must say that only this half was in use.
 	alone := 0
 	for _, l := range a.found {
-		if slices.Contains(half, l.Disk) && slices.Equal(common(voters, l.InUse), half) {
+		if slices.Contains(present, l.Disk) && slices.Equal(common(voters, l.InUse), present) {
 			alone++
 		}
 	}
-	return alone == len(half)
+	return alone == len(present)
 }
 
 // oneMayBeLate reports whether a proposed state may be committed before one of its disks has heard of it. The others
-// must be a majority, and must outnumber that disk in every majority that starts after a crash (see checkOneHistory).
+// must be a majority, and must outnumber that disk in every majority that starts after a crash (see compareHistories).
 func (s state) oneMayBeLate() bool {
 	voters := s.voters()
-	return s.Before == nil && len(voters) >= 4 && 2*(len(common(voters, s.InUse))-1) > len(voters)
+	if s.Before != nil || len(voters) < 4 { // of three voters, the late disk and one other would be a majority
+		return false
+	}
+	others := len(common(voters, s.InUse)) - 1
+	return 2*others > len(voters)
 }
 
-// voters returns the ids of the members that an operator has not given up.
+// voters returns the ids of the member disks that an operator has not given up.
 func (s state) voters() (ids []string) {
 	for _, m := range s.Members {
 		if m.Lost == nil {

@@ -36,7 +36,7 @@ func TestMountAboveAMissingFolderIsNoticed(t *testing.T) {
 
 func TestMistypedFolderIsNotCreatedOnTheSystemDisk(t *testing.T) {
 	s, point := emptyShelf(t, 2), t.TempDir()
-	if placeOf(point).device != placeOf("/").device {
+	if statFolder(point).device != statFolder("/").device {
 		t.Skip("temporary files are not on the system disk")
 	}
 	testenv.MountTmpfs(t, point, "64m")

@@ -39,28 +39,29 @@ func (m Machine) Listener(distance int) string {
 
 // FindSelf returns the machine on which this process runs: the one that S3's address names, the one with this host
 // name, or else the one with a local IP address.
-func (l Line) FindSelf(ctx context.Context, s3Host string) (Machine, error) {
+func (t Topology) FindSelf(ctx context.Context, s3Host string) (Machine, error) {
 	hostname, _ := os.Hostname() // "" matches nothing
 	for _, name := range []string{s3Host, hostname} {
-		if m := l.Find(strings.ToLower(name)); m != nil {
+		if m := t.Find(strings.ToLower(name)); m != nil {
 			return *m, nil
 		}
 	}
-	local, err := l.withLocalAddress(ctx)
+	local, err := t.withLocalAddress(ctx)
 	switch {
 	case err != nil:
 		return Machine{}, err
 	case len(local) == 0:
-		return Machine{}, fmt.Errorf("no machine of the line has the name (%s) or an address of this machine: "+
-			"correct the line, or the name service", hostname)
+		return Machine{}, fmt.Errorf("no machine on the command line has the name (%s) or an address of this "+
+			"machine: correct the command line, or the name service", hostname)
 	case len(local) > 1:
-		return Machine{}, fmt.Errorf("both %s and %s are this machine: correct the line, or choose one with "+
-			"--address %s", local[0].Host, local[1].Host, local[0].Address(0))
+		return Machine{}, fmt.Errorf("both %s and %s are this machine: correct the command line, or choose one "+
+			"with --address %s", local[0].Host, local[1].Host, local[0].Address(0))
 	}
 	return local[0], nil
 }
 
-func (l Line) withLocalAddress(ctx context.Context) (local Line, _ error) {
+// withLocalAddress returns the machines whose names resolve to an address of this machine.
+func (t Topology) withLocalAddress(ctx context.Context) (local Topology, _ error) {
 	interfaces, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil, err
@@ -71,13 +72,13 @@ func (l Line) withLocalAddress(ctx context.Context) (local Line, _ error) {
 			return ok && network.IP.Equal(ip)
 		})
 	}
-	addresses := make([][]net.IP, len(l))
+	addresses := make([][]net.IP, len(t))
 	var lookups sync.WaitGroup
-	for i, m := range l { // the name of a machine that is off may not resolve
+	for i, m := range t { // the name of a machine that is off may not resolve
 		lookups.Go(func() { addresses[i], _ = net.DefaultResolver.LookupIP(ctx, "ip", m.Host) })
 	}
 	lookups.Wait()
-	for i, m := range l {
+	for i, m := range t {
 		if slices.ContainsFunc(addresses[i], isLocal) {
 			local = append(local, m)
 		}

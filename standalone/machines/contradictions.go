@@ -13,19 +13,23 @@ import (
 // contradiction says why another machine cannot be in one cluster with this one, and what to do. It returns "" if the
 // other machine agrees or is silent.
 func contradiction(own Greeting, a answer) string {
+	bothHaveData := own.Data != "" && a.Data != ""
+	// Cluster members get a new password one after the other, but none may fall back to the default by mistake.
+	mayBeChangingPassword := own.Role != nil && own.Credentials != ""
 	switch {
 	case errors.Is(a.err, ozerr.AdminKeyRefused):
 		return fmt.Sprintf("%s and %s have different admin keys: set the same OZONE_ADMIN_KEY on every machine",
 			own.Host, a.from.Host)
-	case a.err != nil, own.Role != nil && a.Role == nil: // a newcomer has to agree with a member, and not the reverse
+	case a.err != nil:
+		return ""
+	case own.Role != nil && a.Role == nil: // a newcomer has to agree with a cluster member, and not the reverse
 		return ""
 	case a.Host != a.from.Host:
 		return fmt.Sprintf("the server at %s calls itself %s: name each machine once, and in the same way everywhere",
 			a.from.Host, a.Host)
-	case own.Data != "" && a.Data != "" && own.Cluster != a.Cluster:
+	case bothHaveData && own.Cluster != a.Cluster:
 		return differentStores(own, a.Greeting)
-	case own.Credentials != a.Credentials && (own.Role == nil || own.Credentials == ""):
-		// Members get a new password one after the other, but none falls back to the default by mistake.
+	case own.Credentials != a.Credentials && !mayBeChangingPassword:
 		return fmt.Sprintf("%s and %s have different root credentials: set the same MINIO_ROOT_USER and "+
 			"MINIO_ROOT_PASSWORD on every machine", own.Host, a.Host)
 	case successorOf(own, a.Greeting) != "":
@@ -34,21 +38,33 @@ func contradiction(own Greeting, a answer) string {
 	case !shareMasterKeys(own, a.Greeting):
 		return differentMasterKeys(own, a.Greeting)
 	}
-	if what := lineDifference(own, a.Greeting); what != "" {
-		return fmt.Sprintf("only one of %s and %s has %s in its line: use the same line on every machine",
-			own.Host, a.Host, what)
+	if what := topologyDifference(own, a.Greeting); what != "" {
+		return fmt.Sprintf("only one of %s and %s has %s in its arguments: "+
+			"use the same command line on every machine", own.Host, a.Host, what)
 	}
 	return unexpectedFolders(own, a.Greeting)
 }
 
-// checkMasterKeys returns an error unless more than half of the running members, this machine included, share its keys.
-// A member that serves S3 cannot be outvoted, because that member goes on encrypting with its own keys.
-func checkMasterKeys(own Greeting, answers []answer) error {
-	agreeing := 1
-	var differing []Greeting
+// runningMembers returns the answers of the machines that are members of a cluster.
+func runningMembers(cluster string, answers []answer) (members []answer) {
 	for _, a := range answers {
+		isMember := a.Role != nil && a.Cluster == cluster
+		if a.err == nil && isMember {
+			members = append(members, a)
+		}
+	}
+	return members
+}
+
+// checkMasterKeys returns an error unless more than half of the running cluster members, this machine included, share
+// its keys. A member that serves S3 cannot be outvoted, because that member goes on encrypting with its own keys.
+func checkMasterKeys(own Greeting, answers []answer) error {
+	agreeing := 1 // this machine
+	var differing []Greeting
+	for _, a := range runningMembers(own.Cluster, answers) {
 		switch {
-		case a.err != nil || a.Role == nil || a.Cluster != own.Cluster || len(a.MasterKeys) == 0:
+		case len(a.MasterKeys) == 0:
+			continue // that machine takes its keys from another one
 		case shareMasterKeys(own, a.Greeting):
 			agreeing++
 		case a.Serving:
@@ -63,12 +79,13 @@ func checkMasterKeys(own Greeting, answers []answer) error {
 	return nil
 }
 
+// hasOutvotedCredentials reports whether at least half of the running cluster members have other root credentials than
+// this machine, and none serves S3 with those of this machine.
 func hasOutvotedCredentials(own Greeting, answers []answer) bool {
-	agreeing := 1
+	agreeing := 1 // this machine
 	differing := 0
-	for _, a := range answers {
+	for _, a := range runningMembers(own.Cluster, answers) {
 		switch {
-		case a.err != nil || a.Role == nil || a.Cluster != own.Cluster:
 		case a.Credentials != own.Credentials:
 			differing++
 		case a.Serving:
@@ -80,17 +97,15 @@ func hasOutvotedCredentials(own Greeting, answers []answer) bool {
 	return differing >= agreeing
 }
 
-// checkHTTPS returns an error if this machine has no certificate, although at least half of the running members have
-// one. So a rolling restart can turn HTTPS on, but a reinstalled machine does not fall back to plain HTTP.
+// checkHTTPS returns an error if this machine has no certificate, although at least half of the running cluster members
+// have one. So a rolling restart can turn HTTPS on, but a reinstalled machine does not fall back to plain HTTP.
 func checkHTTPS(own Greeting, answers []answer) error {
-	plain := 1
+	plain := 1 // this machine
 	var secure []string
-	for _, a := range answers {
-		switch {
-		case a.err != nil || a.Role == nil || a.Cluster != own.Cluster:
-		case a.HTTPS:
+	for _, a := range runningMembers(own.Cluster, answers) {
+		if a.HTTPS {
 			secure = append(secure, a.Host)
-		default:
+		} else {
 			plain++
 		}
 	}
@@ -111,15 +126,17 @@ func differentMasterKeys(a, b Greeting) string {
 
 // decrypts reports whether one machine can read the objects that another machine encrypts.
 func decrypts(reader, writer Greeting) bool {
-	return len(reader.MasterKeys) == 0 || len(writer.MasterKeys) == 0 ||
-		slices.Contains(reader.MasterKeys, writer.MasterKeys[0])
+	if len(reader.MasterKeys) == 0 || len(writer.MasterKeys) == 0 {
+		return true // a machine without keys takes them from another one
+	}
+	return slices.Contains(reader.MasterKeys, writer.MasterKeys[0])
 }
 
 func differentStores(a, b Greeting) string {
 	return fmt.Sprintf("%s on %s and %s on %s have data of two stores, which cannot be merged: the first belongs to "+
 		"%s, and the second to %s. If a wrong disk is mounted, mount the right one. Otherwise start each store with "+
-		`its previous line, see with "ozone admin status" which has your objects, and copy what you need from the `+
-		"other before you empty its folders", a.Data, a.Host, b.Data, b.Host, kindOfStore(a), kindOfStore(b))
+		`its previous command line, see with "ozone admin status" which has your objects, and copy what you need `+
+		"from the other before you empty its folders", a.Data, a.Host, b.Data, b.Host, kindOfStore(a), kindOfStore(b))
 }
 
 func kindOfStore(g Greeting) string {
@@ -129,27 +146,36 @@ func kindOfStore(g Greeting) string {
 	return "a cluster that began on " + g.Role.OMs[0].Host
 }
 
-// lineDifference returns a machine or a folder about which two lines contradict each other, or "". The lines that found
-// a cluster are equal. Later, machines are added or removed by a rolling restart, and every machine changes its disks.
-func lineDifference(own, other Greeting) string {
+// topologyDifference returns a machine or a folder about which two topologies contradict each other, or "". The
+// topologies that found a cluster are equal. Later, machines are added or removed by a rolling restart, and every
+// machine changes its disks.
+func topologyDifference(own, other Greeting) string {
 	if other.Role == nil {
-		return cmp.Or(own.Line.diskBeyond(other.Line), other.Line.diskBeyond(own.Line))
+		return cmp.Or(own.Topology.diskBeyond(other.Topology), other.Topology.diskBeyond(own.Topology))
 	}
-	if added := own.Line.machineBeyond(other.Line); added != "" && other.Line.machineBeyond(own.Line) != "" {
+	// During a rolling restart, one list of machines contains the other. So object only if each has an extra machine.
+	added := own.Topology.machineBeyond(other.Topology)
+	lacking := other.Topology.machineBeyond(own.Topology)
+	if added != "" && lacking != "" {
 		return added
 	}
 	return ""
 }
 
-// unexpectedFolders objects to an empty machine that a member knows with other folders, because with mistyped folders a
-// member would pass for its own empty replacement. It returns "" if the operator has confirmed the new folders.
+// unexpectedFolders returns an objection if this machine is empty, and the other machine knows it with entirely
+// different folders. With mistyped folders, a cluster member would pass for its own empty replacement. The result is ""
+// if the operator has confirmed the new folders.
 func unexpectedFolders(own, other Greeting) string {
-	folders, expected := own.Line.Find(own.Host).Folders, other.Line.Find(own.Host)
-	isExpected := func(folder string) bool { return slices.Contains(expected.Folders, folder) }
-	if own.Data != "" || own.MarkedNew || expected == nil || slices.ContainsFunc(folders, isExpected) {
+	folders := own.Topology.Find(own.Host).Folders
+	expected := other.Topology.Find(own.Host)
+	if !own.isEmptyAndUnmarked() || expected == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s has only empty folders, but %s knows it with %s. If the line is mistyped, correct it. "+
-		"To replace the machine by one with other folders, %s",
+	isExpected := func(folder string) bool { return slices.Contains(expected.Folders, folder) }
+	if slices.ContainsFunc(folders, isExpected) {
+		return ""
+	}
+	return fmt.Sprintf("%s has only empty folders, but %s knows it with %s. If the command line is mistyped, "+
+		"correct it. To replace the machine by one with other folders, %s",
 		own.Host, other.Host, strings.Join(expected.Folders, " "), howToMarkNew(own))
 }

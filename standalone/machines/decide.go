@@ -23,15 +23,16 @@ type Decision struct {
 
 // decide is the rule for the start of a machine. It does no I/O.
 //
-// Invariant: a machine founds a cluster only after every machine of the line has said that it has the same line, and
-// that its own disks are empty. An empty store also needs their word that the line has missed no store. So there is one
-// founder, and no new store beside existing data.
+// Invariant: a machine founds a cluster only after every machine of the topology has said that it has the same
+// topology, and that its own disks are empty. An empty store also needs their word that the topology has missed no
+// store. So there is one founder, and no new store beside existing data.
 func decide(own Greeting, answers []answer) (Decision, error) {
 	p := count(own, answers)
+	agreeing := len(p.members) + len(p.newcomers) + 1 // with this machine
 	switch {
 	case own.Role != nil:
 		return resume(own, p)
-	case len(p.objections) > len(p.members)+len(p.newcomers)+1:
+	case len(p.objections) > agreeing: // the mistake is probably on this machine
 		return Decision{}, refusal(p.objections[0])
 	case len(p.members) > 0:
 		return join(own, p.members)
@@ -59,7 +60,8 @@ func count(own Greeting, answers []answer) (p poll) {
 	for _, a := range answers {
 		switch why := contradiction(own, a); {
 		case why != "":
-			if own.Role == nil || own.Role.OMOn(a.from.Host) != "" { // a mistake on new machines stops no member
+			// A cluster member heeds only the machines with an om, so that a mistake on new machines cannot stop it.
+			if own.Role == nil || own.Role.OMOn(a.from.Host) != "" {
 				p.objections = append(p.objections, why)
 			}
 		case errors.As(a.err, new(*net.DNSError)):
@@ -75,13 +77,14 @@ func count(own Greeting, answers []answer) (p poll) {
 	return p
 }
 
-// resume decides for a member. It needs no answer, because its oms decide whether the cluster can work.
+// resume decides for a cluster member. It needs no answer, because the oms decide whether the cluster can work.
 func resume(own Greeting, p poll) (Decision, error) {
-	if was := own.Role.Host; was != own.Host && own.Line.Find(was) != nil {
+	// Disks with another name are those of a renamed machine, unless a machine with that name still exists.
+	if was := own.Role.Host; was != own.Host && own.Topology.Find(was) != nil {
 		return Decision{}, refusal(fmt.Sprintf("%s is a disk of %s, but this machine is %s: mount the right disks, "+
 			"or empty ones", own.Data, was, own.Host))
 	}
-	if len(p.members) == 0 && len(p.objections) >= OMs-1 {
+	if len(p.members) == 0 && len(p.objections) >= OMs-1 { // most machines with an om object, and nobody agrees
 		return Decision{}, refusal(p.objections[0])
 	}
 	role, err := own.Role.forMachine(own, append([]Greeting{own}, p.members...), p.newcomers)
@@ -91,14 +94,15 @@ func resume(own Greeting, p poll) (Decision, error) {
 	return Decision{Role: role, Keys: keysOf(p.members)}, nil
 }
 
-// join decides for a machine that has found members.
+// join decides for a new machine that has found members of a cluster.
 func join(own Greeting, members []Greeting) (Decision, error) {
 	first := members[0]
 	for _, other := range members {
 		if other.Cluster != first.Cluster {
 			return Decision{waitsFor: differentStores(first, other)}, nil
 		}
-		if other.HasOwnDisks && !own.HasOwnDisks && own.Data == "" && !own.MarkedNew {
+		mayLackMounts := other.HasOwnDisks && !own.HasOwnDisks
+		if mayLackMounts && own.isEmptyAndUnmarked() {
 			// Without its mounts, a member would pass for its own empty replacement.
 			return Decision{}, refusal(fmt.Sprintf("%s has empty folders on its system disk, unlike %s. Mount all "+
 				"disks, then start again. To use the system disk, %s", own.Host, other.Host, howToMarkNew(own)))
@@ -114,8 +118,8 @@ func join(own Greeting, members []Greeting) (Decision, error) {
 	return Decision{Role: role, Keys: keysOf(members)}, nil
 }
 
-// keysOf returns the key files for a machine that lacks its own, or nil. A member that does not serve S3 may have
-// missed a change of the master key, so its keys count only if no other member contradicts them.
+// keysOf returns the key files for a machine that lacks its own, or nil. A cluster member that does not serve S3 may
+// have missed a change of the master key, so its keys count only if no other member contradicts them.
 func keysOf(members []Greeting) map[string][]byte {
 	if i := slices.IndexFunc(members, func(g Greeting) bool { return g.Keys != nil && g.Serving }); i >= 0 {
 		return members[i].Keys
@@ -127,7 +131,7 @@ func keysOf(members []Greeting) map[string][]byte {
 	return members[i].Keys
 }
 
-// disputeOverKeys names two members with different master keys, or returns "".
+// disputeOverKeys names two cluster members with different master keys, or returns "".
 func disputeOverKeys(members []Greeting) string {
 	for i, a := range members {
 		for _, b := range members[:i] {
@@ -139,10 +143,11 @@ func disputeOverKeys(members []Greeting) string {
 	return ""
 }
 
-// chooseFounder decides when all machines agree with this one, and none is a member.
+// chooseFounder decides when all machines agree with this one, and none is in a cluster yet. The founder is the machine
+// with data, or else the first machine. The others wait for it.
 func chooseFounder(own Greeting, others []Greeting) (Decision, error) {
 	withData := slices.DeleteFunc(slices.Concat(others, []Greeting{own}), func(g Greeting) bool { return g.Data == "" })
-	founder := own.Line[0].Host
+	founder := own.Topology[0].Host
 	switch missed := slices.IndexFunc(others, missesStore); {
 	case len(withData) > 1:
 		return Decision{waitsFor: differentStores(withData[0], withData[1])}, nil
@@ -154,21 +159,22 @@ func chooseFounder(own Greeting, others []Greeting) (Decision, error) {
 		return Decision{waitsFor: missedStore(others[missed])}, nil
 	}
 	if founder == own.Host {
-		return Decision{}, nil
+		return Decision{}, nil // without a Role, this machine founds the cluster
 	}
 	return Decision{waitsFor: founder + " is preparing the metadata"}, nil
 }
 
+// missesStore reports whether a machine has a store near its empty folders, which the operator may have meant.
 func missesStore(g Greeting) bool { return len(g.Nearby) > 0 && !g.MarkedNew }
 
 func missedStore(g Greeting) string {
-	return fmt.Sprintf("%s has a store in %s, but the line names only empty folders. To keep its objects, put exactly "+
-		"its folders into the line on every machine. To begin an empty store beside it, %s",
+	return fmt.Sprintf("%s has a store in %s, but the command line names only empty folders. To keep its objects, "+
+		"put exactly its folders into the command line on every machine. To begin an empty store beside it, %s",
 		g.Host, strings.Join(g.Nearby, " "), howToMarkNew(g))
 }
 
 // howToMarkNew says how an operator sets Greeting.MarkedNew.
 func howToMarkNew(g Greeting) string {
 	return fmt.Sprintf(`create an empty file "new" in %s on %s, and start that machine again`,
-		g.Line.Find(g.Host).Folders[0], g.Host)
+		g.Topology.Find(g.Host).Folders[0], g.Host)
 }

@@ -9,23 +9,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// lineOf returns a line with a machine for each letter.
-func lineOf(hosts string) (line Line) {
+// topologyOf returns a topology with a machine for each letter.
+func topologyOf(hosts string) (topology Topology) {
 	for _, host := range hosts {
-		line = append(line, Machine{Host: string(host), Port: 9000, Folders: []string{"/disk"}})
+		topology = append(topology, Machine{Host: string(host), Port: 9000, Folders: []string{"/disk"}})
 	}
-	return line
+	return topology
 }
 
 // answerOf parses "HOST LINE PROPERTY...". Members have their oms on a, b and c.
 func answerOf(text string) answer {
 	words := strings.Fields(text)
 	a := answer{from: Machine{Host: words[0], Port: 9000}}
-	a.Greeting = Greeting{Host: words[0], Line: lineOf(words[1]), Credentials: "right"}
+	a.Greeting = Greeting{Host: words[0], Topology: topologyOf(words[1]), Credentials: "right"}
 	for _, word := range words[2:] {
 		switch name, value, _ := strings.Cut(word, "="); name {
 		case "member":
-			a.Role, a.Keys = FounderRole(lineOf("abc"), value, OM{"om1", "a"}), map[string][]byte{}
+			a.Role, a.Keys = FounderRole(topologyOf("abc"), value, OM{"om1", "a"}), map[string][]byte{}
 			a.Role.Host, a.Data, a.Cluster = a.Host, "/disk", value
 		case "data":
 			a.Data, a.Cluster = "/disk", value
@@ -42,7 +42,7 @@ func answerOf(text string) answer {
 		case "master":
 			a.MasterKeys = strings.Split(value, "")
 		case "folder":
-			a.Line.Find(a.Host).Folders = []string{value}
+			a.Topology.Find(a.Host).Folders = []string{value}
 		case "nearby":
 			a.Nearby = []string{value}
 		case "new":
@@ -85,14 +85,14 @@ func TestDecide(t *testing.T) {
 		"a abc member=1 was=b, b abc silent, c abc silent":            "refused: /disk is a disk of b",
 		"a abc member=1 password=new, b abc member=1, c abc member=1": "starts",
 		"a abc member=1 password=, b abc member=1, c abc member=1":    "refused: a and b have different root credentials",
-		"a abx member=1, b abx silent, x abx silent":                  "waits: the line lacks c",
+		"a abx member=1, b abx silent, x abx silent":                  "waits: the command line lacks c",
 		"a abx member=1, b abx silent, x abx member=1 was=c":          "starts [{om1 a} {om2 b} {om3 x}]",
 
-		"a abx member=1, b abx silent, x abx":                         "waits: the line lacks c",
+		"a abx member=1, b abx silent, x abx":                         "waits: the command line lacks c",
 		"a abx member=1, b abx silent, x abx new":                     "starts [{om1 a} {om2 b} {om3 x}]",
-		"a abx member=1, b abx new, x abx":                            "waits: the line lacks c",
-		"a abxy member=1, x abxy new, y abxy new":                     "waits: the line lacks c",
-		"a axy member=1, x axy new, y axy":                            "waits: the line lacks b",
+		"a abx member=1, b abx new, x abx":                            "waits: the command line lacks c",
+		"a abxy member=1, x abxy new, y abxy new":                     "waits: the command line lacks c",
+		"a axy member=1, x axy new, y axy":                            "waits: the command line lacks b",
 		"a abxy member=1, b abxy member=1 om3=x, y abxy new":          "starts [{om1 a} {om2 b} {om3 x}]",
 		"x abx new, a abx member=1 starting, b abx member=1 om3=x":    "starts [{om1 a} {om2 b} {om3 x}]",
 		"c abc member=1, a abx member=1 om3=x, b abx member=1 om3=x":  "refused: only one of c and a has c:9000",
@@ -216,15 +216,15 @@ func TestParse(t *testing.T) {
 		"http://b:9001/e" + others:  "two ports",
 		"http://a:65000/d" + others: "port of S3",
 	} {
-		line, err := Parse(strings.Fields(urls), "9000")
-		if got := fmt.Sprint(line, err); !strings.Contains(got, want) {
+		topology, err := Parse(strings.Fields(urls), "9000")
+		if got := fmt.Sprint(topology, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", urls, got, want)
 		}
 	}
 }
 
 func TestOnlyTheMachineThatOthersReachKeepsItsName(t *testing.T) {
-	own := Greeting{Host: "a", Process: "this", Line: lineOf("abc")}
+	own := Greeting{Host: "a", Process: "this", Topology: topologyOf("abc")}
 	for reached, want := range map[[2]string]string{
 		{"this", ""}:      "<nil>",
 		{"", ""}:          "b does not reach this machine at a:9861",

@@ -21,10 +21,10 @@ import (
 // Greeting is what a machine tells every holder of the admin key. It is sent as JSON, like the label that has its Role.
 type Greeting struct {
 	Host        string
-	Process     string // random; tells two servers with the same Host apart
-	Line        Line
-	Credentials string // a keyed hash of the root credentials; "" for the default ones
-	HTTPS       bool   // the machine has a certificate for S3
+	Process     string   // random; tells two servers with the same Host apart
+	Topology    Topology `json:"Line"` // the name that earlier releases send and expect
+	Credentials string   // a keyed hash of the root credentials; "" for the default ones
+	HTTPS       bool     // the machine has a certificate for S3
 
 	// MasterKeys has the fingerprints of the keys of server-side encryption, of which the first encrypts. It is empty
 	// if the machine takes the keys from another one.
@@ -35,7 +35,7 @@ type Greeting struct {
 	Role    *Role  // nil unless the machine is a member of a cluster
 
 	HasOwnDisks bool     // no folder is on the disk of the operating system
-	Nearby      []string // if Data is "", the folders with a store that the line may have missed
+	Nearby      []string // if Data is "", the folders with a store that the topology may have missed
 	MarkedNew   bool     // the operator has confirmed with a file that the machine is meant to begin empty
 
 	// Keys has the key files by name. It is nil until the machine's Role is on stable storage.
@@ -44,6 +44,9 @@ type Greeting struct {
 	Serving   bool // the machine has passed CheckMayServe
 	Finishing bool // the machine is stopping, and still needs the cluster
 }
+
+// isEmptyAndUnmarked reports whether a machine has no data, and no operator has confirmed that it should begin empty.
+func (g Greeting) isEmptyAndUnmarked() bool { return g.Data == "" && !g.MarkedNew }
 
 const (
 	greetingMethod  = "machine.Greet"
@@ -81,10 +84,14 @@ func (g *Greeter) Register(server *rpc.Server) {
 func (g *Greeter) Meet(ctx context.Context, notice func(why string)) (Decision, error) {
 	var said string
 	var saidAt time.Time
-	for own := *g.own.Load(); ; {
+	own := *g.own.Load()
+	for {
 		decision, err := g.meetOnce(ctx, own)
-		if ctx.Err() != nil || err != nil || decision.waitsFor == "" {
-			return decision, cmp.Or(ctx.Err(), err)
+		if ctx.Err() != nil {
+			return decision, ctx.Err()
+		}
+		if err != nil || decision.waitsFor == "" {
+			return decision, err
 		}
 		if decision.waitsFor != said || time.Since(saidAt) > noticeInterval {
 			said = decision.waitsFor
@@ -95,6 +102,7 @@ func (g *Greeter) Meet(ctx context.Context, notice func(why string)) (Decision, 
 	}
 }
 
+// meetOnce greets all machines and decides. Before this machine may go on, the others must reach it under its name.
 func (g *Greeter) meetOnce(ctx context.Context, own Greeting) (Decision, error) {
 	answers := g.askAll(ctx, own)
 	decision, err := decide(own, answers)
@@ -112,9 +120,9 @@ func (g *Greeter) meetOnce(ctx context.Context, own Greeting) (Decision, error) 
 	return decision, nil
 }
 
-// CheckMayServe returns an error while this member must not serve S3, because its master keys differ from those of the
-// others, or because it lacks their HTTPS. Meet cannot decide that, because a member passes it without any answer, and
-// a new machine gets its keys afterwards. The greeting tells the other machines the result.
+// CheckMayServe returns an error while this cluster member must not serve S3, because its master keys differ from those
+// of the others, or because it lacks their HTTPS. Meet cannot decide that, because a member passes it without any
+// answer, and a new machine gets its keys afterwards. The greeting tells the other machines the result.
 func (g *Greeter) CheckMayServe(ctx context.Context) error {
 	own := *g.own.Load()
 	answers := g.askAll(ctx, own)
@@ -124,8 +132,8 @@ func (g *Greeter) CheckMayServe(ctx context.Context) error {
 	return err
 }
 
-// HasOutvotedCredentials reports whether at least half of the running members have other root credentials than this
-// machine, and no member serves S3 with those of this machine.
+// HasOutvotedCredentials reports whether at least half of the running cluster members have other root credentials than
+// this machine, and no member serves S3 with those of this machine.
 func (g *Greeter) HasOutvotedCredentials(ctx context.Context) bool {
 	own := *g.own.Load()
 	return hasOutvotedCredentials(own, g.askAll(ctx, own))
@@ -158,7 +166,7 @@ type answer struct {
 func (g *Greeter) askAll(ctx context.Context, own Greeting) (answers []answer) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
-	for _, m := range own.Line {
+	for _, m := range own.Topology {
 		if m.Host != own.Host {
 			answers = append(answers, answer{from: m})
 		}

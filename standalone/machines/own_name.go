@@ -1,5 +1,5 @@
-// A replaced machine or a clone has the name of a member, and may itself resolve that name to its own address. So a
-// machine asks the others which process they reach under its name.
+// A replaced machine or a clone has the name of a cluster member, and may itself resolve that name to its own address.
+// So a machine asks the others which process they reach under its name.
 
 package machines
 
@@ -47,9 +47,9 @@ func (g *Greeter) CheckName(ctx context.Context) error {
 
 // askWitnesses asks the machines that have answered a greeting to call back. Those of an older release are left out.
 func (g *Greeter) askWitnesses(ctx context.Context, own Greeting, answers []answer) []witness {
-	ctx, cancel := context.WithTimeout(ctx, 2*greetingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*greetingTimeout) // each witness makes a call of its own
 	defer cancel()
-	address := own.Line.Find(own.Host).Address(GreetingPort)
+	address := own.Topology.Find(own.Host).Address(GreetingPort)
 	witnesses := make([]witness, len(answers))
 	var asking sync.WaitGroup
 	for i, a := range answers {
@@ -69,7 +69,8 @@ func (g *Greeter) askWitnesses(ctx context.Context, own Greeting, answers []answ
 	return slices.DeleteFunc(witnesses, func(w witness) bool { return w.host == "" })
 }
 
-// checkName is the rule of CheckName. It does no I/O.
+// checkName returns an error if a witness reaches another process under this machine's name, or if there are witnesses
+// and none reaches this process. It does no I/O.
 func checkName(own Greeting, witnesses []witness) error {
 	this := slices.IndexFunc(witnesses, func(w witness) bool { return w.process == own.Process })
 	other := slices.IndexFunc(witnesses, func(w witness) bool { return w.process != own.Process && w.process != "" })
@@ -83,7 +84,8 @@ func checkName(own Greeting, witnesses []witness) error {
 			"give the name the same address everywhere", witnesses[this].host, own.Host, witnesses[other].host)
 	case this < 0 && len(witnesses) > 0:
 		return fmt.Errorf("%s does not reach this machine at %s: correct the name service or the firewall, or stop "+
-			"this server if its machine was replaced", witnesses[0].host, own.Line.Find(own.Host).Address(GreetingPort))
+			"this server if its machine was replaced", witnesses[0].host,
+			own.Topology.Find(own.Host).Address(GreetingPort))
 	}
 	return nil
 }

@@ -65,8 +65,9 @@ func hasCertificate(folder string, isTop bool) (bool, error) {
 		return false, fmt.Errorf("look for certificates: %w", err)
 	}
 	found := slices.Contains(names, certificateFile)
-	isExpected := found || isTop
-	if isExpected && found != slices.Contains(names, keyFile) {
+	hasKey := slices.Contains(names, keyFile)
+	needsBoth := found || isTop
+	if needsBoth && found != hasKey {
 		return false, cli.Usagef("%s needs both %s and %s", folder, certificateFile, keyFile)
 	}
 	return found, nil

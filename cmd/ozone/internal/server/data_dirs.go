@@ -28,7 +28,8 @@ func defaultFolders(host string) []string {
 // dataDirs returns the folders for the data: the arguments, or MINIO_VOLUMES, or the one of the
 // image. In a cluster, they are URLs. It refuses folders with the data of MinIO.
 func dataDirs(env *environment, args []string) ([]string, error) {
-	if volumes := env.get("MINIO_VOLUMES"); len(args) == 0 {
+	volumes := env.get("MINIO_VOLUMES") // read in any case, so that it is not reported as unsupported
+	if len(args) == 0 {
 		args = strings.Fields(volumes)
 	}
 	for _, dir := range imageDirs {

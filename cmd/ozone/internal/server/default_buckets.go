@@ -69,10 +69,10 @@ func folderBuckets(dir string) (buckets []newBucket, withFiles []string, _ error
 		if !e.IsDir() || !s3buckets.ValidName(e.Name()) {
 			continue
 		}
-		// A folder that cannot be read belongs to something else.
 		inside, err := os.ReadDir(filepath.Join(dir, e.Name()))
 		switch {
 		case err != nil:
+			continue // a folder that cannot be read belongs to something else
 		case !slices.ContainsFunc(inside, isVisible):
 			buckets = append(buckets, newBucket{e.Name(), "none"})
 		case !strings.HasPrefix(e.Name(), "datanode-"):
@@ -97,7 +97,9 @@ func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func(
 		defer cancel()
 		folders, _, _ := folderBuckets(dir) // the store reports a folder that cannot be read
 		for _, b := range folders {
-			done[b] = done[b] || create(ctx, c, b) == nil
+			if !done[b] {
+				done[b] = create(ctx, c, b) == nil
+			}
 		}
 	})
 }
@@ -127,7 +129,8 @@ func create(ctx context.Context, c *client.Client, b newBucket) error {
 		o.Documents = []client.Document{{Kind: client.DocumentPolicy, Content: content}}
 	}
 	_, err = c.CreateBucket(client.WithCaller(ctx, owner), o)
-	if err != nil && !errors.Is(err, ozerr.BucketAlreadyExists) && !errors.Is(err, ozerr.BucketAlreadyOwned) {
+	exists := errors.Is(err, ozerr.BucketAlreadyExists) || errors.Is(err, ozerr.BucketAlreadyOwned)
+	if err != nil && !exists {
 		return fmt.Errorf("create bucket %s: %w", b.name, err)
 	}
 	return nil

@@ -68,8 +68,13 @@ func (e *environment) add(name, value string) {
 
 // unquote removes a pair of quotes around s.
 func unquote(s string) string {
-	if n := len(s); n >= 2 && s[0] == s[n-1] && (s[0] == '"' || s[0] == '\'') {
-		return s[1 : n-1]
+	if len(s) < 2 {
+		return s
+	}
+	last := len(s) - 1
+	beginsWithQuote := s[0] == '"' || s[0] == '\''
+	if beginsWithQuote && s[last] == s[0] {
+		return s[1:last]
 	}
 	return s
 }
@@ -138,7 +143,9 @@ func (e *environment) credentials() (credentials, error) {
 		switch {
 		case err != nil:
 			return found, err
-		case found.source != "" || (access == "" && secret == ""):
+		case found.source != "": // the pair was read only so that it is not reported as unsupported
+			continue
+		case access == "" && secret == "":
 			continue
 		case access == "" || secret == "":
 			return found, cli.Usagef("%s and %s must be set together", pair[0], pair[1])
@@ -179,7 +186,8 @@ func (e *environment) settings() (map[string]string, error) {
 		return nil, err
 	}
 	if key != "" {
-		set["ozone.s3g.sse.keys"], set["mini.s3g.kms.static"] = key, "true"
+		set["ozone.s3g.sse.keys"] = key
+		set["mini.s3g.kms.static"] = "true"
 	}
 	if err := cmp.Or(e.auditWebhook(set), e.singleSignOn(set), e.checkProtections()); err != nil {
 		return nil, err
@@ -203,7 +211,9 @@ func (e *environment) unsupported() []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
 		isExpanded := name == "MINIO_OPTS" && e.values["INVOCATION_ID"] != "" // by the unit of systemd
-		if strings.HasPrefix(name, "MINIO_") && !e.read[name] && !slices.Contains(harmless, name) && !isExpanded {
+		isIgnored := strings.HasPrefix(name, "MINIO_") && !e.read[name]
+		isHarmless := slices.Contains(harmless, name) || isExpanded
+		if isIgnored && !isHarmless {
 			names = append(names, name)
 		}
 	}

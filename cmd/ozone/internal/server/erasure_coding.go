@@ -15,9 +15,11 @@ import (
 // them in Ozone's way. mostShards returns on how many disks a stripe with some parity can be.
 func configureSchemes(c *conf.Config, env *environment, mostShards func(parity int) int) error {
 	const classes = "mini.s3g.storage.classes"
+	// That setting is a list of CLASS=scheme, to which the variable for reduced redundancy adds one entry.
+	classesPrefix := strings.Join(append(c.Strings(classes), "REDUCED_REDUNDANCY="), ",")
 	for _, v := range []struct{ variable, key, prefix string }{
 		{"MINIO_STORAGE_CLASS_STANDARD", "mini.om.encoding.default", ""},
-		{"MINIO_STORAGE_CLASS_RRS", classes, strings.Join(append(c.Strings(classes), "REDUCED_REDUNDANCY="), ",")},
+		{"MINIO_STORAGE_CLASS_RRS", classes, classesPrefix},
 	} {
 		value := env.get(v.variable)
 		if value == "" {
@@ -44,8 +46,11 @@ const (
 func schemeOf(value string, mostShards func(parity int) int) (string, error) {
 	number, ok := strings.CutPrefix(value, "EC:")
 	parity, err := strconv.Atoi(number)
-	folders := mostShards(math.MaxInt)
-	if most := min(folders/2, maxParity); !ok || err != nil || parity < 1 || parity > most {
+	isWellFormed := ok && err == nil
+	folders := mostShards(math.MaxInt) // with unlimited parity, every folder can have a shard
+	most := min(folders/2, maxParity)
+	isInRange := 1 <= parity && parity <= most
+	if !isWellFormed || !isInRange {
 		return "", fmt.Errorf("invalid value %q; with %d folders, use EC:N with N from 1 to %d", value, folders, most)
 	}
 	return client.Scheme{Data: min(mostShards(parity), maxShards) - parity, Parity: parity}.String(), nil

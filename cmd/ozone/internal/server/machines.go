@@ -25,18 +25,19 @@ func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []s
 		s3 = "ozone.s3g.https-address"
 	}
 	host, port, _ := net.SplitHostPort(c.String(s3)) // conf has checked the address
-	line, err := machines.Parse(urls, port)
+	topology, err := machines.Parse(urls, port)
 	if err != nil {
 		return nil, cli.Usagef("%v", err)
 	}
 	if strings.HasPrefix(urls[0], "https://") && !hasCertificate {
-		return nil, cli.Usagef("the line has https://, but this machine has no certificate (docs/guides/https.md)")
+		return nil, cli.Usagef("the command line has https://, but this machine has no certificate " +
+			"(docs/guides/https.md)")
 	}
-	m := &standalone.Machine{Line: line}
+	m := &standalone.Machine{Topology: topology}
 	if m.AdminKey, err = sharedAdminKey(c, env); err != nil {
 		return nil, err
 	}
-	if m.Self, err = line.FindSelf(ctx, host); err != nil {
+	if m.Self, err = topology.FindSelf(ctx, host); err != nil {
 		return nil, cli.Usagef("%v", err)
 	}
 	m.DefaultFolders = defaultFolders(m.Self.Host)
@@ -44,7 +45,7 @@ func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []s
 	case named == port:
 		return m, nil
 	case c.IsSet(s3):
-		return nil, cli.Usagef("the line has port %s, but the address of S3 has port %s (%s): make them equal",
+		return nil, cli.Usagef("the command line has port %s, but the address of S3 has port %s (%s): make them equal",
 			named, port, c.Source(s3))
 	default:
 		return m, c.Set(s3, net.JoinHostPort(host, named), "command line")
@@ -53,7 +54,9 @@ func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []s
 
 // sharedAdminKey returns the admin key that the operator has given to all machines.
 func sharedAdminKey(c *conf.Config, env *environment) ([]byte, error) {
-	switch text, file := env.get(adminKeyVariable), c.String("ozone.admin.key.file"); {
+	text := env.get(adminKeyVariable)
+	file := c.String("ozone.admin.key.file")
+	switch {
 	case !c.Bool("ozone.security.enabled"):
 		return nil, cli.Usagef("several machines need secure mode: remove the setting ozone.security.enabled")
 	case text != "" && file != "":

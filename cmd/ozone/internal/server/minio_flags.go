@@ -87,11 +87,13 @@ func WithLeadingSwitches(root *cobra.Command, args []string) []string {
 	changed := slices.Clone(args)
 	for i, arg := range args[:at] {
 		name, isLong := strings.CutPrefix(arg, "--")
-		if f := server.Flags().Lookup(name); isLong && f != nil && f.Value.Type() == "bool" {
+		flag := server.Flags().Lookup(name)
+		isSwitch := flag != nil && flag.Value.Type() == "bool"
+		if isLong && isSwitch {
 			changed[i] += "=true"
 		}
 	}
-	if found, _, _ := root.Find(changed); found != server {
+	if found, _, _ := root.Find(changed); found != server { // "server" was only an argument of another command
 		return args
 	}
 	return changed

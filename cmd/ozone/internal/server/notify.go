@@ -17,6 +17,13 @@ type properties func(name string) string
 // on reports whether a property is switched on.
 func (p properties) on(name string) bool { return p(name) == "on" || p(name) == "true" }
 
+// ignore marks properties as read, so that they are not reported as unsupported.
+func (p properties) ignore(names ...string) {
+	for _, name := range names {
+		p(name)
+	}
+}
+
 // notificationTargets returns the targets of bucket notifications, in the form of the setting
 // mini.om.notification.targets. They get events in the format of MinIO. A target has one variable for
 // each property, such as MINIO_NOTIFY_WEBHOOK_ENDPOINT_ID. Without an id it is "_".
@@ -25,7 +32,8 @@ func (e *environment) notificationTargets() ([]string, error) {
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
 		kind, id, ok := strings.Cut(strings.TrimPrefix(name, "MINIO_NOTIFY_"), "_ENABLE")
 		convert := targetKinds[kind]
-		if !ok || !strings.HasPrefix(name, "MINIO_NOTIFY_") || convert == nil {
+		enablesTarget := ok && strings.HasPrefix(name, "MINIO_NOTIFY_")
+		if !enablesTarget || convert == nil {
 			continue
 		}
 		get := properties(func(p string) string { return e.get("MINIO_NOTIFY_" + kind + "_" + p + id) })
@@ -36,9 +44,7 @@ func (e *environment) notificationTargets() ([]string, error) {
 		if err != nil {
 			return nil, cli.Usagef("%s: %v", name, err)
 		}
-		for _, p := range [...]string{"QUEUE_DIR", "QUEUE_LIMIT", "COMMENT"} { // events always wait in om's log
-			get(p)
-		}
+		get.ignore("QUEUE_DIR", "QUEUE_LIMIT", "COMMENT") // events always wait in om's log
 		if id = strings.TrimPrefix(id, "_"); id == "" {
 			id = "_"
 		}
@@ -78,9 +84,9 @@ func kafka(get properties) (string, error) {
 	if get.on("SASL") {
 		u.User = url.UserPassword(get("SASL_USERNAME"), get("SASL_PASSWORD"))
 		switch mechanism := strings.ToLower(get("SASL_MECHANISM")); mechanism {
-		case "", "plain":
+		case "", "plain": // the default needs no option
 		case "sha256", "sha512":
-			options.Set("sasl", "scram-sha-"+mechanism[3:])
+			options.Set("sasl", "scram-sha-"+strings.TrimPrefix(mechanism, "sha"))
 		default:
 			return "", fmt.Errorf("unknown SASL mechanism %q", mechanism)
 		}
@@ -102,7 +108,7 @@ func kafka(get properties) (string, error) {
 // amqp always sends persistent messages and waits for confirmations.
 func amqp(get properties) (string, error) {
 	u, err := url.Parse(get("URL"))
-	if err != nil || (u.Scheme != "amqp" && u.Scheme != "amqps") {
+	if err != nil || !slices.Contains([]string{"amqp", "amqps"}, u.Scheme) {
 		return "", errors.New("the URL does not begin with amqp:// or amqps://") // not err, which may show a password
 	}
 	options := u.Query()
@@ -121,9 +127,7 @@ func amqp(get properties) (string, error) {
 	if get("MANDATORY") == "off" || get("MANDATORY") == "false" {
 		options.Set("mandatory", "false")
 	}
-	for _, p := range [...]string{"DELIVERY_MODE", "NO_WAIT", "PUBLISHING_CONFIRMS"} {
-		get(p)
-	}
+	get.ignore("DELIVERY_MODE", "NO_WAIT", "PUBLISHING_CONFIRMS")
 	u.RawQuery = options.Encode()
 	return u.String(), nil
 }
@@ -131,9 +135,10 @@ func amqp(get properties) (string, error) {
 // mqtt always uses quality of service 1.
 func mqtt(get properties) (string, error) {
 	scheme, host, _ := strings.Cut(get("BROKER"), "://")
-	u := url.URL{Scheme: "mqtt", Host: host, Path: "/" + get("TOPIC")}
+	u := url.URL{Host: host, Path: "/" + get("TOPIC")}
 	switch scheme {
 	case "tcp", "mqtt":
+		u.Scheme = "mqtt"
 	case "ssl", "tls", "tcps", "mqtts":
 		u.Scheme = "mqtts"
 	default:
@@ -142,8 +147,6 @@ func mqtt(get properties) (string, error) {
 	if user := get("USERNAME"); user != "" {
 		u.User = url.UserPassword(user, get("PASSWORD"))
 	}
-	for _, p := range [...]string{"QOS", "KEEP_ALIVE_INTERVAL", "RECONNECT_INTERVAL"} {
-		get(p)
-	}
+	get.ignore("QOS", "KEEP_ALIVE_INTERVAL", "RECONNECT_INTERVAL")
 	return u.String(), nil
 }

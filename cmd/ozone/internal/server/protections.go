@@ -49,7 +49,8 @@ func (e *environment) checkProtections() error {
 
 // auditWebhook adds the settings for the webhook of MinIO's audit log, if one is enabled.
 func (e *environment) auditWebhook(set map[string]string) error {
-	const prefix, url = "MINIO_AUDIT_WEBHOOK_", "mini.s3g.audit.webhook.url"
+	const prefix = "MINIO_AUDIT_WEBHOOK_"
+	const url = "mini.s3g.audit.webhook.url"
 	for name := range e.values {
 		id, ok := strings.CutPrefix(name, prefix+"ENABLE")
 		if !ok || isOff(e.get(name)) {
@@ -59,7 +60,8 @@ func (e *environment) auditWebhook(set map[string]string) error {
 		if endpoint == "" || set[url] != "" {
 			return cli.Usagef("the audit log can go to one webhook, which needs %sENDPOINT%s", prefix, id)
 		}
-		set[url], set["mini.s3g.audit.webhook.token"] = endpoint, e.get(prefix+"AUTH_TOKEN"+id)
+		set[url] = endpoint
+		set["mini.s3g.audit.webhook.token"] = e.get(prefix + "AUTH_TOKEN" + id)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ With 2 to 60 folders on different disks, in any order, the store survives the lo
 of them, and with four or more of any two. "ozone admin disk" manages them while it runs.
 
 With URLs, three or more machines form a cluster that survives the loss of any one of them. Run the
-same line on each, with the same credentials and OZONE_ADMIN_KEY ("openssl rand -hex 32"). One of
+same command on each, with the same credentials and OZONE_ADMIN_KEY ("openssl rand -hex 32"). One of
 the machines may have the data of a single server, which then grows into the cluster.
 
 The administrator may do everything; "ozone s3 getsecret" creates further users. The folder is
@@ -153,7 +153,9 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	if err != nil {
 		return nil, err
 	}
-	o.Conf, o.Log, o.Announce = c, o.logger(c, s.Err), s.Running
+	o.Conf = c
+	o.Log = o.logger(c, s.Err)
+	o.Announce = s.Running
 	o.Prepare = func(ctx context.Context, store *client.Client) error {
 		if !c.IsSet(secretKeySetting) && isRestored(ctx, store) {
 			return errors.New("a restored store does not start with the default credentials, which would open it to " +
@@ -179,7 +181,7 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 }
 
 // chooseFolders sets the options and the schemes for the folders or URLs in args. It returns the folder of a store that
-// has only one. Other folders are used by the store alone, because their disks may hang.
+// has only one. Otherwise it returns "": this package must not look into folders whose disks may hang.
 func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Config, env *environment,
 	args []string) (only string, _ error) {
 	dirs, err := dataDirs(env, args)
@@ -194,7 +196,7 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 		if o.Machine, err = findMachine(ctx, c, env, dirs); err != nil {
 			return "", err
 		}
-		return "", configureSchemes(c, env, o.Machine.Line.MostShards)
+		return "", configureSchemes(c, env, o.Machine.Topology.MostShards)
 	}
 	if env.get(adminKeyVariable) != "" {
 		env.overridden = append(env.overridden, adminKeyVariable+" has no effect on one machine")

@@ -61,7 +61,7 @@ func (o options) configureTLS(c *conf.Config, home string) error {
 		return err
 	}
 	defaults := map[string]string{"mini.tls.authorities.dir": filepath.Join(dir, authorities)}
-	if o.certsDir != "" {
+	if o.certsDir != "" { // certificates that a flag names override the settings; others are only defaults
 		return cmp.Or(c.SetDefaults(defaults), applyFlags(c, certs))
 	}
 	return cmp.Or(c.SetDefaults(defaults), c.SetDefaults(certs))
@@ -74,8 +74,8 @@ func (o options) configureAddresses(c *conf.Config, env *environment) error {
 	other := "ozone.s3g.https-address"
 	host := ""
 	if c.String("mini.s3g.tls.cert.file") != "" {
-		s3, other = other, s3
-		if c.IsSet(other) { // a certificate must not open more interfaces than the user has named
+		s3, other = other, s3 // S3's one address is that for HTTPS
+		if c.IsSet(other) {   // a certificate must not open more interfaces than the user has named
 			host, _, _ = net.SplitHostPort(c.String(other))
 		}
 	}
@@ -93,7 +93,9 @@ func (o options) configureAddresses(c *conf.Config, env *environment) error {
 		}),
 		applyFlags(c, map[string]string{s3: o.address, console: o.consoleAddress}),
 	)
-	if both := c.String(s3); err == nil && both == c.String(other) && !strings.HasSuffix(both, ":0") {
+	both := c.String(s3)
+	collides := both == c.String(other) && !strings.HasSuffix(both, ":0") // port 0 gives each listener a free port
+	if err == nil && collides {
 		return cli.Usagef("%s and %s are both %q: remove one setting, or name another port", s3, other, both)
 	}
 	return err

@@ -29,7 +29,8 @@ func (e *environment) singleSignOn(set map[string]string) error {
 		}
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, openIDPrefix) && !e.read[name] && !isOff(e.get(name)) {
+		hasNoEffect := strings.HasPrefix(name, openIDPrefix) && !e.read[name]
+		if hasNoEffect && !isOff(e.get(name)) {
 			return cli.Usagef("%s is not supported, or its provider has no %sCONFIG_URL: "+
 				"see docs/guides/single-sign-on.md", name, openIDPrefix)
 		}
@@ -40,6 +41,7 @@ func (e *environment) singleSignOn(set map[string]string) error {
 // identityProvider reads the variables that end with id, and adds their settings unless the provider is disabled.
 func (e *environment) identityProvider(id string, set map[string]string) error {
 	get := func(property string) string { return e.get(openIDPrefix + property + id) }
+	// These two are read only so that singleSignOn does not refuse them.
 	get("COMMENT")
 	get("REDIRECT_URI_DYNAMIC") // without REDIRECT_URI, browsers always return to the address that they came from
 	found := map[string]string{}

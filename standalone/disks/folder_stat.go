@@ -12,13 +12,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// place identifies a folder, to detect when a different folder appears at the same path. Only the field nearest is
+// folderStat identifies a folder, to detect when a different folder appears at the same path. Only the field nearest is
 // set if the path does not exist.
-type place struct {
+type folderStat struct {
 	device, inode uint64
 	isDir         bool
 	modified      time.Time
-	nearest       access // of the folder, or else of the closest one above it; only watchedPlace sets this
+	nearest       access // of the folder, or else of the closest one above it; only statWithAccess sets this
+}
+
+func (s folderStat) isSameFolder(other folderStat) bool {
+	return s.device == other.device && s.inode == other.inode
 }
 
 // access has what a mount, chown or chmod changes about a folder.
@@ -37,9 +41,9 @@ func nearestExisting(path string) (string, fs.FileInfo) {
 	return path, info
 }
 
-// watchedPlace is like placeOf, but also changes with anything that can make an unusable folder usable.
-func watchedPlace(path string) place {
-	p := placeOf(path)
+// statWithAccess is like statFolder, but also changes with anything that can make an unusable folder usable.
+func statWithAccess(path string) folderStat {
+	p := statFolder(path)
 	if _, info := nearestExisting(path); info != nil {
 		stat := info.Sys().(*syscall.Stat_t)
 		p.nearest = access{uint64(stat.Dev), stat.Uid, stat.Gid, info.Mode()} //nolint:unconvert // other systems
@@ -56,12 +60,13 @@ func checkWritable(path string) error {
 	return nil
 }
 
-func placeOf(path string) place {
+// statFolder returns the zero value if the path cannot be examined.
+func statFolder(path string) folderStat {
 	info, err := os.Stat(path)
 	if err != nil {
-		return place{}
+		return folderStat{}
 	}
 	stat := info.Sys().(*syscall.Stat_t)
 	//nolint:unconvert // other systems
-	return place{device: uint64(stat.Dev), inode: stat.Ino, isDir: info.IsDir(), modified: info.ModTime()}
+	return folderStat{device: uint64(stat.Dev), inode: stat.Ino, isDir: info.IsDir(), modified: info.ModTime()}
 }
