@@ -49,7 +49,10 @@ func Ask(ctx context.Context, question *ompb.KeyTrial,
 	poll func(*ompb.KeyTrial) (*ompb.KeyTrialResult, error)) (*ompb.KeyTrialResult, error) {
 	question.Id = rand.Text()
 	result, err := poll(question)
-	for err == nil && result == nil && ticks.Sleep(ctx, pollEvery) {
+	for err == nil && result == nil {
+		if !ticks.Sleep(ctx, pollEvery) {
+			break
+		}
 		result, err = poll(question)
 	}
 	return result, cmp.Or(err, ctx.Err())
@@ -80,11 +83,14 @@ func idOf(gateway *ompb.AnnounceGateway) gatewayID { return gatewayID{gateway.Ti
 func (all *Trials) Exchange(gateway *ompb.AnnounceGateway) *ompb.KeyTrial {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+	// Poll ends a trial after answerTimeout, so a much older trial has been abandoned by its caller.
 	maps.DeleteFunc(all.byID, func(_ string, t *trial) bool { return time.Since(t.began) > 2*answerTimeout })
 	if t := all.byID[gateway.Answer.GetId()]; t != nil && len(gateway.Answer.GetErrors()) == len(t.question.Keys) {
-		t.errors[idOf(gateway)], t.progress = gateway.Answer.GetErrors(), gateway.Answer.GetRewrap()
+		t.errors[idOf(gateway)] = gateway.Answer.GetErrors()
+		t.progress = gateway.Answer.GetRewrap()
 	}
 	for _, t := range all.byID {
+		// All gateways try the keys, but only one carries out a step of a rewrap.
 		asked := t.question.RewrapFrom == nil || t.worker == idOf(gateway)
 		if _, answered := t.errors[idOf(gateway)]; asked && !answered {
 			return t.question
@@ -126,6 +132,7 @@ func (all *Trials) Poll(question *ompb.KeyTrial, running []*ompb.AnnounceGateway
 	return t.result(running)
 }
 
+// result lists each key that some gateway could not use, with those gateways and the first error.
 func (t *trial) result(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
 	result := &ompb.KeyTrialResult{NoGateway: len(running) == 0}
 	for i, key := range t.question.Keys {
