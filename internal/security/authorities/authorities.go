@@ -37,11 +37,14 @@ func Load(folder string) (*x509.CertPool, error) {
 	}
 	for _, name := range names {
 		file := filepath.Join(folder, name)
-		if info, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) { // a link to an authority that was removed
+		info, err := os.Stat(file)
+		if errors.Is(err, fs.ErrNotExist) { // a link to an authority that was removed
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
-		} else if info.IsDir() {
+		}
+		if info.IsDir() {
 			continue
 		}
 		pem, err := os.ReadFile(file)
