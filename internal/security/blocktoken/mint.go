@@ -83,7 +83,9 @@ func (m *Minter) mint(t *dnpb.BlockToken, expires time.Time) []byte {
 	if m.key.expires.Before(expires) {
 		expires = m.key.expires
 	}
-	t.Key, t.ExpiresNs = m.key.id, expires.UnixNano()
+	t.Key = m.key.id
+	t.ExpiresNs = expires.UnixNano()
+	// A token consists of the version byte, the message, and the HMAC of both.
 	out := make([]byte, 1, 1+proto.Size(t)+sha256.Size)
 	out[0] = version
 	out, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(out, t)

@@ -25,6 +25,7 @@ type Keys struct {
 
 // Add adds keys and removes those that have expired. It reports whether a key is new.
 func (k *Keys) Add(list []*dnpb.TokenKey, now time.Time) bool {
+	// Readers take no lock, so the map is replaced by a changed copy. If another Add was faster, this one starts again.
 	for {
 		old := k.known.Load()
 		next := map[uint64]*key{}
@@ -34,8 +35,10 @@ func (k *Keys) Add(list []*dnpb.TokenKey, now time.Time) bool {
 		added := false
 		for _, t := range list {
 			n := newKey(t)
-			if next[n.id] == nil && len(n.secret) == KeySize && !n.gone(now) {
-				next[n.id], added = n, true
+			usable := len(n.secret) == KeySize && !n.gone(now)
+			if usable && next[n.id] == nil {
+				next[n.id] = n
+				added = true
 			}
 		}
 		before := len(next)
@@ -67,12 +70,16 @@ func (k *Keys) Verify(token []byte, use Use, now time.Time) error {
 	if err != nil {
 		return err
 	}
+	allowsOperation := t.GetRead()
+	if use.Write {
+		allowsOperation = t.GetWrite()
+	}
 	switch {
 	case now.After(time.Unix(0, t.GetExpiresNs()).Add(Skew)):
 		return refused("it expired at %v", time.Unix(0, t.GetExpiresNs()).UTC().Format(time.RFC3339))
 	case t.GetBlock().GetContainer() != use.Block.GetContainer(), !covers(t, use):
 		return refused("it is for block %d/%d", t.GetBlock().GetContainer(), t.GetBlock().GetLocal())
-	case use.Write && !t.GetWrite(), !use.Write && !t.GetRead():
+	case !allowsOperation:
 		return refused("it is not for this")
 	case use.Write && use.Length > t.GetMaxLength():
 		return refused("it is for a block of at most %d bytes, not %d", t.GetMaxLength(), use.Length)
@@ -82,6 +89,7 @@ func (k *Keys) Verify(token []byte, use Use, now time.Time) error {
 
 // covers reports whether the token is for the block of the use. Both must have the same container.
 func covers(t *dnpb.BlockToken, use Use) bool {
+	// The local id 0 stands for the whole container. Such a token permits listing and reading, but never writing.
 	local := t.GetBlock().GetLocal()
 	switch {
 	case use.Container:
@@ -95,16 +103,17 @@ func covers(t *dnpb.BlockToken, use Use) bool {
 // open verifies the HMAC of the token and returns its content. Before that, it uses only the id
 // of the key.
 func (k *Keys) open(token []byte) (*dnpb.BlockToken, error) {
+	validLength := len(token) > 1+sha256.Size && len(token) <= maxToken // with the version byte and the HMAC
 	switch {
 	case len(token) == 0:
 		return nil, refused("there is none")
-	case len(token) > maxToken || len(token) <= 1+sha256.Size || token[0] != version:
+	case !validLength || token[0] != version:
 		return nil, refused("it is none that this version knows")
 	}
-	said := token[:len(token)-sha256.Size]
+	signed := token[:len(token)-sha256.Size]
 	mac := token[len(token)-sha256.Size:]
 	var t dnpb.BlockToken
-	if proto.Unmarshal(said[1:], &t) != nil {
+	if proto.Unmarshal(signed[1:], &t) != nil {
 		return nil, refused("it is damaged")
 	}
 	var known *key
@@ -115,7 +124,7 @@ func (k *Keys) open(token []byte) (*dnpb.BlockToken, error) {
 		return nil, &ozerr.Error{Code: ozerr.BlockTokenRefused, Message: "block token: " + ErrUnknownKey.Error(),
 			Err: ErrUnknownKey}
 	}
-	if !hmac.Equal(mac, known.sum(make([]byte, 0, sha256.Size), said)) {
+	if !hmac.Equal(mac, known.sum(make([]byte, 0, sha256.Size), signed)) {
 		return nil, refused("it was not made by the metadata server, or changed")
 	}
 	return &t, nil
