@@ -27,7 +27,11 @@ func Sends(h http.Header) bool { return h["Accept-Language"] != nil || h["Sec-Fe
 func Page(h http.Header, host string) string {
 	site := h.Get("Sec-Fetch-Site") // for plain HTTP, browsers only send it to this machine
 	page := cmp.Or(h.Get("Origin"), h.Get("Referer"))
-	if !Sends(h) || (site != "" && site != "cross-site") || site+page == "" {
+	crossSite := site == "cross-site"
+	if site == "" {
+		crossSite = page != "" // for now; the hosts are compared below
+	}
+	if !Sends(h) || !crossSite {
 		return ""
 	}
 	u, err := url.Parse(page)
@@ -44,11 +48,18 @@ func Page(h http.Header, host string) string {
 // have, and that is neither in known nor below a domain in it. It returns "" for all other requests.
 func RefuseHost(h http.Header, host string, known []string) string {
 	name := hostname(host)
-	if _, err := netip.ParseAddr(name); err == nil || !Sends(h) || !public(name) ||
-		slices.ContainsFunc(known, func(domain string) bool { return within(name, domain) }) {
+	if _, err := netip.ParseAddr(name); err == nil {
+		return "" // DNS rebinding needs a name
+	}
+	if !Sends(h) || !public(name) {
 		return ""
 	}
-	if from, err := url.Parse(h.Get("Origin")); err == nil && from.Host != "" && hostname(from.Host) != name {
+	if slices.ContainsFunc(known, func(domain string) bool { return within(name, domain) }) {
+		return ""
+	}
+	origin, err := url.Parse(h.Get("Origin"))
+	hasOrigin := err == nil && origin.Host != ""
+	if hasOrigin && hostname(origin.Host) != name {
 		return "" // a page with another origin, to which the browser does not show the response
 	}
 	return fmt.Sprintf("This server is in open mode or has the default password, and does not know the host name %s. "+
@@ -64,7 +75,8 @@ var private = []string{"localhost", "test", "local", "intranet", "internal", "pr
 // public reports whether a website on the internet can have that host name.
 func public(name string) bool {
 	if a, err := netip.ParseAddr(name); err == nil {
-		return !a.IsLoopback() && !a.IsPrivate() && !a.IsLinkLocalUnicast()
+		inLocalNetwork := a.IsPrivate() || a.IsLinkLocalUnicast()
+		return !a.IsLoopback() && !inLocalNetwork
 	}
 	return strings.Contains(name, ".") && !slices.ContainsFunc(private,
 		func(domain string) bool { return within(name, domain) })
@@ -72,8 +84,7 @@ func public(name string) bool {
 
 // within reports whether name is domain or below it.
 func within(name, domain string) bool {
-	rest, ok := strings.CutSuffix(name, domain)
-	return ok && (rest == "" || strings.HasSuffix(rest, "."))
+	return name == domain || strings.HasSuffix(name, "."+domain)
 }
 
 // hostname returns a Host header in lower case without the port, the brackets of IPv6 and a final dot.
