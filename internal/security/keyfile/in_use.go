@@ -11,7 +11,7 @@ func Keeps(present, loaded []byte) bool { return len(Dropped(present, loaded)) =
 
 // Dropped returns the lines that a key file had when it was loaded, and that its present content lacks.
 func Dropped(present, loaded []byte) (dropped []byte) {
-	lines := map[string]bool{"": true}
+	lines := map[string]bool{"": true} // an empty line is never missed
 	for line := range bytes.Lines(present) {
 		lines[string(bytes.TrimSpace(line))] = true
 	}

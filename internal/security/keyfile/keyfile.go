@@ -42,7 +42,7 @@ func ParseList(text string) (keys [][]byte, _ error) {
 		keys = append(keys, key)
 	}
 	if keys == nil {
-		_, err := Parse(text)
+		_, err := Parse(text) // fails, and says what a key looks like
 		return nil, err
 	}
 	return keys, nil
@@ -60,7 +60,9 @@ func Read(path string) ([]byte, error) {
 			path, mode)
 	}
 	content, err := os.ReadFile(path)
-	if (err != nil && sectors.FindBad(path) != nil) || bytes.HasPrefix(content, make([]byte, Size)) {
+	badSector := err != nil && sectors.FindBad(path) != nil
+	zeroed := bytes.HasPrefix(content, make([]byte, Size)) // a key file is text, and so has no zero bytes
+	if badSector || zeroed {
 		return nil, fmt.Errorf("%w of %s: replace the file with your copy of the key. "+
 			"If there is no copy, move the file aside and start again", ErrLost, path)
 	}
@@ -103,6 +105,7 @@ func loadOrCreate[Keys any](path string, parse func(string) (Keys, error)) (keys
 	if created, err = atomicfile.CreateFile(path, New()); err != nil {
 		return keys, false, fmt.Errorf("create key file: %w", err)
 	}
+	// A concurrent caller may have created the file first, with another key.
 	keys, err = load(path, parse)
 	return keys, created, err
 }
