@@ -19,7 +19,7 @@ const (
 var turn sync.Mutex
 
 // Derive returns a key of 32 bytes from Argon2id with this many passes over 64 MiB. Derivations run one at a time.
-// Garbage goes back to the system first to make room, and so does the memory of the derivation afterwards.
+// Garbage goes back to the system first, and so does the memory of the derivation afterwards.
 func Derive(password string, salt []byte, passes uint32) []byte {
 	turn.Lock()
 	defer turn.Unlock()
