@@ -20,6 +20,8 @@ func Trust() {
 	}))
 }
 
+// trust installs the bundled certificates as Go's fallback roots. On a system without its own list, it adds the
+// private certificates that are configured there, and forces Go to use the fallback.
 func trust(systemHasList bool) {
 	roots := x509.NewCertPool()
 	if !systemHasList {
