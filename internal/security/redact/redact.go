@@ -24,7 +24,7 @@ func Query(raw string) string {
 // secret reports whether a parameter of S3, IAM or STS with that name contains a secret value.
 func secret(name string) bool {
 	name = strings.ToLower(name)
-	if name == "continuation-token" {
+	if name == "continuation-token" { // only a position in a listing
 		return false
 	}
 	for _, end := range [...]string{"signature", "x-amz-credential", "token", "password", "secret", "assertion",
@@ -52,7 +52,8 @@ func Headers(h http.Header) http.Header {
 		for i := range values {
 			values[i] = URL(values[i])
 		}
-		if secret(name) || strings.HasSuffix(name, "Authorization") || strings.HasSuffix(name, "Cookie") {
+		hasCredentials := strings.HasSuffix(name, "Authorization") || strings.HasSuffix(name, "Cookie")
+		if secret(name) || hasCredentials {
 			shown[name] = []string{"-"}
 		}
 	}
