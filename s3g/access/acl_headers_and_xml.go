@@ -64,8 +64,7 @@ func (a *Control) ReadACL(r *request.Request, owner, bucketOwner string, b clien
 		return nil, err
 	}
 	if b.ObjectOwnership == authz.BucketOwnerEnforced {
-		if id := identity.CanonicalID(b.Owner); len(acl.Grants) == 1 &&
-			acl.Grants[0] == (client.Grant{ID: id, Permission: authz.FullControl}) {
+		if slices.Equal(acl.Grants, OwnersACL(b.Owner).Grants) {
 			return nil, nil
 		}
 		return nil, s3err.AccessControlListNotSupported
@@ -76,7 +75,8 @@ func (a *Control) ReadACL(r *request.Request, owner, bucketOwner string, b clien
 // readACLDocument returns the document of the request, nil if it has no body.
 func readACLDocument(r *request.Request) (*s3xml.AccessControlPolicy, error) {
 	raw, err := request.ReadDocument(r, request.MaxXML)
-	if errors.Is(err, s3err.MissingContentLength) || (err == nil && len(raw) == 0) {
+	empty := err == nil && len(raw) == 0
+	if empty || errors.Is(err, s3err.MissingContentLength) {
 		return nil, nil
 	}
 	if err != nil {
@@ -91,12 +91,13 @@ func readACLDocument(r *request.Request) (*s3xml.AccessControlPolicy, error) {
 
 // documentACL converts the ACL document of a bucket or object that belongs to owner.
 func (a *Control) documentACL(r *request.Request, doc *s3xml.AccessControlPolicy, owner string) (*client.ACL, error) {
-	if doc.Owner == nil || doc.Owner.ID == "" || doc.AccessControlList == nil {
+	hasOwner := doc.Owner != nil && doc.Owner.ID != ""
+	if !hasOwner || doc.AccessControlList == nil {
 		return nil, s3err.MalformedACLError
 	}
 	if id, err := a.canonicalID(r, doc.Owner.ID); err != nil {
 		return nil, err
-	} else if id != identity.CanonicalID(owner) {
+	} else if id != identity.CanonicalID(owner) { // an ACL cannot change the owner
 		return nil, s3err.AccessDenied
 	}
 	if len(doc.AccessControlList.Grants) > maxGrants {
@@ -185,8 +186,11 @@ func (a *Control) HeaderACL(r *request.Request, on *request.Resource) (*client.A
 // ACLs, and the caller may not set them. Applications that come from MinIO send such ACLs, which had no
 // effect there.
 func (a *Control) ignoresACL(r *request.Request, on *request.Resource, b client.Bucket, acl *client.ACL) bool {
-	if !a.Secure || b.PublicAccessBlock == nil || !b.PublicAccessBlock.IgnorePublicACLs ||
-		r.Header.Get(cannedHeader) == "" || !authz.PublicGrants(grantsOf(acl)) {
+	ignoresPublicACLs := b.PublicAccessBlock != nil && b.PublicAccessBlock.IgnorePublicACLs
+	if !a.Secure || !ignoresPublicACLs {
+		return false
+	}
+	if r.Header.Get(cannedHeader) == "" || !authz.PublicGrants(grantsOf(acl)) {
 		return false
 	}
 	return a.AllowNew(r.Unrecorded(), on, Need{Action: "s3:PutObjectAcl", shares: true}) != nil
@@ -198,6 +202,7 @@ const bucketOwnerFullControl = "bucket-owner-full-control"
 // owner of the bucket the control that the owner has anyway.
 func requireOwnersACL(h http.Header) error {
 	canned := h.Get(cannedHeader)
+	// Without the canned ACL, hasACLHeaders finds only the x-amz-grant-* headers.
 	h = h.Clone()
 	h.Del(cannedHeader)
 	if canned == bucketOwnerFullControl && !hasACLHeaders(h) {
@@ -275,7 +280,8 @@ func (a *Control) headerGrants(r *request.Request) ([]authz.Grant, error) {
 				return nil, err
 			}
 			grant.Permission = header.permission
-			if grants = append(grants, grant); len(grants) > maxGrants {
+			grants = append(grants, grant)
+			if len(grants) > maxGrants {
 				return nil, tooManyGrants()
 			}
 		}

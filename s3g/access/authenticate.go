@@ -22,7 +22,8 @@ func (a *Control) Authenticate(r *request.Request) (err error) {
 	if r.Auth, err = sigv4.Parse(r.Request, r.Start); err != nil {
 		return err
 	}
-	if v2 := r.Auth.Kind == sigv4.HeaderV2 || r.Auth.Kind == sigv4.QueryV2; v2 && !a.SigV2 {
+	isV2 := r.Auth.Kind == sigv4.HeaderV2 || r.Auth.Kind == sigv4.QueryV2
+	if isV2 && !a.SigV2 {
 		return s3err.AuthorizationV2Refused
 	}
 	if a.Secure {
@@ -73,10 +74,11 @@ func (a *Control) Identify(r *request.Request, token string, verify func(secret 
 		if err != nil {
 			return err
 		}
-		if err = verify(secret); err != nil && a.keys.Outdated(request.Text(r.Auth.AccessKey)) {
-			continue
+		err = verify(secret)
+		if err != nil && a.keys.Outdated(request.Text(r.Auth.AccessKey)) {
+			continue // Outdated has dropped the cached secret, so findCaller asks om
 		}
-		if token == "" { // the secret of a session is random
+		if token == "" { // the secret of a session is random, and needs no protection from guessing
 			a.Guesses.Judge(r.Client, r.Auth.AccessKey, err == nil)
 		}
 		if err == nil {
@@ -98,8 +100,10 @@ func (a *Control) verifySignature(r *request.Request, secret string) error {
 	r.Auth.HostBucket = request.VirtualBucket(r.Context(), r.Host, a.Domains)
 	r.Auth.Keys = a.signingKeys
 	err := r.Auth.Verify(r.Request, secret)
-	if err == nil || r.Received.Host == r.Host ||
-		request.VirtualBucket(r.Context(), r.Received.Host, a.Domains) != r.Auth.HostBucket {
+	if err == nil || r.Received.Host == r.Host {
+		return err
+	}
+	if request.VirtualBucket(r.Context(), r.Received.Host, a.Domains) != r.Auth.HostBucket {
 		return err
 	}
 	if r.Auth.Verify(r.Received, secret) != nil {
@@ -142,7 +146,11 @@ func SecurityToken(r *request.Request) string {
 // operations do not read the body.
 func checkNoBody(r *request.Request) error {
 	hash := r.Auth.PayloadHash
-	if r.ContentLength != 0 || len(hash) != len(sigv4.EmptySHA256) || strings.EqualFold(hash, sigv4.EmptySHA256) {
+	if r.ContentLength != 0 {
+		return nil
+	}
+	isDigest := len(hash) == len(sigv4.EmptySHA256) // and not a keyword such as UNSIGNED-PAYLOAD
+	if !isDigest || strings.EqualFold(hash, sigv4.EmptySHA256) {
 		return nil
 	}
 	return s3err.XAmzContentSHA256Mismatch.
@@ -192,9 +200,8 @@ func queryToHeaders(r *request.Request) error {
 			return s3err.NotImplemented.With(
 				"x-amz-copy-source as a query parameter is not implemented. Send it as a header.")
 		}
-		if !request.HeaderName(name) || slices.ContainsFunc(values, func(v string) bool {
-			return !request.HeaderText(v)
-		}) {
+		invalidValue := func(v string) bool { return !request.HeaderText(v) }
+		if !request.HeaderName(name) || slices.ContainsFunc(values, invalidValue) {
 			return s3err.Argument(name, values[0], "Header value cannot be represented.")
 		}
 		if key := textproto.CanonicalMIMEHeaderKey(name); r.Header[key] == nil {

@@ -33,6 +33,7 @@ func (a *Control) AllowOperation(r *request.Request, on *request.Resource) error
 	if err := a.Allow(r, on, r.Action, r.KeyRef()); err != nil {
 		return a.deniedBucket(r, on, err)
 	}
+	// A conditional write reveals whether the object has a certain ETag, so it needs the right to read.
 	tags := request.Etags(slices.Concat(r.Header["If-Match"], r.Header["If-None-Match"]))
 	if len(tags) > 0 && slices.Contains(operationsWith("s3:if-match"), r.Op) {
 		ref := r.CurrentRef()
@@ -80,16 +81,24 @@ func (a *Control) allowAdmin(r *request.Request) error {
 // does not exist, the handler returns the error; ids are never used again.
 func (a *Control) allowUpload(r *request.Request, on *request.Resource) error {
 	up, err := a.UploadOf(r, on)
-	switch caller := client.Caller(r.Context()); {
-	case errors.Is(err, ozerr.NoSuchUpload), err == nil && r.IsRoot() && !r.Limited():
+	if errors.Is(err, ozerr.NoSuchUpload) {
 		return nil
-	case err != nil:
+	}
+	if err != nil {
 		return err
-	case caller == "" && cmp.Or(up.Owner, identity.Anonymous) == identity.Anonymous && a.invitesUploads(r, on):
+	}
+	caller := client.Caller(r.Context())
+	bothAnonymous := caller == "" && cmp.Or(up.Owner, identity.Anonymous) == identity.Anonymous
+	switch {
+	case r.IsRoot() && !r.Limited():
+		return nil
+	case bothAnonymous && a.invitesUploads(r, on):
 		return nil
 	case caller == "" || caller != up.Owner:
 		return r.Deny("another user initiated the upload")
-	case (up.Initiator == "" || up.Initiator == r.Initiator()) && !r.Limited():
+	}
+	isInitiator := up.Initiator == "" || up.Initiator == r.Initiator()
+	if isInitiator && !r.Limited() {
 		return nil
 	}
 	return a.AllowProperties(r, on, up.Meta.Tags, &up.Protection)
@@ -98,8 +107,10 @@ func (a *Control) allowUpload(r *request.Request, on *request.Resource) error {
 // deniedBucket adds the region to the error of HeadBucket, as AWS does. goofys first sends
 // HeadBucket unsigned, and signs further requests only if the error contains the region.
 func (a *Control) deniedBucket(r *request.Request, on *request.Resource, err error) error {
-	var e *s3err.Error
-	if r.Op == "HeadBucket" && on.Bucket != nil && errors.As(err, &e) {
+	if r.Op != "HeadBucket" || on.Bucket == nil {
+		return err
+	}
+	if e, ok := errors.AsType[*s3err.Error](err); ok {
 		return e.WithHeader("X-Amz-Bucket-Region", a.RegionOf(*on.Bucket))
 	}
 	return err
@@ -125,7 +136,7 @@ func (a *Control) Allow(r *request.Request, on *request.Resource, action string,
 	if !a.Secure {
 		return nil
 	}
-	if r.Target.Level == request.Service || action == "s3:CreateBucket" {
+	if r.Target.Level == request.Service || action == "s3:CreateBucket" { // there is no bucket to look up
 		q := &authz.Question{
 			Caller:        client.Caller(r.Context()),
 			Principal:     r.Principal(),
@@ -141,7 +152,7 @@ func (a *Control) Allow(r *request.Request, on *request.Resource, action string,
 			return err
 		}
 		on.Found = &request.Found{Object: o, Err: err}
-		if o.Bucket.ID != 0 {
+		if o.Bucket.ID != 0 { // the response includes the bucket, which saves BucketOf a call
 			on.Bucket = &o.Bucket
 		}
 	}
@@ -157,6 +168,7 @@ func (a *Control) Allow(r *request.Request, on *request.Resource, action string,
 			return err
 		}
 		if err == nil {
+			// The decision takes the owner of the upload from the object.
 			n.Object = &client.Object{ObjectInfo: client.ObjectInfo{Key: up.Key, Owner: up.Owner},
 				Bucket: client.Bucket{Owner: b.Owner}}
 		}
@@ -175,7 +187,9 @@ func (a *Control) AllowNew(r *request.Request, on *request.Resource, n Need) err
 	if err != nil {
 		return err
 	}
-	n.Bucket, n.Ref, n.isNew = b, r.CurrentRef(), true
+	n.Bucket = b
+	n.Ref = r.CurrentRef()
+	n.isNew = true
 	n.Object = &client.Object{ObjectInfo: client.ObjectInfo{Key: r.Key, Owner: r.CallerName()}, Bucket: b}
 	return a.Decide(r, on, n)
 }
@@ -201,7 +215,8 @@ func sharesObject(acl *client.ACL, owner, bucketOwner string) bool {
 // the caller may read the tags of o and give them to the copy.
 func (a *Control) AllowSource(r *request.Request, on *request.Resource, src client.KeyRef, o *client.Object,
 	missing error, tags bool) error {
-	if !a.Secure || (missing != nil && !storage.Absent(missing)) {
+	lookupFailed := missing != nil && !storage.Absent(missing) // the handler returns that error
+	if !a.Secure || lookupFailed {
 		return nil
 	}
 	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o, copied: true}
@@ -212,8 +227,11 @@ func (a *Control) AllowSource(r *request.Request, on *request.Resource, src clie
 		}
 		read.Object = nil
 	}
-	if err := a.Decide(r, on, read); err != nil || missing != nil || !tags || len(o.Meta.Tags) == 0 {
+	if err := a.Decide(r, on, read); err != nil || missing != nil {
 		return err
+	}
+	if !tags || len(o.Meta.Tags) == 0 {
+		return nil
 	}
 	read.Action = "s3:GetObjectTagging"
 	read.alias = "s3:GetObject"
@@ -240,7 +258,7 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 	if n.Ref.VersionID != "" && q.Past == nil {
 		q.Action = authz.WithVersion(n.Action)
 	}
-	if q.Past != nil && n.Object != nil { // the moment names the version
+	if q.Past != nil && n.Object != nil { // the point in time selects the version
 		n.Ref.VersionID = request.VersionName(n.Object.VersionID)
 	}
 	keys := &ConditionKeys{R: r, ref: n.Ref, object: n.Object, gives: n.Gives, isSource: n.copied}
@@ -250,6 +268,7 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 	switch r.Op {
 	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
 		keys.upload = func() (client.Upload, error) { return a.UploadOf(r, on) }
+		// For the remaining operations, policies in MinIO's language use other actions than AWS's.
 	case "HeadBucket":
 		q.OrAlias = "s3:HeadBucket"
 	case "ListObjectVersions":
@@ -272,6 +291,7 @@ func (a *Control) question(r *request.Request, on *request.Resource, n Need) *au
 
 // pastOf describes the earlier state that n is about.
 func (a *Control) pastOf(r *request.Request, n Need) *authz.Past {
+	// beforeCaller reports whether both the bucket and its requested state are older than the caller.
 	beforeCaller := func() bool {
 		at := n.Ref.At.Time // zero for a position in om's log, which counts as old
 		if name := n.Ref.At.Snapshot; name != "" {
@@ -320,6 +340,7 @@ func (a *Control) Decide(r *request.Request, on *request.Resource, n Need) error
 	if err := a.decided(r, q, q.Decide()); err != nil {
 		return err
 	}
+	// The rights may change while the body arrives, so Confirm must be able to repeat the decision.
 	if r.Incoming != nil && !r.BodyEnded {
 		on.Granted = append(on.Granted, a.repetition(n))
 	}

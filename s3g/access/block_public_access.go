@@ -19,14 +19,16 @@ func (a *Control) PolicyStatus(ctx context.Context, b client.Bucket) (bool, erro
 	if b.PublicAccessBlock != nil {
 		block = *b.PublicAccessBlock
 	}
-	byACL := authz.PublicGrants(grantsOf(b.ACL)) && !block.IgnorePublicACLs &&
-		b.ObjectOwnership != authz.BucketOwnerEnforced
-	return byACL || (policy.Public() && !block.RestrictPublicBuckets), nil
+	aclInEffect := !block.IgnorePublicACLs && b.ObjectOwnership != authz.BucketOwnerEnforced
+	byACL := aclInEffect && authz.PublicGrants(grantsOf(b.ACL))
+	byPolicy := policy.Public() && !block.RestrictPublicBuckets
+	return byACL || byPolicy, nil
 }
 
 // CheckPublicACL returns AccessDenied for a public ACL if the bucket blocks them.
 func CheckPublicACL(b client.Bucket, acl *client.ACL) error {
-	if p := b.PublicAccessBlock; p != nil && p.BlockPublicACLs && authz.PublicGrants(grantsOf(acl)) {
+	blocked := b.PublicAccessBlock != nil && b.PublicAccessBlock.BlockPublicACLs
+	if blocked && authz.PublicGrants(grantsOf(acl)) {
 		return s3err.AccessDenied
 	}
 	return nil

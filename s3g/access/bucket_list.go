@@ -13,8 +13,10 @@ import (
 
 // allowBucketList decides whether the caller may list all buckets, or some.
 func (a *Control) allowBucketList(r *request.Request, on *request.Resource) error {
-	may := r.Principal() != nil && a.Allow(r.Unrecorded(), on, r.Action, r.KeyRef()) != nil
-	for after := ""; may; {
+	// If the caller may not list all buckets, look for one that it may see: that is enough in MinIO's language.
+	searching := r.Principal() != nil && a.Allow(r.Unrecorded(), on, r.Action, r.KeyRef()) != nil
+	after := ""
+	for searching {
 		page, more, err := a.store.ListBuckets(r.Context(), client.ListBucketsOptions{After: after, Limit: 1000})
 		if err != nil {
 			return err
@@ -26,8 +28,9 @@ func (a *Control) allowBucketList(r *request.Request, on *request.Resource) erro
 			}
 			after = b.Name
 		}
-		may = more
+		searching = more
 	}
+	// This time, the decision about all buckets is recorded for the audit log.
 	return a.Allow(r, on, r.Action, r.KeyRef())
 }
 
@@ -48,7 +51,8 @@ func (a *Control) ListBuckets(r *request.Request, on *request.Resource, prefix,
 	o := client.ListBucketsOptions{Owner: a.OwnBuckets(r), Prefix: prefix, After: after, Limit: 1000}
 	for {
 		page, more, err := a.store.ListBuckets(r.Context(), o)
-		if err != nil || !on.SomeBuckets || len(page) == 0 {
+		needsFilter := on.SomeBuckets && len(page) > 0
+		if err != nil || !needsFilter {
 			return page, more, err
 		}
 		o.After = page[len(page)-1].Name

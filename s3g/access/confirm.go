@@ -21,7 +21,8 @@ func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAll
 		return err
 	}
 	granted := on.Granted
-	r.Caller, *on = again.Caller, request.Resource{Gives: on.Gives}
+	r.Caller = again.Caller
+	*on = request.Resource{Gives: on.Gives}
 	for _, decideAgain := range granted {
 		if err := decideAgain(r.Unrecorded(), on); err != nil {
 			return err
@@ -51,7 +52,7 @@ func (a *Control) repetition(n Need) func(*request.Request, *request.Resource) e
 			return err
 		}
 		present := n
-		if b.Name == n.Bucket.Name {
+		if b.Name == n.Bucket.Name { // the source of a copy can be in another bucket
 			present.Bucket = b
 		}
 		r.Budget = new(authz.Budget)

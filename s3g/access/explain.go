@@ -39,12 +39,14 @@ func Explain(ctx context.Context, store Explainer, who, action, resource string)
 	q.Key = key
 	q.Bucket.Name = name
 	if action == "s3:ListBucket" || action == "s3:ListBucketVersions" {
-		q.Key, q.ConditionKeys = "", authz.WithPrefix(q.ConditionKeys, key)
+		q.Key = ""
+		q.ConditionKeys = authz.WithPrefix(q.ConditionKeys, key)
 	}
-	if strings.HasPrefix(name, "arn:") || name == "" || action == "s3:CreateBucket" {
-		if strings.HasPrefix(name, "arn:") {
-			q.ARN = resource
-		}
+	if strings.HasPrefix(name, "arn:") { // a resource of another service, such as IAM
+		q.ARN = resource
+		return q.Decide(), nil
+	}
+	if name == "" || action == "s3:CreateBucket" { // there is no bucket to look up
 		return q.Decide(), nil
 	}
 	ref := client.S3Bucket(name)

@@ -1,6 +1,8 @@
 package access
 
 import (
+	"slices"
+
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
@@ -23,6 +25,7 @@ func (a *Control) AllowFork(r *request.Request, on *request.Resource, source cli
 	if err := decide(r, "s3:GetObject", source.Owner); err != nil {
 		return err
 	}
+	// Rights to an object depend on its owner: the bucket's owner, the caller, or anyone else, for whom one stands.
 	const stranger = "another user" // no user has this name
 	readable := []string{source.Owner}
 	for _, owner := range []string{r.CallerName(), stranger} {
@@ -33,7 +36,7 @@ func (a *Control) AllowFork(r *request.Request, on *request.Resource, source cli
 	for _, owner := range readable {
 		o.NoTags = o.NoTags || decide(r.Unrecorded(), "s3:GetObjectTagging", owner) != nil
 	}
-	if readable[len(readable)-1] != stranger {
+	if !slices.Contains(readable, stranger) {
 		o.Owners = append(readable, "", identity.Anonymous, identity.Account) // these count as the bucket's owner
 	}
 	return nil

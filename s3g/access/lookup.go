@@ -97,8 +97,8 @@ func (a *Control) ChangeError(r *request.Request, on *request.Resource, err erro
 		return s3err.ConditionalRequestConflict.Wrap(err)
 	}
 	if errors.Is(err, ozerr.KeyNotFound) {
-		if _, found := a.Lookup(r, on); found != nil {
-			return found
+		if _, lookupErr := a.Lookup(r, on); lookupErr != nil {
+			return lookupErr
 		}
 	}
 	return err

@@ -17,11 +17,14 @@ func (k *ConditionKeys) onMinIO(name string) []string {
 	switch {
 	case name == "s3:prefix", name == "s3:delimiter":
 		if r.Target.Level == request.Service && k.ref.Bucket != "" { // see bucketInList
-			return []string{map[string]string{"s3:delimiter": "/"}[name]}
+			if name == "s3:delimiter" {
+				return []string{"/"}
+			}
+			return []string{""}
 		}
-		return one(strings.Join(k.ofS3(name), ""), r.Query.Has(name[3:]))
+		return valueIf(strings.Join(k.ofS3(name), ""), r.Query.Has(withoutService(name)))
 	case name == "s3:signatureage":
-		return one(strings.Join(k.signature(name), ""), r.Auth.Kind == sigv4.QueryV4)
+		return valueIf(strings.Join(k.signature(name), ""), r.Auth.Kind == sigv4.QueryV4)
 	case name == "s3:versionid":
 		id := r.Query.Get("versionId")
 		if _, ofSource, ok := strings.Cut(r.Header.Get("X-Amz-Copy-Source"), "?versionId="); ok && id == "" {
@@ -39,16 +42,17 @@ func (k *ConditionKeys) onMinIO(name string) []string {
 	case name == "s3:object-lock-remaining-retention-days":
 		return nil
 	case strings.HasPrefix(name, "s3:object-lock-"):
-		return header(r.Header, "x-amz-"+name[3:])
+		return header(r.Header, "x-amz-"+withoutService(name))
 	}
-	return header(r.Header, name[3:])
+	return header(r.Header, withoutService(name))
 }
 
 // tagsOnMinIO returns the one set of tags that MinIO has for all three keys about tags. Unless the operation has
 // others, these are the tags in the header, even if it ignores them.
 func (k *ConditionKeys) tagsOnMinIO() map[string]string {
 	tags := k.tagsInUse()
-	if k.R.Op == "PostObject" || (len(tags) == 0 && k.R.Op != "PutObjectTagging") {
+	hasOwnTags := len(tags) > 0 || k.R.Op == "PutObjectTagging"
+	if k.R.Op == "PostObject" || !hasOwnTags {
 		tags, _ = request.TagsFromHeader(k.R.Header) // MinIO ignores invalid ones too
 	}
 	return tags
@@ -75,7 +79,8 @@ func (k *ConditionKeys) tagsInUse() map[string]string {
 // realTags is tagsInUse with the tags of the existing object, if the key is about these. The source of a copy has the
 // same values as in GetObject, because the caller can read the copy.
 func (k *ConditionKeys) realTags(name string) map[string]string {
-	if k.object != nil && (k.isSource || strings.HasPrefix(name, "s3:existingobjecttag/")) {
+	aboutExisting := k.isSource || strings.HasPrefix(name, "s3:existingobjecttag/")
+	if k.object != nil && aboutExisting {
 		return k.object.Meta.Tags
 	}
 	return k.tagsInUse()
@@ -85,7 +90,7 @@ func (k *ConditionKeys) realTags(name string) map[string]string {
 // cleaned them like paths.
 func ofTagsOnMinIO(tags map[string]string, name string) (values []string) {
 	kind, tag, ofOne := strings.Cut(name, "/")
-	if !ofOne {
+	if !ofOne { // s3:RequestObjectTagKeys
 		return slices.Sorted(maps.Keys(tags))
 	}
 	prefix := "RequestObjectTag/"

@@ -28,7 +28,8 @@ func (a *Control) Possible(r *request.Request, b authz.Bucket, prefix string, ac
 		case service == "admin":
 			q.ARN = "arn:aws:s3:::" + b.Name
 		case service == "iam":
-			q.ARN, q.OwnAccessKeys = "arn:aws:iam::"+authz.AnyKey, strings.Contains(action, "AccessKey")
+			q.ARN = "arn:aws:iam::" + authz.AnyKey
+			q.OwnAccessKeys = strings.Contains(action, "AccessKey")
 		case action == "s3:CreateBucket":
 			q.Bucket.Name = authz.AnyKey
 		default:

@@ -80,7 +80,7 @@ func (k *ConditionKeys) global(name string) []string {
 		if r.Client.UntrustedProxy {
 			return []string{authz.UnknownAddress}
 		}
-		return one(r.Client.Addr.String(), r.Client.Addr.IsValid())
+		return valueIf(r.Client.Addr.String(), r.Client.Addr.IsValid())
 	case "aws:securetransport":
 		return []string{strconv.FormatBool(r.Client.TLS)}
 	case "aws:useragent":
@@ -92,7 +92,7 @@ func (k *ConditionKeys) global(name string) []string {
 	case "aws:epochtime":
 		return []string{strconv.FormatInt(r.Start.Unix(), 10)}
 	case "aws:principaltype":
-		return one("Anonymous", r.Caller == nil)
+		return valueIf("Anonymous", r.Caller == nil)
 	case "aws:requestedregion":
 		return []string{r.Region}
 	case "aws:resourceaccount", "s3:resourceaccount":
@@ -141,14 +141,14 @@ func (k *ConditionKeys) ofS3(name string) []string {
 	case "s3:prefix": // a listing without a prefix has the prefix ""
 		return []string{strings.TrimPrefix(r.Query.Get("prefix"), r.Folder.Prefix)}
 	case "s3:delimiter", "s3:max-keys":
-		v := r.Query.Get(name[3:])
-		return one(v, v != "")
+		v := r.Query.Get(withoutService(name))
+		return valueIf(v, v != "")
 	case "s3:versionid":
-		return one(k.ref.VersionID, k.ref.VersionID != "")
+		return valueIf(k.ref.VersionID, k.ref.VersionID != "")
 	case "s3:if-match":
 		return headerLines(r.Header, "If-Match")
 	case "s3:if-none-match": // AWS accepts only "*" in writes. Policies rely on that to protect objects.
-		return one("*", slices.Contains(request.Etags(r.Header["If-None-Match"]), "*"))
+		return valueIf("*", slices.Contains(request.Etags(r.Header["If-None-Match"]), "*"))
 	case "s3:object-lock-mode", "s3:object-lock-legal-hold", "s3:object-lock-retain-until-date",
 		"s3:object-lock-remaining-retention-days":
 		return k.newLock(name)
@@ -156,18 +156,19 @@ func (k *ConditionKeys) ofS3(name string) []string {
 		return slices.Sorted(maps.Keys(k.newTags()))
 	case "s3:x-amz-copy-source":
 		src, err := r.Source()
-		return one(src.Bucket+"/"+src.Key, err == nil && r.Target.Copy)
+		return valueIf(src.Bucket+"/"+src.Key, err == nil && r.Target.Copy)
 	case "s3:x-amz-content-sha256": // implied by presigned URLs
 		if hash := r.Auth.PayloadHash; hash != "" {
 			return []string{hash}
 		}
 	case "s3:locationconstraint":
 		if k.gives != nil {
-			return one(k.gives.Location, k.gives.Location != "")
+			return valueIf(k.gives.Location, k.gives.Location != "")
 		}
 	case "s3:objectcreationoperation":
 		return []string{strconv.FormatBool(r.Op != "UploadPart" && r.Op != "UploadPartCopy")}
 	}
+	// Clients send the encryption headers only with CreateMultipartUpload, so a part gets them from its upload.
 	if strings.HasPrefix(name, "s3:x-amz-server-side-encryption") && k.upload != nil {
 		up, err := k.upload()
 		if err != nil || up.Encryption == nil {
@@ -175,13 +176,13 @@ func (k *ConditionKeys) ofS3(name string) []string {
 		}
 		h := http.Header{}
 		request.SetEncryptionHeaders(h, up.Encryption)
-		return header(h, name[3:])
+		return header(h, withoutService(name))
 	}
 	if strings.HasPrefix(name, "s3:x-amz-grant-") {
-		return headerLines(r.Header, name[3:])
+		return headerLines(r.Header, withoutService(name))
 	}
 	if strings.HasPrefix(name, "s3:x-amz-") {
-		return header(r.Header, name[3:])
+		return header(r.Header, withoutService(name))
 	}
 	return k.signature(name)
 }
@@ -207,7 +208,7 @@ func (k *ConditionKeys) signature(name string) []string {
 			return []string{"POST"}
 		}
 	case "s3:signatureage":
-		return one(strconv.FormatInt(k.R.Start.Sub(auth.Date).Milliseconds(), 10), !auth.Date.IsZero())
+		return valueIf(strconv.FormatInt(k.R.Start.Sub(auth.Date).Milliseconds(), 10), !auth.Date.IsZero())
 	case "s3:tlsversion":
 		if k.R.TLS != nil {
 			return []string{strings.TrimPrefix(tls.VersionName(k.R.TLS.Version), "TLS ")}
@@ -216,7 +217,11 @@ func (k *ConditionKeys) signature(name string) []string {
 	return nil
 }
 
-func one(v string, ok bool) []string {
+// withoutService returns the header or parameter that a condition key is named after: "prefix" for "s3:prefix".
+func withoutService(key string) string { return key[len("s3:"):] }
+
+// valueIf returns v as the only value of a condition key, or no value if ok is false.
+func valueIf(v string, ok bool) []string {
 	if !ok {
 		return nil
 	}
@@ -227,13 +232,13 @@ func one(v string, ok bool) []string {
 // empty.
 func header(h http.Header, name string) []string {
 	v := h.Get(name)
-	return one(v, v != "")
+	return valueIf(v, v != "")
 }
 
 // headerLines is header for the few headers of which the operations use all lines.
 func headerLines(h http.Header, name string) []string {
 	v := strings.Join(h.Values(name), ",")
-	return one(v, v != "")
+	return valueIf(v, v != "")
 }
 
 // newLock returns the condition keys about the lock that the request gives an object, in its
@@ -248,15 +253,16 @@ func (k *ConditionKeys) newLock(name string) []string {
 	}
 	switch name {
 	case "s3:object-lock-mode":
-		return one(mode, mode != "")
+		return valueIf(mode, mode != "")
 	case "s3:object-lock-legal-hold":
-		return one(hold, hold != "")
+		return valueIf(hold, hold != "")
 	case "s3:object-lock-retain-until-date":
-		return one(until, until != "")
+		return valueIf(until, until != "")
 	}
+	// The only other key is s3:object-lock-remaining-retention-days.
 	t, err := time.Parse(time.RFC3339, until)
 	days := math.Ceil(t.Sub(k.R.Start).Hours() / 24)
-	return one(strconv.Itoa(int(days)), err == nil)
+	return valueIf(strconv.Itoa(int(days)), err == nil)
 }
 
 // lockValues returns the values that headers with the same meaning would have.

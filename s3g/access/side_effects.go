@@ -52,8 +52,8 @@ func (a *Control) AllowProperties(r *request.Request, on *request.Resource, tags
 
 // AllowKeptACL decides whether the caller may give the key that r writes the ACL of o, which moves there.
 func (a *Control) AllowKeptACL(r *request.Request, on *request.Resource, o *client.Object) error {
-	if o.ACL == nil || o.Bucket.ObjectOwnership == authz.BucketOwnerEnforced ||
-		!sharesObject(o.ACL, ObjectOwner(o), o.Bucket.Owner) {
+	aclInEffect := o.ACL != nil && o.Bucket.ObjectOwnership != authz.BucketOwnerEnforced
+	if !aclInEffect || !sharesObject(o.ACL, ObjectOwner(o), o.Bucket.Owner) {
 		return nil
 	}
 	return a.AllowNew(r, on, Need{Action: "s3:PutObjectAcl", shares: true})
@@ -88,7 +88,7 @@ func (a *Control) AllowNewBucket(r *request.Request, o *client.CreateBucketOptio
 	}{
 		{toSet(bucketsetting.ACL), GrantsOthers(o.ACL, o.Owner)},
 		{toSet(bucketsetting.ObjectLock), o.ObjectLock},
-		{toSet(bucketsetting.Versioning), o.ObjectLock},
+		{toSet(bucketsetting.Versioning), o.ObjectLock}, // object lock turns versioning on
 		{toSet(bucketsetting.Ownership), o.Ownership != ""},
 		{"s3:TagResource", len(o.Documents) > 0},
 	} {
